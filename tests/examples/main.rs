@@ -1,14 +1,13 @@
-//! What stands in `examples/`: a shop in Java on MariaDB whose orders Overdue closes, and services in six languages. Each is built and
-//! driven as its reader would.
+//! Builds and runs `examples/` as a reader would: a Java shop on MariaDB, and clients in six languages.
 
 mod languages;
 mod shop;
 mod tools;
 
-/// A number from the environment, and what it is where nothing is said.
-fn number(name: &str, usual: u64) -> u64 {
+/// Reads a number from an environment variable, or returns the default.
+fn env_number(name: &str, default: u64) -> u64 {
     std::env::var(name)
         .ok()
         .and_then(|text| text.parse().ok())
-        .unwrap_or(usual)
+        .unwrap_or(default)
 }

@@ -1,14 +1,15 @@
-//! The shop in Java: proved by `overdue shop verify`, found out where it breaks a rule, and in business while its parts are killed.
+//! The Java example shop: conformance to `overdue shop verify`, recovery from outages, and throughput.
 
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use tests::{MySqlKind, MySqlServer, Process, SHOP_KEY, World, eventually, free_port, until_none_is_left};
+use tests::{MySqlKind, MySqlServer, Process, SHOP_KEY, World, eventually, free_port, wait_for_zero};
 use tokio::process::Command;
 
-use crate::number;
+use crate::env_number;
 use crate::tools::{class_path, shop_classes};
 
+/// The shop's service and its database.
 pub(crate) struct Shop {
     mariadb: MySqlServer,
     port: u16,
@@ -23,6 +24,7 @@ impl Shop {
             .iter()
             .map(|(name, value)| (*name, (*value).to_owned()))
             .collect();
+
         let mut shop = Self {
             mariadb,
             port: free_port(),
@@ -37,7 +39,8 @@ impl Shop {
     async fn run(&mut self, world: &World) {
         let mut command = Command::new("java");
         let database = format!(
-            "jdbc:mariadb://127.0.0.1:{}/shop?user=root&createDatabaseIfNotExist=true&rewriteBatchedStatements=true&connectTimeout=2000&socketTimeout=10000",
+            "jdbc:mariadb://127.0.0.1:{}/shop?user=root&createDatabaseIfNotExist=true\
+             &rewriteBatchedStatements=true&connectTimeout=2000&socketTimeout=10000",
             self.mariadb.port
         );
         command
@@ -48,13 +51,14 @@ impl Shop {
             .env("SHOP_KEY_ID", SHOP_KEY.0)
             .env("SHOP_SECRET", SHOP_KEY.1)
             .envs(self.settings.iter().map(|(name, value)| (*name, value.as_str())));
+
         let process = world.start_command(command);
-        process.says("the shop listens").await;
+        process.wait_for_log("the shop listens").await;
         self.process = Some(process);
     }
 
     async fn kill(&mut self) {
-        self.process.take().expect("it runs").kill().await;
+        self.process.take().expect("the process runs").kill().await;
     }
 
     fn environment(&self) -> [(&'static str, String); 3] {
@@ -65,7 +69,7 @@ impl Shop {
         ]
     }
 
-    /// The names of the checks that have not passed.
+    /// Runs `overdue shop verify`, and returns the names of the checks that did not pass.
     async fn verify(&self, world: &World) -> Vec<String> {
         let mut command = world.command(&["shop", "verify", "--json"]);
         let output = command
@@ -73,46 +77,51 @@ impl Shop {
             .output()
             .await
             .expect("the program runs");
+
         let checks: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{output:?}"));
-        let bad: Vec<&Value> = checks.iter().filter(|check| check["verdict"] != "passed").collect();
-        assert_eq!(output.status.code(), Some(i32::from(!bad.is_empty())), "{output:?}");
+        let failed: Vec<&Value> = checks.iter().filter(|check| check["verdict"] != "passed").collect();
+        let expected_code = if failed.is_empty() { 0 } else { 1 };
+        assert_eq!(output.status.code(), Some(expected_code), "{output:?}");
         assert!(checks.len() > 30, "{} checks", checks.len());
-        bad.iter()
+
+        failed
+            .iter()
             .map(|check| check["name"].as_str().unwrap().to_owned())
             .collect()
     }
 
     async fn call(&self, path: &str, body: Value) -> Value {
         let url = format!("http://127.0.0.1:{}/shop/{path}", self.port);
-        let answer = reqwest::Client::new()
+        let response = reqwest::Client::new()
             .post(url)
             .json(&body)
             .send()
             .await
-            .expect("the shop answers");
-        let status = answer.status();
+            .expect("a response");
+
+        let status = response.status();
         assert!(status.is_success(), "{path}: {status}");
-        answer.json().await.expect("JSON")
+        response.json().await.expect("JSON")
     }
 
-    /// Customers order, and do not pay.
-    async fn orders(&self, ids: &[String], payable_for_ms: u64, lane: Option<&str>) {
-        let mut wanted = json!({ "ids": ids, "payable_for_ms": payable_for_ms });
+    /// Creates unpaid orders. The shop publishes their timeouts only if a lane is given.
+    async fn create_orders(&self, ids: &[String], payable_for_ms: u64, lane: Option<&str>) {
+        let mut request = json!({ "ids": ids, "payable_for_ms": payable_for_ms });
         if let Some(lane) = lane {
-            wanted["lane"] = json!(lane);
+            request["lane"] = json!(lane);
         }
-        self.call("orders", wanted).await;
+        self.call("orders", request).await;
     }
 
-    /// Until more orders are closed than before: its calls are under way.
-    async fn is_closing(&self, before: u64) {
+    /// Waits until more than `before` orders are closed, which shows that Overdue is calling the shop.
+    async fn wait_for_more_closes(&self, before: u64) {
         eventually("orders are being closed", async || {
-            self.books().await["closed"].as_u64().unwrap() > before
+            self.audit_report().await["closed"].as_u64().unwrap() > before
         })
         .await;
     }
 
-    async fn books(&self) -> Value {
+    async fn audit_report(&self) -> Value {
         self.call("books", json!({})).await
     }
 }
@@ -121,16 +130,30 @@ fn ids(prefix: &str, count: u64) -> Vec<String> {
     (0..count).map(|number| format!("{prefix}/{number}")).collect()
 }
 
+/// Publishes one timeout message for these orders directly to the due queue.
+async fn publish_due(amqp: &tests::AmqpClient, order_ids: &[String]) {
+    let body = json!({ "v": 1, "orders": order_ids }).to_string();
+    amqp.publish(
+        "overdue.due",
+        "30m.payment",
+        body.as_bytes(),
+        lapin::BasicProperties::default(),
+    )
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn the_shop_is_proved_and_each_fault_is_found() {
-    let world = World::bare(&[]).await;
+async fn shop_verify_passes_the_example_and_detects_each_injected_bug() {
+    let world = World::without_topology(&[]).await;
     let mut shop = Shop::open(&world, &[("SHOP_PROBES", "1")]).await;
     assert_eq!(shop.verify(&world).await, Vec::<String>::new());
-    // One that takes few items at a time.
+
+    // A shop with a small batch limit also passes.
     shop.kill().await;
     shop.settings.push(("SHOP_ITEMS_MAX", "100".to_owned()));
     shop.run(&world).await;
     assert_eq!(shop.verify(&world).await, Vec::<String>::new());
+
     let mut table = String::from("\nfault planted in the shop      found by\n");
     for (fault, check) in [
         ("no-signature", "unsigned"),
@@ -156,17 +179,19 @@ async fn the_shop_is_proved_and_each_fault_is_found() {
         shop.kill().await;
         shop.settings = vec![("SHOP_PROBES", "1".to_owned()), ("SHOP_FAULT", fault.to_owned())];
         shop.run(&world).await;
+
         let found = shop.verify(&world).await;
         assert!(found.iter().any(|name| name == check), "{fault}: {found:?}");
         table += &format!("{fault:30} {}\n", found.join(" "));
     }
+
     println!("{table}");
     world.close().await;
 }
 
-/// Orders of the shop are due all the time, while its service is killed, its database is killed, and both are slow or answer too late.
+/// Orders keep falling due while the shop's service or database is killed, or its responses are slow or time out.
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_is_lost_whatever_of_the_shop_is_killed() {
+async fn no_order_is_lost_during_shop_outages() {
     let world = World::with_timeouts(&["2s"]).await;
     let mut shop = Shop::open(&world, &[("OVERDUE_AMQP_URL", &world.amqp_url)]).await;
     let mut command = world.command(&[
@@ -180,33 +205,39 @@ async fn nothing_is_lost_whatever_of_the_shop_is_killed() {
     ]);
     command.envs(shop.environment()).env("OVERDUE_SHOP_CALL_TIMEOUT", "1s");
     let overdue = world.start_command(command);
-    overdue.says("consuming").await;
-    let outage = Duration::from_secs(number("OVERDUE_EXAMPLES_OUTAGE_S", 4));
-    let each = number("OVERDUE_EXAMPLES_ORDERS", 4_000) / 5;
+    overdue.wait_for_log("consuming").await;
+
+    let outage = Duration::from_secs(env_number("OVERDUE_EXAMPLES_OUTAGE_S", 4));
+    let orders_per_fault = env_number("OVERDUE_EXAMPLES_ORDERS", 4_000) / 5;
     let faults = ["nothing", "killed service", "killed database", "slow", "late"];
     for fault in faults {
-        let (all, closed_before) = (ids(fault, each), shop.books().await["closed"].as_u64().unwrap());
-        shop.orders(&all[..all.len() / 2], 2_000, Some("2s")).await;
-        // Half of the rest was never published: the sweep finds it.
-        let (published, lost) = all[all.len() / 2..].split_at(all.len() / 4);
-        shop.orders(published, 3_000, Some("2s")).await;
-        shop.orders(lost, 1_000, None).await;
+        let order_ids = ids(fault, orders_per_fault);
+        let closed_before = shop.audit_report().await["closed"].as_u64().unwrap();
+        let (first_half, second_half) = order_ids.split_at(order_ids.len() / 2);
+        shop.create_orders(first_half, 2_000, Some("2s")).await;
+        // A quarter of the orders get no message, so the sweep must find them.
+        let (published, lost) = second_half.split_at(order_ids.len() / 4);
+        shop.create_orders(published, 3_000, Some("2s")).await;
+        shop.create_orders(lost, 1_000, None).await;
+
         match fault {
             "killed service" => {
-                shop.is_closing(closed_before).await;
+                shop.wait_for_more_closes(closed_before).await;
                 shop.kill().await;
                 tokio::time::sleep(outage).await;
                 shop.run(&world).await;
             }
             "killed database" => {
-                shop.is_closing(closed_before).await;
+                shop.wait_for_more_closes(closed_before).await;
                 shop.mariadb.kill().await;
                 tokio::time::sleep(outage).await;
                 shop.mariadb.run(&world).await;
             }
-            "slow" => drop(shop.call("delay", json!({ "ms": 300 })).await),
+            "slow" => {
+                shop.call("delay", json!({ "ms": 300 })).await;
+            }
             "late" => {
-                // Later than Overdue waits: what it asked for is done, and it does not hear of that.
+                // Longer than the call timeout: the shop executes each call, but Overdue gets no response.
                 shop.call("delay", json!({ "ms": 1_500 })).await;
                 tokio::time::sleep(outage).await;
                 shop.call("delay", json!({ "ms": 0 })).await;
@@ -214,95 +245,95 @@ async fn nothing_is_lost_whatever_of_the_shop_is_killed() {
             _ => {}
         }
     }
+
     shop.call("delay", json!({ "ms": 0 })).await;
     let pending = "orders are pending at the shop";
-    until_none_is_left(pending, async || shop.books().await["pending"].as_u64().unwrap()).await;
-    eventually("the shop has heard of each close", async || {
-        let books = shop.books().await;
-        books["announced"] == books["closed"]
+    wait_for_zero(pending, async || shop.audit_report().await["pending"].as_u64().unwrap()).await;
+    eventually("the shop has received each close event", async || {
+        let audit_report = shop.audit_report().await;
+        audit_report["announced"] == audit_report["closed"]
     })
     .await;
-    let books = shop.books().await;
-    println!("\nthe shop's books after {faults:?}: {books}");
-    assert_eq!(books["closed"].as_u64().unwrap(), each * 5, "{books}");
-    for off in ["announced_wrongly", "stock_off", "keys_off"] {
-        assert_eq!(books[off], 0, "{off}: {books}");
+
+    let audit_report = shop.audit_report().await;
+    println!("\nthe shop's books after {faults:?}: {audit_report}");
+    assert_eq!(
+        audit_report["closed"].as_u64().unwrap(),
+        orders_per_fault * 5,
+        "{audit_report}"
+    );
+    for counter in ["announced_wrongly", "stock_off", "keys_off"] {
+        assert_eq!(audit_report[counter], 0, "{counter}: {audit_report}");
     }
+
     drop(overdue);
     world.execute("delete from outbox").await;
-    world.audit().await;
-    assert_eq!(world.number("select count(*) from parked").await, 0);
+    world.assert_audit_clean().await;
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
     world.close().await;
 }
 
-/// Somebody at the shop has an order open, and locked, for as long as it takes.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_order_that_another_transaction_holds_keeps_no_other_open() {
+async fn locked_order_does_not_block_other_orders() {
     let world = World::with_timeouts(&["2s"]).await;
     let shop = Shop::open(&world, &[]).await;
-    let all = ids("held", 40);
-    shop.orders(&all, 0, None).await;
-    let holder = shop
+    let order_ids = ids("held", 40);
+    shop.create_orders(&order_ids, 0, None).await;
+    let lock = shop
         .mariadb
-        .hold("shop", "select id from orders where id = 'held/7' for update")
+        .lock_rows("shop", "select id from orders where id = 'held/7' for update")
         .await;
-    let body = json!({ "v": 1, "orders": all }).to_string();
-    let foreign = world.foreign().await;
-    foreign
-        .publish(
-            "overdue.due",
-            "30m.payment",
-            body.as_bytes(),
-            lapin::BasicProperties::default(),
-        )
-        .await;
+
+    let amqp = world.amqp_client().await;
+    publish_due(&amqp, &order_ids).await;
     let mut command = world.command(&["run", "--only", "worker"]);
     command.envs(shop.environment());
     let overdue = world.start_command(command);
-    let pending = async || shop.books().await["pending"].as_u64().unwrap();
+
+    let pending = async || shop.audit_report().await["pending"].as_u64().unwrap();
     eventually("all others are closed", async || pending().await == 1).await;
-    drop(holder);
-    eventually("and so is the one that was held", async || pending().await == 0).await;
+
+    drop(lock);
+    eventually("the unlocked order is closed", async || pending().await == 0).await;
+
     drop(overdue);
     world.close().await;
 }
 
-/// What a service with calls of 20 ms allows. Reported, and asserted by nobody.
+/// Prints the throughput. Asserts only that all orders close.
 #[tokio::test(flavor = "multi_thread")]
-async fn orders_close_beside_each_other_where_calls_take_20_ms() {
+async fn backlog_closes_when_shop_calls_take_20_ms() {
     let world = World::with_timeouts(&["2s"]).await;
     let shop = Shop::open(&world, &[("SHOP_DELAY_MS", "20")]).await;
-    let count = number("OVERDUE_EXAMPLES_ORDERS", 2_000);
-    let all = ids("rate", count);
-    for part in all.chunks(500) {
-        shop.orders(part, 0, None).await;
+    let count = env_number("OVERDUE_EXAMPLES_ORDERS", 2_000);
+    let order_ids = ids("rate", count);
+    for part in order_ids.chunks(500) {
+        shop.create_orders(part, 0, None).await;
     }
-    let foreign = world.foreign().await;
-    for part in all.chunks(250) {
-        let body = json!({ "v": 1, "orders": part }).to_string();
-        foreign
-            .publish(
-                "overdue.due",
-                "30m.payment",
-                body.as_bytes(),
-                lapin::BasicProperties::default(),
-            )
-            .await;
+
+    let amqp = world.amqp_client().await;
+    for part in order_ids.chunks(250) {
+        publish_due(&amqp, part).await;
     }
+
     let mut command = world.command(&["run", "--only", "worker"]);
     command.envs(shop.environment());
-    let begun = Instant::now();
+    let start = Instant::now();
     let overdue = world.start_command(command);
-    // Counted here: the shop's own audit would take as much of its database's time.
+
+    // Count in Overdue's database, because polling the shop's audit would slow the shop down.
     let closed = "select count(*) from orders where status = 'closed'";
-    let left = async || count - u64::try_from(world.number(closed).await).unwrap();
-    until_none_is_left("orders are not on record as closed", left).await;
-    let took = begun.elapsed();
-    let rate = count as f64 / took.as_secs_f64();
+    let left = async || count - u64::try_from(world.query_i64(closed).await).unwrap();
+    wait_for_zero("orders are not on record as closed", left).await;
+
+    let elapsed = start.elapsed();
+    let rate = count as f64 / elapsed.as_secs_f64();
     println!(
-        "\n{count} orders of the shop in Java, calls of 20 ms, 8 at a time at most: {:.1} s with the start, {rate:.0} orders a second",
-        took.as_secs_f64()
+        "\n{count} orders of the Java shop, 20 ms per call, at most 8 concurrent calls: \
+         {:.1} s including startup, {rate:.0} orders per second",
+        elapsed.as_secs_f64()
     );
+
     drop(overdue);
     world.close().await;
 }

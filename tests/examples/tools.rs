@@ -18,7 +18,7 @@ pub(crate) fn examples() -> PathBuf {
     repository("examples")
 }
 
-/// Debian's libraries, and these classes.
+/// Returns a Java class path with these classes and Debian's libraries.
 pub(crate) fn class_path(classes: &Path) -> String {
     let jars = JARS.map(|jar| format!("/usr/share/java/{jar}"));
     std::iter::once(classes.display().to_string())
@@ -27,15 +27,17 @@ pub(crate) fn class_path(classes: &Path) -> String {
         .join(":")
 }
 
-/// The classes of this folder of examples.
-pub(crate) async fn java(folder: &str) -> PathBuf {
+/// Compiles a folder of `examples/`, and returns the folder of the classes.
+pub(crate) async fn compile_java(folder: &str) -> PathBuf {
     let classes = Path::new(env!("CARGO_TARGET_TMPDIR")).join(folder);
     std::fs::create_dir_all(&classes).expect("a folder");
-    let sources = std::fs::read_dir(examples().join(folder)).expect("the folder");
-    let sources = sources.map(|entry| entry.expect("a file").path());
-    let sources: Vec<PathBuf> = sources
+
+    let sources: Vec<PathBuf> = std::fs::read_dir(examples().join(folder))
+        .expect("the folder")
+        .map(|entry| entry.expect("a file").path())
         .filter(|path| path.extension().is_some_and(|extension| extension == "java"))
         .collect();
+
     let mut compiler = Command::new("javac");
     compiler
         .args(["-Xlint:all", "-Werror", "-d"])
@@ -43,16 +45,17 @@ pub(crate) async fn java(folder: &str) -> PathBuf {
         .arg("-cp")
         .arg(class_path(&classes))
         .args(sources);
-    let built = compiler
+    let output = compiler
         .output()
         .await
         .expect("javac runs: scripts/examples-tools installs it");
-    assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
     classes
 }
 
 /// The classes of the shop; compiled once.
 pub(crate) async fn shop_classes() -> &'static Path {
     static CLASSES: OnceCell<PathBuf> = OnceCell::const_new();
-    CLASSES.get_or_init(|| java("shop-java")).await
+    CLASSES.get_or_init(|| compile_java("shop-java")).await
 }

@@ -1,4 +1,4 @@
-//! A server is gone with all its data, and what there is of them is put back.
+//! Recovery after a server has lost all its data.
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -11,111 +11,155 @@ use url::Url;
 
 use crate::Outcome;
 
-/// The database is as it was some seconds ago. RabbitMQ has gone on.
+/// The database is restored from a backup that is three seconds old, while RabbitMQ keeps its newer messages.
 pub(crate) async fn database_restored() -> Outcome {
-    let (world, shop, roles, customers) = opened().await;
+    let RunningShop {
+        world,
+        shop,
+        roles,
+        customers,
+    } = start_shop().await;
+
     let backup = std::env::temp_dir().join(format!("overdue-{}.dump", world.vhost));
     let file = backup.to_str().expect("a path");
-    postgres("pg_dump", &["--format=custom", "--file", file, &world.database_url]).await;
+    run_postgres_client("pg_dump", &["--format=custom", "--file", file, &world.database_url]).await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let orders = customers.leave().await;
+    let orders = customers.stop().await;
     let before = shop.statuses().await;
-    // As docs/deploy.md has it: roles off, database back, roles on.
+
+    // Follow docs/deploy.md: stop the roles, restore the database, start the roles.
     roles.stop().await;
     let admin = env("OVERDUE_DATABASE_URL");
     for statement in [
         format!("drop database {} with (force)", world.vhost),
         format!("create database {}", world.vhost),
     ] {
-        postgres("psql", &["--quiet", "--command", &statement, &admin]).await;
+        run_postgres_client("psql", &["--quiet", "--command", &statement, &admin]).await;
     }
-    postgres("pg_restore", &["--dbname", &world.database_url, file]).await;
+    run_postgres_client("pg_restore", &["--dbname", &world.database_url, file]).await;
     std::fs::remove_file(&backup).expect("the backup");
     let after = shop.statuses().await;
-    let restored = Instant::now();
-    let roles = run(&world);
-    let later = Customers::come(&shop, "later");
-    shop.closes(1).await;
-    let recovered = restored.elapsed();
-    shop.closes(20).await;
-    later.leave().await;
-    shop.is_quiet().await;
-    let gone = orders.iter().filter(|id| !after.contains_key(id.as_str())).count();
-    let undone = after
+
+    let restored_at = Instant::now();
+    let roles = start_roles(&world);
+    let later = Customers::start(&shop, "later");
+    shop.wait_for_more_closes(1).await;
+    let recovery_time = restored_at.elapsed();
+    shop.wait_for_more_closes(20).await;
+    later.stop().await;
+    shop.wait_until_idle().await;
+
+    let lost_orders = orders.iter().filter(|id| !after.contains_key(id.as_str())).count();
+    let reverted_closes = after
         .iter()
         .filter(|(id, status)| *status == "pending" && before[*id] == "closed")
         .count();
-    assert!(gone > 0 && undone > 0, "{gone} {undone}");
+    assert!(lost_orders > 0, "the restore lost no orders");
+    assert!(reverted_closes > 0, "the restore reverted no closes");
+
     let parked = "select count(*) from parked where reason = 'unknown_order'";
-    eventually("what is gone is parked", async || shop.number(parked).await > 0).await;
-    shop.overdue(&world, &["audit"]).await;
+    eventually("messages of lost orders are parked", async || {
+        shop.query_i64(parked).await > 0
+    })
+    .await;
+    shop.run_cli(&world, &["audit"]).await;
+
     roles.stop().await;
     world.close().await;
-    let remarks = format!("{undone} closes forgotten and done again");
+    let remarks = format!("{reverted_closes} closes reverted and repeated");
     Outcome {
-        recovered,
+        recovery_time,
         orders: orders.len(),
-        gone,
+        lost_orders,
         remarks,
     }
 }
 
-/// A broker without data: the topology is declared anew, and the sweep closes what waited.
+/// The virtual host is recreated empty. The sweep closes the orders whose messages were lost.
 pub(crate) async fn broker_lost() -> Outcome {
-    let (world, shop, roles, customers) = opened().await;
-    let failed = Instant::now();
+    let RunningShop {
+        world,
+        shop,
+        roles,
+        customers,
+    } = start_shop().await;
+
+    let failed_at = Instant::now();
     let user: Url = env("OVERDUE_AMQP_URL").parse().expect("a URL");
     management(Method::DELETE, &["vhosts", &world.vhost], None).await;
     management(Method::PUT, &["vhosts", &world.vhost], Some(json!({}))).await;
-    let all = json!({ "configure": ".*", "write": ".*", "read": ".*" });
-    management(Method::PUT, &["permissions", &world.vhost, user.username()], Some(all)).await;
-    let declared = world.overdue(&["topology", "declare"]).await;
+    let permissions = json!({ "configure": ".*", "write": ".*", "read": ".*" });
+    management(
+        Method::PUT,
+        &["permissions", &world.vhost, user.username()],
+        Some(permissions),
+    )
+    .await;
+    let declared = world.run_cli(&["topology", "declare"]).await;
     assert!(declared.status.success(), "{declared:?}");
-    shop.closes(1).await;
-    let recovered = failed.elapsed();
-    shop.closes(100).await;
-    let orders = customers.leave().await;
-    shop.is_quiet().await;
-    let known = shop.statuses().await;
+
+    shop.wait_for_more_closes(1).await;
+    let recovery_time = failed_at.elapsed();
+    shop.wait_for_more_closes(100).await;
+    let orders = customers.stop().await;
+    shop.wait_until_idle().await;
+
+    let statuses = shop.statuses().await;
     assert!(
-        orders.iter().all(|id| known[id.as_str()] == "closed"),
+        orders.iter().all(|id| statuses[id.as_str()] == "closed"),
         "every order closed"
     );
-    shop.overdue(&world, &["audit"]).await;
+    shop.run_cli(&world, &["audit"]).await;
+
     roles.stop().await;
     world.close().await;
     let remarks = "the sweep closed the orders whose messages were lost".to_owned();
     Outcome {
-        recovered,
+        recovery_time,
         orders: orders.len(),
-        gone: 0,
+        lost_orders: 0,
         remarks,
     }
 }
 
-/// A shop with customers, whose orders have begun to close.
-async fn opened() -> (World, Shop, Process, Customers) {
-    let world = World::with_timeouts(&["2s"]).await;
-    world.stock("tea", 100_000).await;
-    let shop = Shop::at(&world.database_url);
-    let roles = run(&world);
-    let customers = Customers::come(&shop, "c");
-    shop.closes(50).await;
-    (world, shop, roles, customers)
+struct RunningShop {
+    world: World,
+    shop: Shop,
+    roles: Process,
+    customers: Customers,
 }
 
-fn run(world: &World) -> Process {
+/// Starts Overdue and a flow of orders, and waits until orders are closing.
+async fn start_shop() -> RunningShop {
+    let world = World::with_timeouts(&["2s"]).await;
+    world.add_stock("tea", 100_000).await;
+    let shop = Shop::connect(&world.database_url);
+
+    let roles = start_roles(&world);
+    let customers = Customers::start(&shop, "c");
+    shop.wait_for_more_closes(50).await;
+
+    RunningShop {
+        world,
+        shop,
+        roles,
+        customers,
+    }
+}
+
+fn start_roles(world: &World) -> Process {
     world.start(&["run", "--sweep-every", "1s", "--sweep-grace", "2s"])
 }
 
-/// Runs a client of PostgreSQL, of the version of its server.
-async fn postgres(program: &str, arguments: &[&str]) {
-    let folder = tests::script("local", &["postgres-bin"]).await;
+/// Runs a PostgreSQL client program of the same version as the server.
+async fn run_postgres_client(program: &str, arguments: &[&str]) {
+    let folder = tests::run_script("local", &["postgres-bin"]).await;
     let output = Command::new(Path::new(folder.trim_end()).join(program))
         .args(arguments)
         .output()
         .await
         .expect("the clients of PostgreSQL are installed");
+
     assert!(
         output.status.success(),
         "{program}: {}",

@@ -7,84 +7,93 @@ use tests::{Cluster, Customers, Process, Shop, World, eventually};
 use crate::Outcome;
 
 /// A shop whose broker is the cluster.
-struct Scene {
+struct Fixture {
     cluster: Cluster,
     world: World,
     shop: Shop,
 }
 
-/// The node over which the worker consumes is killed, and stays dead. Workers alone close orders, by their messages. Those that the worker
-/// held are delivered again long before RabbitMQ 4.3 does so by default, after a minute.
+/// Kills the node to which the worker is connected. No sweep runs, so orders only close by their messages. The messages
+/// that the worker had buffered must be redelivered well before RabbitMQ 4.3's default of one minute.
 pub(crate) async fn node_killed() -> Outcome {
-    let scene = Scene::set().await;
-    let roles = scene.roles("relay,worker");
-    let customers = Customers::come(&scene.shop, "c");
-    scene.shop.closes(50).await;
-    let node = scene.cluster.worker_node(&scene.world).await;
-    let failed = Instant::now();
-    scene.cluster.kill(node).await;
-    let later = scene
+    let fixture = Fixture::start().await;
+    let roles = fixture.start_roles("relay,worker");
+    let customers = Customers::start(&fixture.shop, "c");
+    fixture.shop.wait_for_more_closes(50).await;
+
+    let node = fixture.cluster.worker_node(&fixture.world).await;
+    let failed_at = Instant::now();
+    fixture.cluster.kill(node).await;
+    let later = fixture
         .shop
-        .order("later", None, Duration::from_secs(30))
+        .try_create_order("later", None, Duration::from_secs(30))
         .await
         .expect("an order");
-    // The worker still closes the orders that it holds.
-    scene.shop.closes(20).await;
-    let recovered = failed.elapsed();
+
+    // The worker still closes the orders that it has buffered.
+    fixture.shop.wait_for_more_closes(20).await;
+    let recovery_time = failed_at.elapsed();
+
     let is_closed = format!("select count(*) from orders where id = '{later}' and status = 'closed'");
     eventually("the later order closes", async || {
-        scene.shop.number(&is_closed).await == 1
+        fixture.shop.query_i64(&is_closed).await == 1
     })
     .await;
+
     let late = "select count(*) from orders where status = 'pending' and payment_deadline < now() - interval '15 s'";
     assert_eq!(
-        scene.shop.number(late).await,
+        fixture.shop.query_i64(late).await,
         0,
-        "orders that the worker held are still open"
+        "orders that the worker had buffered are still pending"
     );
-    scene.cluster.restart(node).await;
-    scene
-        .end(customers, roles, recovered, "nothing was lost".to_owned())
+
+    fixture.cluster.restart(node).await;
+    fixture
+        .finish(customers, roles, recovery_time, "nothing was lost".to_owned())
         .await
 }
 
-/// Without a majority of its nodes RabbitMQ takes and gives nothing. The sweep does not need it.
+/// Without a majority of its nodes, RabbitMQ neither accepts nor delivers messages. The sweep keeps closing orders.
 pub(crate) async fn quorum_lost() -> Outcome {
-    let scene = Scene::set().await;
-    let roles = scene.roles("relay,worker,sweep");
-    let customers = Customers::come(&scene.shop, "c");
-    scene.shop.closes(50).await;
-    let failed = Instant::now();
+    let fixture = Fixture::start().await;
+    let roles = fixture.start_roles("relay,worker,sweep");
+    let customers = Customers::start(&fixture.shop, "c");
+    fixture.shop.wait_for_more_closes(50).await;
+
+    let failed_at = Instant::now();
     for node in ["2", "3"] {
-        scene.cluster.kill(node).await;
+        fixture.cluster.kill(node).await;
     }
-    scene.shop.closes(20).await;
-    let swept = failed.elapsed().as_secs_f64();
-    scene.shop.closes(100).await;
-    let back = Instant::now();
+    fixture.shop.wait_for_more_closes(20).await;
+    let sweep_delay_s = failed_at.elapsed().as_secs_f64();
+    fixture.shop.wait_for_more_closes(100).await;
+
+    let restarted_at = Instant::now();
     for node in ["2", "3"] {
-        scene.cluster.restart(node).await;
+        fixture.cluster.restart(node).await;
     }
     let outbox = "select count(*) from outbox where due_at < now()";
-    eventually("the outbox is sent", async || scene.shop.number(outbox).await == 0).await;
-    let recovered = back.elapsed();
-    let remarks = format!("the sweep went on without it, after {swept:.1} s; nothing was lost");
-    scene.end(customers, roles, recovered, remarks).await
+    eventually("the outbox is sent", async || fixture.shop.query_i64(outbox).await == 0).await;
+    let recovery_time = restarted_at.elapsed();
+
+    let remarks = format!("the sweep took over after {sweep_delay_s:.1} s; nothing was lost");
+    fixture.finish(customers, roles, recovery_time, remarks).await
 }
 
-impl Scene {
-    async fn set() -> Self {
+impl Fixture {
+    async fn start() -> Self {
         let cluster = Cluster::start("1").await;
         let world = World::with_timeouts(&["2s"]).await;
-        world.stock("tea", 100_000).await;
+        world.add_stock("tea", 100_000).await;
+
         Self {
             cluster,
-            shop: Shop::at(&world.database_url),
+            shop: Shop::connect(&world.database_url),
             world,
         }
     }
 
-    fn roles(&self, only: &str) -> Process {
+    fn start_roles(&self, only: &str) -> Process {
         let host = |node| {
             let url = self.cluster.amqp_url(node);
             url.split('@')
@@ -92,7 +101,8 @@ impl Scene {
                 .and_then(|rest| rest.split('/').next())
                 .expect("host and port")
         };
-        let all = ["1", "2", "3"].map(host).join(",");
+        let hosts = ["1", "2", "3"].map(host).join(",");
+
         let arguments = [
             "run",
             "--only",
@@ -106,28 +116,31 @@ impl Scene {
         ];
         let mut command = self.world.command(&arguments);
         command.args(["--claim-lease", "4s"]);
-        command.env("OVERDUE_AMQP_URL", self.world.amqp_url.replacen(host("1"), &all, 1));
+        command.env("OVERDUE_AMQP_URL", self.world.amqp_url.replacen(host("1"), &hosts, 1));
         self.world.start_command(command)
     }
 
-    async fn end(self, customers: Customers, roles: Process, recovered: Duration, remarks: String) -> Outcome {
-        let orders = customers.leave().await;
-        self.shop.is_quiet().await;
-        let known = self.shop.statuses().await;
-        let gone = orders
+    async fn finish(self, customers: Customers, roles: Process, recovery_time: Duration, remarks: String) -> Outcome {
+        let orders = customers.stop().await;
+        self.shop.wait_until_idle().await;
+
+        let statuses = self.shop.statuses().await;
+        let lost_orders = orders
             .iter()
-            .filter(|id| known.get(id.as_str()).is_none_or(|status| status != "closed"))
+            .filter(|id| statuses.get(id.as_str()).is_none_or(|status| status != "closed"))
             .count();
-        assert_eq!(gone, 0, "every order closed");
-        self.shop.overdue(&self.world, &["audit"]).await;
+        assert_eq!(lost_orders, 0, "every order closed");
+        self.shop.run_cli(&self.world, &["audit"]).await;
         assert!(!roles.log_text().contains("panicked"), "{}", roles.log_text());
+
         roles.kill().await;
         self.world.close().await;
-        self.cluster.end().await;
+        self.cluster.stop().await;
+
         Outcome {
-            recovered,
+            recovery_time,
             orders: orders.len(),
-            gone,
+            lost_orders,
             remarks,
         }
     }

@@ -1,7 +1,8 @@
-//! A server fails and another takes over: the standby of PostgreSQL, the other nodes of RabbitMQ, or a backup. The table says how long
-//! it took until the next order closed, what was lost, and what became of it.
+//! Failover to a PostgreSQL standby, to other RabbitMQ nodes, or to a backup. Prints a table with the recovery time and
+//! the losses of each scenario.
 //!
-//! `make test-failover` does all of it. `make test-all` does what concerns the standby. The servers are the private ones of `make up`.
+//! `make test-failover` runs all scenarios, and `make test-all` those of the standby. Both kill the private servers
+//! of `make up`.
 
 mod backup;
 mod broker;
@@ -11,71 +12,89 @@ use std::fmt::Write as _;
 use std::pin::Pin;
 use std::time::Duration;
 
-use tests::with_servers_put_back;
+use tests::restore_servers_on_panic;
 
-/// What came of a failure.
+/// The result of a scenario.
 pub(crate) struct Outcome {
     /// From the failure, or from when the servers were back, to the next order that closed.
-    pub(crate) recovered: Duration,
+    pub(crate) recovery_time: Duration,
     /// Orders whose creation was confirmed.
     pub(crate) orders: usize,
-    /// Those that the database does not know any more.
-    pub(crate) gone: usize,
-    /// What else there is to say.
+    /// Confirmed orders that are missing from the database afterwards.
+    pub(crate) lost_orders: usize,
+    /// Text for the last column of the table.
     pub(crate) remarks: String,
 }
 
-type Scenario = (&'static str, bool, fn() -> Pin<Box<dyn Future<Output = Outcome>>>);
+struct Scenario {
+    name: &'static str,
+    runs_by_default: bool,
+    run: fn() -> Pin<Box<dyn Future<Output = Outcome>>>,
+}
 
-/// Each with its name, and whether `make test-all` has it.
 const SCENARIOS: [Scenario; 6] = [
-    ("PostgreSQL: primary killed, synchronous standby promoted", true, || {
-        Box::pin(standby::synchronous())
-    }),
-    ("PostgreSQL: primary killed, standby three seconds behind", true, || {
-        Box::pin(standby::behind())
-    }),
-    ("PostgreSQL: restored from a backup of three seconds ago", false, || {
-        Box::pin(backup::database_restored())
-    }),
-    ("RabbitMQ: lost with all that waited in it", false, || {
-        Box::pin(backup::broker_lost())
-    }),
-    ("RabbitMQ: one node of three killed", false, || {
-        Box::pin(broker::node_killed())
-    }),
-    ("RabbitMQ: two nodes of three killed, then started", false, || {
-        Box::pin(broker::quorum_lost())
-    }),
+    Scenario {
+        name: "PostgreSQL: primary killed, synchronous standby promoted",
+        runs_by_default: true,
+        run: || Box::pin(standby::synchronous()),
+    },
+    Scenario {
+        name: "PostgreSQL: primary killed, standby three seconds behind",
+        runs_by_default: true,
+        run: || Box::pin(standby::behind()),
+    },
+    Scenario {
+        name: "PostgreSQL: restored from a backup of three seconds ago",
+        runs_by_default: false,
+        run: || Box::pin(backup::database_restored()),
+    },
+    Scenario {
+        name: "RabbitMQ: lost with all that waited in it",
+        runs_by_default: false,
+        run: || Box::pin(backup::broker_lost()),
+    },
+    Scenario {
+        name: "RabbitMQ: one node of three killed",
+        runs_by_default: false,
+        run: || Box::pin(broker::node_killed()),
+    },
+    Scenario {
+        name: "RabbitMQ: two nodes of three killed, then started",
+        runs_by_default: false,
+        run: || Box::pin(broker::quorum_lost()),
+    },
 ];
 
+impl Scenario {
+    fn is_selected(&self) -> bool {
+        match std::env::var("OVERDUE_FAILOVER_ONLY") {
+            Ok(filter) if !filter.is_empty() => self.name.contains(&filter),
+            _ => self.runs_by_default || std::env::var("OVERDUE_TEST_FAILOVER").is_ok(),
+        }
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
-async fn another_server_takes_over_and_what_is_lost_is_known() {
-    let all = std::env::var("OVERDUE_TEST_FAILOVER").is_ok();
-    let only = std::env::var("OVERDUE_FAILOVER_ONLY").unwrap_or_default();
+async fn orders_keep_closing_after_failover() {
     let mut table = format!(
-        "{:58} {:>9} {:>7} {:>5}  what became of it\n",
+        "{:58} {:>9} {:>7} {:>5}  remarks\n",
         "failure", "next close", "orders", "gone"
     );
-    for (name, _, run) in SCENARIOS.iter().filter(|(name, always, _)| {
-        if only.is_empty() {
-            all || *always
-        } else {
-            name.contains(&only)
-        }
-    }) {
+
+    for Scenario { name, run, .. } in SCENARIOS.into_iter().filter(Scenario::is_selected) {
         println!("{name} ...");
         let Outcome {
-            recovered,
+            recovery_time,
             orders,
-            gone,
+            lost_orders,
             remarks,
-        } = with_servers_put_back(run()).await;
+        } = restore_servers_on_panic(run()).await;
         let _ = writeln!(
             table,
-            "{name:58} {:>8.2} s {orders:>7} {gone:>5}  {remarks}",
-            recovered.as_secs_f64()
+            "{name:58} {:>8.2} s {orders:>7} {lost_orders:>5}  {remarks}",
+            recovery_time.as_secs_f64()
         );
     }
+
     println!("\n{table}");
 }

@@ -3,8 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use gateway_sim::Simulator;
+use order::OrderId;
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
-use tests::{Customers, Process, Shop, World, env, eventually, impatient_command, put_servers_back, script, simulator};
+use tests::{
+    Customers, Process, Shop, World, env, eventually, fast_gateway_command, restore_servers, run_script, simulator,
+};
 use url::Url;
 
 use crate::Outcome;
@@ -18,160 +22,174 @@ struct Pair {
     standby_url: String,
 }
 
-/// The primary confirms nothing that the standby does not have: nothing is lost.
+/// With synchronous replication, a failover loses nothing.
 pub(crate) async fn synchronous() -> Outcome {
     let pair = Pair::start().await;
-    pair.at_primary("alter system set synchronous_standby_names = '*'")
+    pair.execute_on_primary("alter system set synchronous_standby_names = '*'")
         .await;
-    pair.at_primary("select pg_reload_conf()").await;
-    let follows = "select count(*) from pg_stat_replication where sync_state = 'sync'";
+    pair.execute_on_primary("select pg_reload_conf()").await;
+    let synchronous_standbys = "select count(*) from pg_stat_replication where sync_state = 'sync'";
     eventually("the standby is synchronous", async || {
-        pair.shop.number(follows).await == 1
+        pair.shop.query_i64(synchronous_standbys).await == 1
     })
     .await;
-    let roles = pair.roles();
-    let customers = Customers::come(&pair.shop, "c");
-    pair.shop.closes(50).await;
-    let failed = pair.fail_over().await;
-    pair.shop.closes(1).await;
-    let recovered = failed.elapsed();
-    pair.shop.closes(50).await;
-    let orders = customers.leave().await;
-    pair.shop.is_quiet().await;
-    let known = pair.shop.statuses().await;
-    let gone = orders.iter().filter(|id| !known.contains_key(id.as_str())).count();
-    assert_eq!(gone, 0, "what was confirmed is there");
-    pair.shop.overdue(&pair.world, &["audit"]).await;
-    pair.end(roles).await;
+
+    let roles = pair.start_roles();
+    let customers = Customers::start(&pair.shop, "c");
+    pair.shop.wait_for_more_closes(50).await;
+
+    let failed_at = pair.fail_over().await;
+    pair.shop.wait_for_more_closes(1).await;
+    let recovery_time = failed_at.elapsed();
+    pair.shop.wait_for_more_closes(50).await;
+    let orders = customers.stop().await;
+    pair.shop.wait_until_idle().await;
+
+    let statuses = pair.shop.statuses().await;
+    let lost_orders = orders.iter().filter(|id| !statuses.contains_key(id.as_str())).count();
+    assert_eq!(lost_orders, 0, "confirmed orders were lost");
+    pair.shop.run_cli(&pair.world, &["audit"]).await;
+
+    pair.finish(roles).await;
     Outcome {
-        recovered,
+        recovery_time,
         orders: orders.len(),
-        gone,
+        lost_orders,
         remarks: "nothing was lost".to_owned(),
     }
 }
 
-/// The standby lacks the last commits. Messages were acked for closes that are gone.
+/// The promoted standby lacks the last commits: new orders, payments, and closes whose messages were acknowledged.
 pub(crate) async fn behind() -> Outcome {
     const PAID: usize = 20;
-    let (pair, simulator) = (Pair::start().await, simulator().await);
-    let mut command = impatient_command(&pair.world, &simulator, "relay,worker,sweep");
+    let pair = Pair::start().await;
+    let simulator = simulator().await;
+    let mut command = fast_gateway_command(&pair.world, &simulator, "relay,worker,sweep");
     command.env("OVERDUE_DATABASE_URL", &pair.url);
     let roles = pair.world.start_command(command);
-    roles.says("running").await;
-    // Payments of which a gateway knows, and others of which only the shop does.
-    let (mut at_gateway, mut at_shop) = (Vec::new(), Vec::new());
+    roles.wait_for_log("running").await;
+
+    // Orders that will be paid after replication stops: at a gateway, or in cash.
+    let mut gateway_orders = Vec::new();
+    let mut cash_orders = Vec::new();
     let due = Duration::from_secs(15);
-    let at_wechat = async |name: &str| {
-        let order = pair.shop.order(name, Some("wechat"), due).await.expect("an order");
-        simulator.ledger().open(order.as_str(), 1999, "CNY");
-        let mut connection = pair.world.connection().await;
-        shop::prepay_created(&mut connection, &order, "wechat", None)
-            .await
-            .expect("the payment is on record");
-        order
-    };
-    let refunded = at_wechat("refunded").await;
+    let refunded = pair.create_wechat_order(&simulator, "refunded", due).await;
     for number in 0..PAID {
-        at_gateway.push(at_wechat(&format!("wechat-{number}")).await);
-        at_shop.push(
-            pair.shop
-                .order(&format!("cash-{number}"), None, due)
-                .await
-                .expect("an order"),
-        );
+        let gateway_order = pair
+            .create_wechat_order(&simulator, &format!("wechat-{number}"), due)
+            .await;
+        gateway_orders.push(gateway_order);
+        let cash_order = pair.shop.try_create_order(&format!("cash-{number}"), None, due).await;
+        cash_orders.push(cash_order.expect("an order"));
     }
-    let customers = Customers::come(&pair.shop, "c");
-    pair.shop.closes(50).await;
-    let had = pair.shop.statuses().await;
-    pair.falls_behind().await;
-    for (order, other) in at_gateway.iter().zip(&at_shop) {
+
+    let customers = Customers::start(&pair.shop, "c");
+    pair.shop.wait_for_more_closes(50).await;
+    let replicated = pair.shop.statuses().await;
+
+    // Everything from here to the failover is lost.
+    pair.stop_replication().await;
+    for (order, cash_order) in gateway_orders.iter().zip(&cash_orders) {
         assert!(simulator.ledger().pay(order.as_str()));
         pair.shop.pay(order).await;
-        pair.shop.pay(other).await;
+        pair.shop.pay(cash_order).await;
     }
-    // Paid and cancelled at the same time: the money goes back.
+
+    // An order that is paid and cancelled at the same time is refunded.
     assert!(simulator.ledger().pay(refunded.as_str()));
     pair.shop.cancel(&refunded).await;
-    eventually("the money goes back", async || simulator.ledger().refunds().len() == 1).await;
+    eventually("the payment is refunded", async || {
+        simulator.ledger().refunds().len() == 1
+    })
+    .await;
     tokio::time::sleep(Duration::from_secs(3)).await;
-    let orders = customers.leave().await;
+    let orders = customers.stop().await;
+
     let before = pair.shop.statuses().await;
-    let after = pair.known_to_standby().await;
-    let failed = pair.fail_over().await;
-    let later = Customers::come(&pair.shop, "later");
-    pair.shop.closes(1).await;
-    let recovered = failed.elapsed();
-    pair.shop.closes(20).await;
-    later.leave().await;
+    let after = pair.standby_statuses().await;
+    let failed_at = pair.fail_over().await;
+    let later = Customers::start(&pair.shop, "later");
+    pair.shop.wait_for_more_closes(1).await;
+    let recovery_time = failed_at.elapsed();
+    pair.shop.wait_for_more_closes(20).await;
+    later.stop().await;
+
     // The order is pending again, but its refund is found at the gateway.
     let is_closed = format!("select count(*) from orders where id = '{refunded}' and status = 'closed'");
     eventually("the refunded order closes", async || {
-        pair.shop.number(&is_closed).await == 1
+        pair.shop.query_i64(&is_closed).await == 1
     })
     .await;
     let waiting = "select count(*) from refunds where state = 'needs_person'";
-    assert_eq!(pair.shop.number(waiting).await, 0, "nobody has to decide");
-    pair.shop.is_quiet().await;
+    assert_eq!(pair.shop.query_i64(waiting).await, 0, "no refund needs an operator");
+    pair.shop.wait_until_idle().await;
 
-    let (gone, there): (Vec<_>, Vec<_>) = orders.iter().partition(|id| !after.contains_key(id.as_str()));
+    let (lost_orders, surviving): (Vec<_>, Vec<_>) = orders.iter().partition(|id| !after.contains_key(id.as_str()));
     assert!(
-        !gone.is_empty() && gone.iter().all(|id| !had.contains_key(id.as_str())),
+        !lost_orders.is_empty() && lost_orders.iter().all(|id| !replicated.contains_key(id.as_str())),
         "the last orders are gone"
     );
-    let is = |all: &BTreeMap<String, String>, id: &str, status: &str| all.get(id).is_some_and(|is| is == status);
-    let undone = there
+    let reverted_closes = surviving
         .iter()
-        .filter(|id| is(&before, id.as_str(), "closed") && is(&after, id.as_str(), "pending"))
+        .filter(|id| has_status(&before, id.as_str(), "closed") && has_status(&after, id.as_str(), "pending"))
         .count();
-    assert!(undone > 0, "closes were undone");
+    assert!(reverted_closes > 0, "closes were undone");
+
     let settled = pair.shop.statuses().await;
     assert!(
-        there.iter().all(|id| is(&settled, id.as_str(), "closed")),
-        "they are closed again"
+        surviving.iter().all(|id| has_status(&settled, id.as_str(), "closed")),
+        "surviving orders are closed again"
     );
     assert!(
-        at_gateway.iter().all(|id| is(&settled, id.as_str(), "paid")),
-        "the gateway knows of their payment"
+        gateway_orders
+            .iter()
+            .all(|id| has_status(&settled, id.as_str(), "paid")),
+        "payments are recovered from the gateway"
     );
-    assert_eq!(simulator.ledger().refunds().len(), 1, "the money goes back once");
-    // Nobody can tell: the shop has to say it again.
-    assert!(at_shop.iter().all(|id| is(&settled, id.as_str(), "closed")));
-    // Messages of orders that are gone were still on their way.
+    assert_eq!(simulator.ledger().refunds().len(), 1, "the refund is not repeated");
+    // Cash payments cannot be recovery_time, so their orders close. The shop must report them again.
+    assert!(cash_orders.iter().all(|id| has_status(&settled, id.as_str(), "closed")));
+
+    // Messages of the lost orders were still in the lanes.
     let parked = "select count(*) from parked where reason = 'unknown_order'";
-    eventually("what is gone is parked", async || pair.shop.number(parked).await > 0).await;
-    pair.shop.overdue(&pair.world, &["audit"]).await;
-    let remarks = format!(
-        "{undone} closes forgotten and done again; {PAID} payments found at the gateway, {PAID} that only the shop knew of not"
-    );
-    pair.end(roles).await;
+    eventually("their messages are parked", async || {
+        pair.shop.query_i64(parked).await > 0
+    })
+    .await;
+    pair.shop.run_cli(&pair.world, &["audit"]).await;
+
+    let remarks =
+        format!("{reverted_closes} closes repeated; {PAID} gateway payments recovered, {PAID} cash payments lost");
+    pair.finish(roles).await;
     Outcome {
-        recovered,
+        recovery_time,
         orders: orders.len(),
-        gone: gone.len(),
+        lost_orders: lost_orders.len(),
         remarks,
     }
 }
 
 impl Pair {
     async fn start() -> Self {
-        let standby = script("local", &["standby-up"]).await;
+        let standby = run_script("local", &["standby-up"]).await;
         let world = World::with_timeouts(&["2s"]).await;
-        world.stock("tea", 100_000).await;
+        world.add_stock("tea", 100_000).await;
+
         let mut standby_url: Url = world.database_url.parse().expect("a URL");
         let port = standby_url.port().expect("a port");
         standby_url.set_port(standby.trim().parse().ok()).expect("a port");
         let both = format!(":{port},127.0.0.1:{}/", standby.trim());
         let url = world.database_url.replacen(&format!(":{port}/"), &both, 1);
+
         Self {
-            shop: Shop::at(&url),
+            shop: Shop::connect(&url),
             world,
             url,
             standby_url: standby_url.into(),
         }
     }
 
-    fn roles(&self) -> Process {
+    fn start_roles(&self) -> Process {
         let mut command = self
             .world
             .command(&["run", "--sweep-every", "1s", "--sweep-grace", "2s"]);
@@ -179,36 +197,52 @@ impl Pair {
         self.world.start_command(command)
     }
 
-    async fn at_primary(&self, statement: &str) {
-        at(&env("OVERDUE_DATABASE_URL"), statement).await;
+    async fn create_wechat_order(&self, simulator: &Simulator, name: &str, due: Duration) -> OrderId {
+        let order = self
+            .shop
+            .try_create_order(name, Some("wechat"), due)
+            .await
+            .expect("an order");
+        simulator.ledger().open(order.as_str(), 1999, "CNY");
+
+        let mut connection = self.world.connection().await;
+        shop::prepay_created(&mut connection, &order, "wechat", None)
+            .await
+            .expect("the payment is recorded");
+        order
     }
 
-    /// The standby has everything until now, and gets nothing more.
-    async fn falls_behind(&self) {
+    async fn execute_on_primary(&self, statement: &str) {
+        execute(&env("OVERDUE_DATABASE_URL"), statement).await;
+    }
+
+    /// Waits until the standby has caught up, then disconnects it from the primary.
+    async fn stop_replication(&self) {
         let mut standby = PgConnection::connect(&self.standby_url).await.expect("the standby");
-        let now: String = sqlx::query_scalar("select pg_current_wal_lsn()::text")
+        let position: String = sqlx::query_scalar("select pg_current_wal_lsn()::text")
             .fetch_one(&self.world.pool)
             .await
             .expect("a position");
-        let has = format!("select pg_last_wal_replay_lsn() >= '{now}'");
-        while !sqlx::query_scalar::<_, bool>(AssertSqlSafe(has.as_str()))
+        let has_caught_up = format!("select pg_last_wal_replay_lsn() >= '{position}'");
+        while !sqlx::query_scalar::<_, bool>(AssertSqlSafe(has_caught_up.as_str()))
             .fetch_one(&mut standby)
             .await
-            .expect("an answer")
+            .expect("a response")
         {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        at(&self.standby_url, "alter system set primary_conninfo = ''").await;
-        at(&self.standby_url, "select pg_reload_conf()").await;
-        let receives = "select count(*) from pg_stat_replication";
-        eventually("the standby gets nothing more", async || {
-            self.world.number(receives).await == 0
+
+        execute(&self.standby_url, "alter system set primary_conninfo = ''").await;
+        execute(&self.standby_url, "select pg_reload_conf()").await;
+        let connected_standbys = "select count(*) from pg_stat_replication";
+        eventually("the standby is disconnected", async || {
+            self.world.query_i64(connected_standbys).await == 0
         })
         .await;
     }
 
-    /// Orders by their IDs, with their status, as the standby has them.
-    async fn known_to_standby(&self) -> BTreeMap<String, String> {
+    /// Returns the status of each order on the standby, by order ID.
+    async fn standby_statuses(&self) -> BTreeMap<String, String> {
         let mut standby = PgConnection::connect(&self.standby_url).await.expect("the standby");
         let orders = sqlx::query_as::<_, (String, String)>("select id::text, status::text from orders");
         orders
@@ -219,25 +253,29 @@ impl Pair {
             .collect()
     }
 
-    /// The primary is killed, and whoever watches over the servers promotes the standby.
+    /// Kills the primary and promotes the standby. Returns the time of the failure.
     async fn fail_over(&self) -> Instant {
-        let failed = Instant::now();
-        script("local", &["kill-postgres"]).await;
-        at(&self.standby_url, "select pg_promote()").await;
-        failed
+        let failed_at = Instant::now();
+        run_script("local", &["kill-postgres"]).await;
+        execute(&self.standby_url, "select pg_promote()").await;
+        failed_at
     }
 
-    /// Leaves the primary as it was.
-    async fn end(self, roles: Process) {
+    /// Stops the roles, and restores the original primary.
+    async fn finish(self, roles: Process) {
         assert!(!roles.log_text().contains("panicked"), "{}", roles.log_text());
         roles.kill().await;
-        put_servers_back().await;
+        restore_servers().await;
         self.world.close().await;
     }
 }
 
-async fn at(url: &str, statement: &str) {
-    let mut connection = PgConnection::connect(url).await.expect("the server answers");
+fn has_status(statuses: &BTreeMap<String, String>, id: &str, expected: &str) -> bool {
+    statuses.get(id).is_some_and(|status| status == expected)
+}
+
+async fn execute(url: &str, statement: &str) {
+    let mut connection = PgConnection::connect(url).await.expect("a connection");
     sqlx::raw_sql(AssertSqlSafe(statement))
         .execute(&mut connection)
         .await

@@ -1,10 +1,9 @@
-//! With orders flowing in, paid, cancelled and duplicated, one thing after another is killed, cut or filled. After each:
-//! no order and no timer is lost, the books are clean, the stock is exact, and every fact was announced and delivered.
-//! The last seven are no faults of ours but foreign neighbours; the table shows how late the shop's own orders were closed
-//! beside them.
+//! Fault injection. While orders are created, paid, cancelled and duplicated, each scenario kills, disconnects or
+//! exhausts one component. Afterwards no order or timer may be lost, the audit must pass, the stock must be exact, and
+//! every event must be published and delivered. The `beside:` scenarios add a noisy neighbour instead of a failure.
 //!
-//! In `make test-all`, the part `slow` kills everything once, and the part `faults` does each scenario once. `make faults` does each often.
-//! The servers that are killed are the private ones of `make up`.
+//! In `make test-all`, the part `slow` kills everything once, and the part `faults` runs each scenario once.
+//! `make faults` repeats each scenario. All of them kill the private servers of `make up`.
 
 mod neighbours;
 mod scenarios;
@@ -15,20 +14,20 @@ mod webhooks;
 use std::fmt::Write as _;
 use std::time::Instant;
 
-use tests::with_servers_put_back;
+use tests::restore_servers_on_panic;
 
 use crate::scenarios::{SCENARIOS, SHORT_ROUND, Scenario};
 use crate::shop::Books;
 
-/// What came of a scenario.
+/// The result of a scenario, as a row of the printed table.
 struct Row {
     name: &'static str,
-    times: u32,
-    books: Books,
-    took_s: u64,
+    injections: u32,
+    report: Books,
+    duration_s: u64,
 }
 
-/// Number of times that each fault is made: `OVERDUE_FAULT_ROUNDS`. Without it, only the short round is run.
+/// How often each fault is injected: `OVERDUE_FAULT_ROUNDS`. Without it, only the short round runs.
 fn rounds() -> Option<u32> {
     std::env::var("OVERDUE_FAULT_ROUNDS")
         .ok()
@@ -36,37 +35,44 @@ fn rounds() -> Option<u32> {
 }
 
 /// Scenarios whose name contains `OVERDUE_FAULT_ONLY`; without it, all of a long run, or the short round.
-fn wanted(name: &str) -> bool {
+fn is_selected(name: &str) -> bool {
     match std::env::var("OVERDUE_FAULT_ONLY") {
         Ok(part) => name.contains(&part),
-        Err(_) => (name == SHORT_ROUND) == rounds().is_none(),
+        Err(_) if rounds().is_some() => name != SHORT_ROUND,
+        Err(_) => name == SHORT_ROUND,
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_breaks_nothing_is_lost() {
+async fn no_order_or_event_is_lost_under_injected_faults() {
     let mut rows = Vec::new();
-    for Scenario { name, run } in SCENARIOS.iter().filter(|scenario| wanted(scenario.name)) {
-        let begun = Instant::now();
+    for Scenario { name, run } in SCENARIOS.iter().filter(|scenario| is_selected(scenario.name)) {
+        let start = Instant::now();
         println!("{name} ...");
-        let (times, books) = with_servers_put_back(run(rounds().unwrap_or(1))).await;
-        println!("{name}: {times} times, {} orders, {}", books.orders, books.verdict());
+        let (injections, report) = restore_servers_on_panic(run(rounds().unwrap_or(1))).await;
+        println!(
+            "{name}: {injections} times, {} orders, {}",
+            report.orders,
+            report.verdict()
+        );
         rows.push(Row {
             name,
-            times,
-            books,
-            took_s: begun.elapsed().as_secs(),
+            injections,
+            report,
+            duration_s: start.elapsed().as_secs(),
         });
     }
+
     let table = table(&rows);
     println!("\n{table}");
-    assert!(!rows.is_empty(), "no fault was made");
-    let bad: Vec<&str> = rows
+
+    assert!(!rows.is_empty(), "no scenario was selected");
+    let failed: Vec<&str> = rows
         .iter()
-        .filter(|row| row.books.verdict() != "clean")
+        .filter(|row| row.report.verdict() != "clean")
         .map(|row| row.name)
         .collect();
-    assert!(bad.is_empty(), "something was lost or wrong: {bad:?}\n{table}");
+    assert!(failed.is_empty(), "something was lost or wrong: {failed:?}\n{table}");
 }
 
 fn table(rows: &[Row]) -> String {
@@ -86,32 +92,35 @@ fn table(rows: &[Row]) -> String {
         "late max",
         "took"
     );
+
     for Row {
         name,
-        times,
-        books,
-        took_s,
+        injections,
+        report,
+        duration_s,
     } in rows
     {
         let _ = writeln!(
             text,
-            "{name:44} {times:>5} {:>7} {:>7} {:>6} {:>9} {:>8} {:>7} {:>7} {:>9} {:>5} {:>7.2}s {took_s:>4}s  {}",
-            books.orders,
-            books.closed,
-            books.paid,
-            books.cancelled,
-            books.rescued,
-            books.timers,
-            books.events,
-            books.delivered,
-            books.lost,
-            books.late_max_s,
-            books.verdict()
+            "{name:44} {injections:>5} {:>7} {:>7} {:>6} {:>9} {:>8} {:>7} {:>7} {:>9} {:>5} \
+             {:>7.2}s {duration_s:>4}s  {}",
+            report.orders,
+            report.closed,
+            report.paid,
+            report.cancelled,
+            report.rescued,
+            report.timers,
+            report.events,
+            report.delivered,
+            report.lost,
+            report.late_max_s,
+            report.verdict()
         );
     }
-    let orders: u64 = rows.iter().map(|row| row.books.orders).sum();
-    let lost: u64 = rows.iter().map(|row| row.books.lost).sum();
-    let times: u32 = rows.iter().map(|row| row.times).sum();
-    let _ = writeln!(text, "\n{times} faults, {orders} orders, {lost} lost");
+
+    let orders: u64 = rows.iter().map(|row| row.report.orders).sum();
+    let lost: u64 = rows.iter().map(|row| row.report.lost).sum();
+    let injections: u32 = rows.iter().map(|row| row.injections).sum();
+    let _ = writeln!(text, "\n{injections} faults, {orders} orders, {lost} lost");
     text
 }

@@ -1,4 +1,4 @@
-//! The faults.
+//! The fault scenarios. Each takes a number of rounds, and returns how many faults it injected and the final report.
 
 use std::future::Future;
 use std::hash::{BuildHasher, Hasher, RandomState};
@@ -7,15 +7,15 @@ use std::time::{Duration, Instant};
 
 use lapin::BasicProperties;
 use sqlx::{Connection, PgConnection};
-use tests::{Cluster, env, eventually, script};
+use tests::{Cluster, env, eventually, run_script};
 
 use crate::neighbours;
-use crate::shop::{Books, listen};
-use crate::stage::{ROLES, Stage, lasts};
+use crate::shop::{Books, subscribe_to_events};
+use crate::stage::{RELAYS, ROLES, Stage, WEBHOOKS, WORKERS, lasts};
 
 type Outcome = Pin<Box<dyn Future<Output = (u32, Books)>>>;
 
-/// A fault, made so many times as is asked for (or as it can be), with the books afterwards.
+/// A named fault scenario.
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
     pub(crate) run: fn(u32) -> Outcome,
@@ -23,7 +23,8 @@ pub(crate) struct Scenario {
 
 macro_rules! scenarios {
     ($($name:literal => $run:path),* $(,)?) => {
-        pub(crate) const SCENARIOS: &[Scenario] = &[$(Scenario { name: $name, run: |rounds| Box::pin($run(rounds)) }),*];
+        pub(crate) const SCENARIOS: &[Scenario] =
+            &[$(Scenario { name: $name, run: |rounds| Box::pin($run(rounds)) }),*];
     };
 }
 
@@ -60,79 +61,90 @@ scenarios! {
     "beside: a standby, promoted" => neighbours::standby_promoted,
 }
 
-/// A process of each role, then PostgreSQL, then RabbitMQ, with the same orders flowing.
+/// Kills one process of each role, then PostgreSQL, then RabbitMQ.
 async fn everything_killed_once(rounds: u32) -> (u32, Books) {
     let mut stage = Stage::set().await;
     let mut kills = 0;
+
     for _ in 0..rounds {
         for index in (0..ROLES.len()).step_by(2) {
             stage.kill(index).await;
             stage.shop.goes_on(10).await;
             stage.start(index).await;
         }
-        script("local", &["kill-postgres"]).await;
-        script("local", &["up"]).await;
+
+        run_script("local", &["kill-postgres"]).await;
+        run_script("local", &["up"]).await;
         stage.shop.goes_on(20).await;
         kill_broker(&stage).await;
         kills += ROLES.len() as u32 / 2 + 2;
     }
+
     (kills, stage.end().await)
 }
 
 async fn worker_killed(rounds: u32) -> (u32, Books) {
-    kill_each(rounds, [2, 3]).await
+    kill_each(rounds, WORKERS).await
 }
 
 async fn relay_killed(rounds: u32) -> (u32, Books) {
-    kill_each(rounds, [0, 1]).await
+    kill_each(rounds, RELAYS).await
 }
 
 async fn webhooks_killed(rounds: u32) -> (u32, Books) {
-    kill_each(rounds, [6, 7]).await
+    kill_each(rounds, WEBHOOKS).await
 }
 
-/// Both, one after the other; at times both are dead.
-async fn kill_each(rounds: u32, both: [usize; 2]) -> (u32, Books) {
+/// Kills both processes of a role in turn, and restarts them only after both are down.
+async fn kill_each(rounds: u32, processes: [usize; 2]) -> (u32, Books) {
     let mut stage = Stage::set().await;
+
     for _ in 0..rounds {
-        for index in both {
+        for index in processes {
             stage.kill(index).await;
             stage.shop.goes_on(20).await;
         }
-        for index in both {
+
+        for index in processes {
             stage.start(index).await;
         }
         stage.shop.goes_on(20).await;
     }
+
     (2 * rounds, stage.end().await)
 }
 
 async fn sweep_leader_killed(rounds: u32) -> (u32, Books) {
     let mut stage = Stage::set().await;
-    // Without workers the sweep is all there is.
-    stage.kill(2).await;
-    stage.kill(3).await;
+    // Without workers, only the sweep closes orders.
+    for index in WORKERS {
+        stage.kill(index).await;
+    }
+
     for _ in 0..rounds {
         while stage.leader().is_none() {
             lasts(0.1).await;
         }
         let leader = stage.leader().expect("a leader");
+
         stage.shop.goes_on(40).await;
         stage.kill(leader).await;
         stage.shop.goes_on(40).await;
         stage.start(leader).await;
     }
-    // The sweep alone, for a while.
+
+    // Let the sweep work before the workers restart.
     lasts(5.0).await;
     (rounds, stage.end().await)
 }
 
-/// Two of each, one of them killed every other moment: for ten seconds, and five minutes when much is asked for.
+/// Keeps killing and restarting random processes: for ten seconds, or five minutes if there are several rounds.
 async fn killed_at_random(rounds: u32) -> (u32, Books) {
     let mut stage = Stage::set().await;
     let seconds = if rounds > 1 { 300 } else { 10 };
     let end = Instant::now() + Duration::from_secs(seconds);
     let mut kills = 0;
+
     while Instant::now() < end {
         let index = (random() % ROLES.len() as u64) as usize;
         stage.kill(index).await;
@@ -141,11 +153,12 @@ async fn killed_at_random(rounds: u32) -> (u32, Books) {
         stage.start(index).await;
         lasts((random() % 500) as f64 / 1000.0).await;
     }
+
     (kills, stage.end().await)
 }
 
 async fn broker_stopped(rounds: u32) -> (u32, Books) {
-    restarted(rounds, "stop-rabbitmq").await
+    restart_server(rounds, "stop-rabbitmq").await
 }
 
 async fn broker_killed(rounds: u32) -> (u32, Books) {
@@ -156,174 +169,203 @@ async fn broker_killed(rounds: u32) -> (u32, Books) {
     (rounds, stage.end().await)
 }
 
-/// A quorum queue that RabbitMQ cannot recover in time after a crash loses its bindings, and events for it are dropped. A
-/// subscriber therefore declares and binds its queue each time that it connects. This one is back before the roles are.
+/// A quorum queue that RabbitMQ cannot recover in time after a crash loses its bindings, and its events are dropped.
+/// Subscribers therefore bind their queue on every connect. The test's subscriber does so before the roles reconnect.
 async fn kill_broker(stage: &Stage) {
     stage.to_broker.cut();
-    script("local", &["kill-rabbitmq"]).await;
+    run_script("local", &["kill-rabbitmq"]).await;
     lasts(3.0).await;
-    script("local", &["up"]).await;
-    listen(&stage.world).await;
-    stage.to_broker.pass();
+
+    run_script("local", &["up"]).await;
+    subscribe_to_events(&stage.world).await;
+    stage.to_broker.restore();
     stage.shop.goes_on(40).await;
 }
 
 async fn postgres_killed(rounds: u32) -> (u32, Books) {
-    restarted(rounds, "kill-postgres").await
+    restart_server(rounds, "kill-postgres").await
 }
 
-async fn restarted(rounds: u32, how: &str) -> (u32, Books) {
+async fn restart_server(rounds: u32, stop_command: &str) -> (u32, Books) {
     let stage = Stage::set().await;
+
     for _ in 0..rounds {
-        script("local", &[how]).await;
+        run_script("local", &[stop_command]).await;
         lasts(3.0).await;
-        script("local", &["up"]).await;
+        run_script("local", &["up"]).await;
         stage.shop.goes_on(40).await;
     }
+
     (rounds, stage.end().await)
 }
 
 async fn broker_cut(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
+
     for _ in 0..rounds {
         stage.to_broker.cut();
         lasts(3.0).await;
-        stage.to_broker.pass();
+        stage.to_broker.restore();
         stage.shop.goes_on(40).await;
     }
+
     (rounds, stage.end().await)
 }
 
-/// Longer than two heartbeats of fifteen seconds would be needed for somebody to notice; the lines stay dead.
+/// Open connections stop passing data for good. Detecting that takes two heartbeats of fifteen seconds.
 async fn broker_frozen(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
+
     for _ in 0..rounds {
         stage.to_broker.freeze();
         stage.shop.goes_on(100).await;
     }
+
     (rounds, stage.end().await)
 }
 
 async fn database_cut(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
+
     for _ in 0..rounds {
         stage.to_database.cut();
         lasts(3.0).await;
-        stage.to_database.pass();
+        stage.to_database.restore();
         stage.shop.goes_on(40).await;
     }
+
     (rounds, stage.end().await)
 }
 
 async fn database_frozen(rounds: u32) -> (u32, Books) {
     let stage = Stage::set_with(&[("OVERDUE_STATEMENT_TIMEOUT", "2s")]).await;
+
     for _ in 0..rounds {
         stage.to_database.freeze();
         stage.shop.goes_on(100).await;
     }
+
     (rounds, stage.end().await)
 }
 
-/// A quarter of a second each way.
+/// Adds 250 ms of latency in each direction.
 async fn delayed(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
+
     for _ in 0..rounds {
         stage.to_broker.delay(Duration::from_millis(250));
         stage.to_database.delay(Duration::from_millis(250));
         stage.shop.goes_on(100).await;
+
         stage.to_broker.delay(Duration::ZERO);
         stage.to_database.delay(Duration::ZERO);
         stage.shop.goes_on(20).await;
     }
+
     (rounds, stage.end().await)
 }
 
 async fn disk_alarm(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
-    // Idle, so that it learns of the alarm from its readiness alone.
+    // This worker is idle, so only its readiness check can detect the alarm.
     let idle = stage
         .world
         .start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
-    let ready_at = format!("{}/readyz", idle.http_base().await);
+    let ready_url = format!("{}/readyz", idle.http_base().await);
     let readiness = async || {
-        reqwest::get(&ready_at)
+        reqwest::get(&ready_url)
             .await
-            .expect("an answer")
+            .expect("a response")
             .text()
             .await
-            .expect("a text")
+            .expect("a string")
     };
+
     for _ in 0..rounds {
-        eventually("it is ready", async || readiness().await == "ready\n").await;
-        script("local", &["rabbitmqctl", "--quiet", "set_disk_free_limit", "9000GB"]).await;
+        eventually("the worker is ready", async || readiness().await == "ready\n").await;
+        run_script("local", &["rabbitmqctl", "--quiet", "set_disk_free_limit", "9000GB"]).await;
         stage.shop.goes_on(60).await;
-        eventually("it is not ready", async || {
+        eventually("the worker is not ready", async || {
             readiness().await.contains("blocks publishers")
         })
         .await;
+
         let mut doctor = stage.world.command(&["doctor", "--json"]);
         doctor.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
         let report = tokio::time::timeout(Duration::from_secs(60), doctor.output()).await;
-        let report = report.expect("the doctor comes to an end").expect("the doctor comes");
+        let report = report.expect("doctor finishes in time").expect("doctor runs");
         let report = String::from_utf8_lossy(&report.stdout).into_owned();
         assert!(report.contains("has its disk alarm on"), "{report}");
-        script("local", &["rabbitmqctl", "--quiet", "set_disk_free_limit", "50MB"]).await;
+
+        run_script("local", &["rabbitmqctl", "--quiet", "set_disk_free_limit", "50MB"]).await;
         stage.shop.goes_on(20).await;
-        eventually("it is ready again", async || readiness().await == "ready\n").await;
+        eventually("the worker is ready again", async || readiness().await == "ready\n").await;
     }
+
     idle.kill().await;
     (rounds, stage.end().await)
 }
 
-/// The queue of an endpoint is away while events come out of the lane in which they have waited for another attempt. So it can be
-/// when a broker starts.
+/// An endpoint's queue is unavailable while events leave their retry lane, as can happen while a broker starts.
 async fn queue_away(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
     let server = format!("{{'{}_overdue.v1.webhook.listener', node()}}", stage.world.vhost);
-    let have = async |deed: &str| {
-        let call = format!("ra:{deed}(quorum_queues, {server}).");
-        let said = script("local", &["rabbitmqctl", "--quiet", "eval", &call]).await;
-        assert_eq!(said.trim(), "ok", "{deed}");
+    let control_queue = async |function: &str| {
+        let call = format!("ra:{function}(quorum_queues, {server}).");
+        let output = run_script("local", &["rabbitmqctl", "--quiet", "eval", &call]).await;
+        assert_eq!(output.trim(), "ok", "{function}");
     };
+
     for _ in 0..rounds {
-        // Soon, since nothing may have come out of that lane before: the broker's own publisher hears of a queue that is back only if
-        // it has reached it once.
+        // Stop the queue before anything has left that lane. That is the hard case, because RabbitMQ's dead-letter
+        // publisher only notices the return of a queue that it has reached before.
         stage.shop.goes_on(40).await;
-        have("stop_server").await;
+        control_queue("stop_server").await;
         lasts(10.0).await;
-        have("restart_server").await;
+        control_queue("restart_server").await;
         stage.shop.goes_on(20).await;
     }
+
     (rounds, stage.end().await)
 }
 
-/// Whoever loses a connection gets no other for a while.
+/// Terminates Overdue's database connections, and occupies all free ones so that it cannot reconnect.
 async fn connections_exhausted(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
+
     for _ in 0..rounds {
-        let mut taken = Vec::new();
-        let ended = sqlx::query(
-            "select pg_terminate_backend(pid) from pg_stat_activity where application_name = 'overdue' and datname = current_database()",
+        let mut connections = Vec::new();
+        let terminate = sqlx::query(
+            "select pg_terminate_backend(pid) from pg_stat_activity
+             where application_name = 'overdue' and datname = current_database()",
         );
         let mut admin = PgConnection::connect(&stage.world.database_url)
             .await
             .expect("a connection");
-        ended.execute(&mut admin).await.expect("terminated");
+        terminate.execute(&mut admin).await.expect("terminated");
+
         while let Ok(connection) = PgConnection::connect(&stage.world.database_url).await {
-            taken.push(connection);
+            connections.push(connection);
         }
-        assert!(taken.len() > 50, "the server took no more than {}", taken.len());
+        assert!(
+            connections.len() > 50,
+            "the server took no more than {}",
+            connections.len()
+        );
+
         lasts(4.0).await;
-        drop(taken);
+        drop(connections);
         stage.shop.goes_on(20).await;
     }
+
     (rounds, stage.end().await)
 }
 
-/// Four minutes ahead, then four minutes behind: the database's clock decides. At five, a process settles nothing.
+/// The roles' clock is four minutes ahead, then behind: just under the five at which a process stops settling.
 async fn clock_off(rounds: u32) -> (u32, Books) {
-    let library = script("unpacked", &["libfaketime", "/usr/lib/*/faketime/libfaketime.so.1"]).await;
-    let mut all = Books::default();
+    let library = run_script("unpacked", &["libfaketime", "/usr/lib/*/faketime/libfaketime.so.1"]).await;
+    let mut total = Books::default();
+
     for round in 0..2 * rounds {
         let offset = if round % 2 == 0 { "+240" } else { "-240" };
         let environment = [
@@ -334,54 +376,58 @@ async fn clock_off(rounds: u32) -> (u32, Books) {
         ];
         let stage = Stage::set_with(&environment).await;
         stage.shop.goes_on(60).await;
+
         let early = stage
             .world
-            .number("select count(*) from orders where status = 'closed' and closed_at < payment_deadline")
+            .query_i64("select count(*) from orders where status = 'closed' and closed_at < payment_deadline")
             .await;
-        let mut books = stage.end().await;
+        let mut report = stage.end().await;
         if early > 0 {
-            books.wrong.push(format!("{early} orders were closed early"));
+            report.problems.push(format!("{early} orders were closed early"));
         }
-        add(&mut all, books);
+        accumulate(&mut total, report);
     }
-    (2 * rounds, all)
+
+    (2 * rounds, total)
 }
 
-/// Bytes at random, and good messages with one byte changed, among the good ones.
+/// Publishes random bytes, and valid messages with one byte changed or the end cut off.
 async fn fuzzed(rounds: u32) -> (u32, Books) {
     let stage = Stage::set().await;
-    let foreign = stage.world.foreign().await;
-    let good = br#"{"v":1,"orders":[{"id":"o-1","due":"2026-11-22T08:30:00Z"},{"id":"o-2"}]}"#;
+    let amqp = stage.world.amqp_client().await;
+    let valid = br#"{"v":1,"orders":[{"id":"o-1","due":"2026-11-22T08:30:00Z"},{"id":"o-2"}]}"#;
     let count = 200 * rounds;
+
     for _ in 0..count {
         let body: Vec<u8> = match random() % 3 {
             0 => (0..random() % 200).map(|_| random() as u8).collect(),
             1 => {
-                let mut body = good.to_vec();
+                let mut body = valid.to_vec();
                 let at = (random() % body.len() as u64) as usize;
                 body[at] = random() as u8;
                 body
             }
-            _ => good[..(random() % good.len() as u64) as usize].to_vec(),
+            _ => valid[..(random() % valid.len() as u64) as usize].to_vec(),
         };
-        let queue = if random().is_multiple_of(2) {
+
+        let routing_key = if random().is_multiple_of(2) {
             "30m.payment"
         } else {
             "30m.gateway"
         };
-        foreign
-            .publish("overdue.due", queue, &body, BasicProperties::default())
+        amqp.publish("overdue.due", routing_key, &body, BasicProperties::default())
             .await;
     }
+
     stage.shop.goes_on(40).await;
     (count, stage.end().await)
 }
 
-/// The queues are declared over the second node, which leads them then; the roles are connected to the first. Once another
-/// has taken over, that one is killed.
+/// Kills the queues' current leader in each round. Node 2 leads at first, and the roles connect to node 1.
 async fn queue_leader_killed(rounds: u32) -> (u32, Books) {
     let cluster = Cluster::start("2").await;
     let stage = Stage::set_at(cluster.amqp_url("1"), &[]).await;
+
     for _ in 0..rounds {
         let leader = cluster.leader(&stage.world).await;
         cluster.kill(leader).await;
@@ -389,26 +435,27 @@ async fn queue_leader_killed(rounds: u32) -> (u32, Books) {
         cluster.restart(leader).await;
         stage.shop.goes_on(20).await;
     }
-    let books = stage.end().await;
-    cluster.end().await;
-    (rounds, books)
+
+    let report = stage.end().await;
+    cluster.stop().await;
+    (rounds, report)
 }
 
-fn add(all: &mut Books, books: Books) {
-    all.orders += books.orders;
-    all.closed += books.closed;
-    all.paid += books.paid;
-    all.cancelled += books.cancelled;
-    all.rescued += books.rescued;
-    all.timers += books.timers;
-    all.events += books.events;
-    all.delivered += books.delivered;
-    all.lost += books.lost;
-    all.late_max_s = all.late_max_s.max(books.late_max_s);
-    all.wrong.extend(books.wrong);
+fn accumulate(total: &mut Books, report: Books) {
+    total.orders += report.orders;
+    total.closed += report.closed;
+    total.paid += report.paid;
+    total.cancelled += report.cancelled;
+    total.rescued += report.rescued;
+    total.timers += report.timers;
+    total.events += report.events;
+    total.delivered += report.delivered;
+    total.lost += report.lost;
+    total.late_max_s = total.late_max_s.max(report.late_max_s);
+    total.problems.extend(report.problems);
 }
 
-/// Good enough to choose victims by.
+/// Returns a non-cryptographic random number.
 fn random() -> u64 {
     RandomState::new().build_hasher().finish()
 }

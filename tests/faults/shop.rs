@@ -1,7 +1,7 @@
-//! A shop whose customers go on whatever breaks, and what its books must say in the end.
+//! A shop that keeps taking orders during faults, and then compares the database with its customers' actions.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use broker::{OutgoingMessage, Publisher};
@@ -9,67 +9,79 @@ use lapin::options::{BasicGetOptions, QueueBindOptions, QueueDeclareOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use order::{Lanes, OrderId, TimerId};
 use outbox::TimerDue;
+use parking_lot::Mutex;
 use serde_json::Value;
 use shop::{NewOrder, OrderError};
 use tests::World;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-/// What a customer did, as far as the shop could tell.
+/// The status that an order must end in, given the responses that its customer received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Did {
-    /// Nothing: the order must close.
-    Nothing,
-    /// Paid, and the shop has said thank you: it must be paid.
+enum Expected {
+    Closed,
     Paid,
-    /// Cancelled.
     Cancelled,
-    /// The database went away in the middle: anything but pending will do.
-    Unclear,
+    /// A request's outcome is unknown, so the order may have any final status, or may not exist.
+    Unknown,
 }
 
-/// What was found in the end.
+type Expectations = HashMap<OrderId, Expected>;
+
+/// The outcome of a customer's request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Outcome {
+    Accepted,
+    Rejected,
+    /// A timeout or a database error: the transaction may have committed.
+    Unknown,
+}
+
+/// Totals and problems at the end of a scenario.
 #[derive(Debug, Default)]
+// RENAME: Report
 pub(crate) struct Books {
     pub(crate) orders: u64,
     pub(crate) closed: u64,
     pub(crate) paid: u64,
     pub(crate) cancelled: u64,
-    /// By the sweep.
+    /// Orders that the sweep closed.
     pub(crate) rescued: u64,
     /// Timers that have fired.
     pub(crate) timers: u64,
-    /// Different ones that were heard.
+    /// Distinct events received from RabbitMQ.
     pub(crate) events: u64,
-    /// Different ones that were delivered by webhooks.
+    /// Distinct events received as webhooks.
     pub(crate) delivered: u64,
-    /// Orders that are pending still.
+    /// Orders that are still pending.
     pub(crate) lost: u64,
-    /// From the deadline of an order to its close, at worst.
+    /// Longest time from an order's deadline to its close.
     pub(crate) late_max_s: f64,
-    /// What else is wrong.
-    pub(crate) wrong: Vec<String>,
+    /// Descriptions of all other problems.
+    pub(crate) problems: Vec<String>,
 }
 
 impl Books {
-    /// What is announced once each: an end of an order, and a timer that fires. No timer is armed twice.
-    pub(crate) fn facts(&self) -> u64 {
+    /// One event is expected per closed or paid order, and per fired timer. No timer is armed twice.
+    pub(crate) fn expected_events(&self) -> u64 {
         self.closed + self.paid + self.timers
     }
 
-    /// So many different events were delivered by webhooks.
-    pub(crate) fn deliver(&mut self, delivered: u64) {
+    /// Records the number of distinct webhook events, and a problem if it is not the expected one.
+    pub(crate) fn record_deliveries(&mut self, delivered: u64) {
         self.delivered = delivered;
-        if delivered != self.facts() {
-            self.wrong
-                .push(format!("{delivered} events delivered for {} facts", self.facts()));
+        if delivered != self.expected_events() {
+            self.problems.push(format!(
+                "{delivered} events delivered, expected {}",
+                self.expected_events()
+            ));
         }
     }
 
     pub(crate) fn verdict(&self) -> String {
-        match (self.lost, self.wrong.as_slice()) {
+        match (self.lost, self.problems.as_slice()) {
             (0, []) => "clean".to_owned(),
-            (lost, wrong) => format!("{lost} lost; {}", wrong.join("; ")),
+            (lost, problems) => format!("{lost} lost; {}", problems.join("; ")),
         }
     }
 }
@@ -77,34 +89,45 @@ impl Books {
 /// The flow of orders.
 pub(crate) struct Shop {
     stop: CancellationToken,
-    known: Arc<Mutex<HashMap<OrderId, Did>>>,
+    expectations: Arc<Mutex<Expectations>>,
     task: JoinHandle<()>,
 }
 
-/// Pieces on the shelf; more than are ever sold.
+/// Initial stock, more than any scenario sells.
 const STOCK: i64 = 1_000_000;
 
-/// How long an order may take to settle once nothing is broken any more.
+/// How long orders may take to settle after the last fault.
 const SETTLED_WITHIN: Duration = Duration::from_secs(120);
 
 const LISTENER: &str = "listener";
 
 impl Shop {
-    /// Opens: some forty orders a second, to be paid within two or three seconds.
+    /// Starts creating about forty orders per second, each due in two or three seconds.
     pub(crate) async fn open(world: &Arc<World>) -> Self {
-        world.stock("tea", STOCK).await;
-        listen(world).await;
-        let (stop, known) = (CancellationToken::new(), Arc::<Mutex<HashMap<OrderId, Did>>>::default());
-        let task = tokio::spawn(trade(Arc::clone(world), stop.clone(), Arc::clone(&known)));
-        Self { stop, known, task }
+        world.add_stock("tea", STOCK).await;
+        subscribe_to_events(world).await;
+
+        let stop = CancellationToken::new();
+        let expectations = Arc::default();
+        let task = tokio::spawn(generate_orders(
+            Arc::clone(world),
+            stop.clone(),
+            Arc::clone(&expectations),
+        ));
+        Self {
+            stop,
+            expectations,
+            task,
+        }
     }
 
-    /// How many orders there have been.
+    /// Returns the number of orders so far.
     pub(crate) fn orders(&self) -> usize {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner).len()
+        self.expectations.lock().len()
     }
 
-    /// Waits until so many more orders have come.
+    /// Waits for `count` more orders, or at most a minute.
+    // RENAME: wait_for_orders
     pub(crate) async fn goes_on(&self, count: usize) {
         let enough = self.orders() + count;
         let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
@@ -113,146 +136,177 @@ impl Shop {
         }
     }
 
-    /// Closes the shop, waits until every order is settled, and looks at the books.
+    /// Stops creating orders, waits until all are settled, and checks statuses, stock, timers and events.
     pub(crate) async fn close(self, world: &World) -> Books {
         self.stop.cancel();
         self.task.await.expect("the shop does not panic");
-        let known = std::mem::take(&mut *self.known.lock().unwrap_or_else(PoisonError::into_inner));
-        let deadline = tokio::time::Instant::now() + SETTLED_WITHIN;
-        let pending = "select count(*) from orders where status = 'pending'";
-        let unsent = "select count(*) from outbox";
-        let armed = "select count(*) from timers where state = 'armed'";
-        while (count(world, pending).await != Some(0)
-            || count(world, armed).await != Some(0)
-            || count(world, unsent).await != Some(0))
-            && tokio::time::Instant::now() < deadline
-        {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        let mut books = Books {
-            orders: known.len() as u64,
+        let expectations = std::mem::take(&mut *self.expectations.lock());
+        wait_until_settled(world).await;
+
+        let mut report = Books {
+            orders: expectations.len() as u64,
             ..Books::default()
         };
-        let rows: Vec<(String, String)> = sqlx::query_as("select id, status from orders")
-            .fetch_all(&world.pool)
-            .await
-            .expect("the orders");
-        let status: HashMap<&str, &str> = rows.iter().map(|(id, status)| (id.as_str(), status.as_str())).collect();
-        for (id, did) in &known {
-            let is = status.get(id.as_str()).copied();
-            let fits = match (did, is) {
-                (_, Some("pending")) => true,
-                (Did::Nothing, is) => is == Some("closed"),
-                (Did::Paid, is) => is == Some("paid"),
-                (Did::Cancelled, is) => is == Some("cancelled"),
-                // It may not even be there.
-                (Did::Unclear, _) => true,
-            };
-            if !fits {
-                books.wrong.push(format!("order {id}: {did:?}, but {is:?}"));
-            }
-        }
-        for (_, status) in &rows {
-            match status.as_str() {
-                "closed" => books.closed += 1,
-                "paid" => books.paid += 1,
-                "cancelled" => books.cancelled += 1,
-                _ => books.lost += 1,
-            }
-        }
-        books.late_max_s = sqlx::query_scalar(LATE_MAX)
+        check_statuses(world, &expectations, &mut report).await;
+        report.late_max_s = sqlx::query_scalar(LATE_MAX)
             .fetch_one(&world.pool)
             .await
             .expect("the lateness");
-        books.rescued = world
-            .number("select count(*) from order_log where actor = 'sweep'")
+        report.rescued = world
+            .query_i64("select count(*) from order_log where actor = 'sweep'")
             .await as u64;
-        let (available, reserved) = world.shelf("tea").await;
-        if (available, reserved) != (STOCK - books.paid as i64, books.lost as i64) {
-            books.wrong.push(format!("the stock is {available} and {reserved}"));
+
+        let tests::Stock { available, reserved } = world.stock_levels("tea").await;
+        if available != STOCK - report.paid as i64 || reserved != report.lost as i64 {
+            report.problems.push(format!("the stock is {available} and {reserved}"));
         }
-        if world.number(unsent).await != 0 {
-            books.wrong.push("the outbox is not empty".to_owned());
+        if world.query_i64(UNSENT).await != 0 {
+            report.problems.push("the outbox is not empty".to_owned());
         }
-        let audit = world.look_at_the_books().await;
+
+        let audit = world.audit_report().await;
         if !audit.clean {
-            books.wrong.push(format!(
-                "{:?}",
-                audit
-                    .checks
-                    .iter()
-                    .filter(|check| check.violations > 0)
-                    .collect::<Vec<_>>()
-            ));
+            let violated: Vec<_> = audit.checks.iter().filter(|check| check.violations > 0).collect();
+            report.problems.push(format!("{violated:?}"));
         }
-        books.timers = world.number("select count(*) from timers where state = 'fired'").await as u64;
-        if count(world, armed).await != Some(0) {
-            books.wrong.push("timers are armed still".to_owned());
+
+        report.timers = world
+            .query_i64("select count(*) from timers where state = 'fired'")
+            .await as u64;
+        if count(world, ARMED).await != Some(0) {
+            report.problems.push("timers are still armed".to_owned());
         }
-        let facts = books.facts();
-        books.events = heard(world, facts).await;
-        if books.events != facts {
-            books.wrong.push(format!("{} events for {facts} facts", books.events));
+
+        let expected_events = report.expected_events();
+        report.events = count_events(world, expected_events).await;
+        if report.events != expected_events {
+            report
+                .problems
+                .push(format!("{} events, expected {expected_events}", report.events));
         }
-        books
+
+        report
     }
 }
 
-/// Of the shop's own orders: neighbours have other SKUs.
+const PENDING: &str = "select count(*) from orders where status = 'pending'";
+const UNSENT: &str = "select count(*) from outbox";
+const ARMED: &str = "select count(*) from timers where state = 'armed'";
+
+/// Maximum lateness of this shop's orders. Neighbours use other SKUs.
 const LATE_MAX: &str = "select coalesce(max(extract(epoch from o.closed_at - o.payment_deadline)), 0)::float8
     from orders o join order_items i on i.order_id = o.id where o.status = 'closed' and i.sku_id = 'tea'";
+
+/// Returns without failing after `SETTLED_WITHIN`, so that the report can list the leftovers.
+async fn wait_until_settled(world: &World) {
+    let deadline = tokio::time::Instant::now() + SETTLED_WITHIN;
+
+    loop {
+        let is_settled = count(world, PENDING).await == Some(0)
+            && count(world, ARMED).await == Some(0)
+            && count(world, UNSENT).await == Some(0);
+        if is_settled || tokio::time::Instant::now() >= deadline {
+            return;
+        }
+
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+}
+
+/// Counts the orders by status, and records each unexpected status.
+async fn check_statuses(world: &World, expectations: &Expectations, report: &mut Books) {
+    let rows: Vec<(String, String)> = sqlx::query_as("select id, status from orders")
+        .fetch_all(&world.pool)
+        .await
+        .expect("the orders");
+    let statuses: HashMap<String, String> = rows.into_iter().collect();
+
+    for (id, expected) in expectations {
+        let status = statuses.get(id.as_str()).map(String::as_str);
+        let is_expected = match expected {
+            Expected::Closed => status == Some("closed"),
+            Expected::Paid => status == Some("paid"),
+            Expected::Cancelled => status == Some("cancelled"),
+            Expected::Unknown => true,
+        };
+
+        // Pending orders are counted as lost below.
+        if !is_expected && status != Some("pending") {
+            report
+                .problems
+                .push(format!("order {id}: expected {expected:?}, found {status:?}"));
+        }
+    }
+
+    for status in statuses.values() {
+        match status.as_str() {
+            "closed" => report.closed += 1,
+            "paid" => report.paid += 1,
+            "cancelled" => report.cancelled += 1,
+            _ => report.lost += 1,
+        }
+    }
+}
 
 async fn count(world: &World, query: &'static str) -> Option<i64> {
     sqlx::query_scalar(query).fetch_one(&world.pool).await.ok()
 }
 
-async fn trade(world: Arc<World>, stop: CancellationToken, known: Arc<Mutex<HashMap<OrderId, Did>>>) {
-    let note = |id: &OrderId, did| {
-        known
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(id.clone(), did)
+/// Creates orders until stopped. A third of them are paid, and a sixth cancelled.
+async fn generate_orders(world: Arc<World>, stop: CancellationToken, expectations: Arc<Mutex<Expectations>>) {
+    let expect = |id: &OrderId, expected| {
+        expectations.lock().insert(id.clone(), expected);
     };
-    let mut foreign = Publisher::new(world.broker(), "foreign", Duration::from_secs(1));
+    let mut publisher = Publisher::new(world.broker(), "foreign", Duration::from_secs(1));
     let lanes = Lanes::standard(&["2s".parse().expect("a lane"), "3s".parse().expect("a lane")]);
+
     for number in 0_u64.. {
         if stop.is_cancelled() {
             break;
         }
+
         let timeout = Duration::from_secs(2 + number % 2);
         let new = NewOrder {
             payment_timeout: timeout,
             ..world.new_order(&[("tea", 1)], timeout)
         };
         let id = new.id.clone();
-        let created = bounded(world.create(&new)).await;
-        note(
-            &id,
-            if created == Some(true) {
-                Did::Nothing
-            } else {
-                Did::Unclear
-            },
-        );
-        // With each a reminder, which one customer in seven does not want.
-        let _ = bounded(remind(&world, &id, number % 7 == 0)).await;
-        if created == Some(true) {
+        let is_created = outcome_of(world.create(&new)).await == Outcome::Accepted;
+        let expected = if is_created {
+            Expected::Closed
+        } else {
+            Expected::Unknown
+        };
+        expect(&id, expected);
+
+        // Each order gets a reminder timer, and every seventh timer is cancelled.
+        outcome_of(remind(&world, &id, number % 7 == 0)).await;
+
+        if is_created {
             match number % 6 {
-                0 | 1 => note_outcome(bounded(world.pay(&id, None)).await, &id, Did::Paid, &note),
-                2 => note_outcome(bounded(world.cancel(&id)).await, &id, Did::Cancelled, &note),
-                // Somebody else publishes it as well, twice.
+                0 | 1 => {
+                    let outcome = outcome_of(world.pay(&id, None)).await;
+                    expect(&id, expected_after(outcome, Expected::Paid));
+                }
+                2 => {
+                    let outcome = outcome_of(world.cancel(&id)).await;
+                    expect(&id, expected_after(outcome, Expected::Cancelled));
+                }
+                // A foreign publisher sends two duplicates of the timeout.
                 3 if number % 4 == 3 => {
                     let hop = lanes.choose(timeout);
                     let message =
                         OutgoingMessage::bare_timeout(order::TimeoutKind::Payment, &id, hop, order::Shard::FIRST);
-                    let _ = foreign.publish(&[message.clone(), message]).await;
+                    let _ = publisher.publish(&[message.clone(), message]).await;
                 }
                 _ => {}
             }
         }
+
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    foreign.close().await;
+
+    publisher.close().await;
 }
 
 async fn remind(world: &World, id: &OrderId, is_unwanted: bool) -> Result<(), OrderError> {
@@ -265,68 +319,71 @@ async fn remind(world: &World, id: &OrderId, is_unwanted: bool) -> Result<(), Or
     Ok(())
 }
 
-/// Whether it was done; `None`: nobody knows.
-async fn bounded<T>(deed: impl Future<Output = Result<T, OrderError>>) -> Option<bool> {
-    match tokio::time::timeout(Duration::from_secs(5), deed).await {
-        Ok(Ok(_)) => Some(true),
-        Err(_) | Ok(Err(OrderError::Database(_))) => None,
-        Ok(Err(_)) => Some(false),
+async fn outcome_of<T>(request: impl Future<Output = Result<T, OrderError>>) -> Outcome {
+    match tokio::time::timeout(Duration::from_secs(5), request).await {
+        Ok(Ok(_)) => Outcome::Accepted,
+        Err(_) | Ok(Err(OrderError::Database(_))) => Outcome::Unknown,
+        Ok(Err(_)) => Outcome::Rejected,
     }
 }
 
-fn note_outcome(done: Option<bool>, id: &OrderId, did: Did, note: &impl Fn(&OrderId, Did) -> Option<Did>) {
-    match done {
-        Some(true) => note(id, did),
-        // Too late, most likely: then it must close.
-        Some(false) => note(id, Did::Nothing),
-        None => note(id, Did::Unclear),
-    };
+fn expected_after(outcome: Outcome, if_accepted: Expected) -> Expected {
+    match outcome {
+        Outcome::Accepted => if_accepted,
+        // The request most likely came after the deadline.
+        Outcome::Rejected => Expected::Closed,
+        Outcome::Unknown => Expected::Unknown,
+    }
 }
 
 /// Declares and binds a queue for all events, as a subscriber does each time that it connects.
-pub(crate) async fn listen(world: &World) {
-    let foreign = world.foreign().await;
+pub(crate) async fn subscribe_to_events(world: &World) {
+    let amqp = world.amqp_client().await;
     let mut arguments = FieldTable::default();
     arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
     let options = QueueDeclareOptions {
         durable: true,
         ..QueueDeclareOptions::default()
     };
-    foreign
-        .channel
+
+    amqp.channel
         .queue_declare(LISTENER.into(), options, arguments)
         .await
         .expect("the listener's queue");
-    let exchange = "overdue.events".into();
-    let bound = foreign.channel.queue_bind(
-        LISTENER.into(),
-        exchange,
-        "#".into(),
-        QueueBindOptions::default(),
-        FieldTable::default(),
-    );
-    bound.await.expect("bound");
+
+    amqp.channel
+        .queue_bind(
+            LISTENER.into(),
+            "overdue.events".into(),
+            "#".into(),
+            QueueBindOptions::default(),
+            FieldTable::default(),
+        )
+        .await
+        .expect("the binding");
 }
 
-/// How many different events there are in the queue.
-async fn heard(world: &World, wanted: u64) -> u64 {
-    let foreign = world.foreign().await;
+/// Drains the listener's queue and counts distinct events. Waits up to 30 s for the expected number.
+async fn count_events(world: &World, expected: u64) -> u64 {
+    let amqp = world.amqp_client().await;
     let mut ids = std::collections::HashSet::new();
     let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
+
     while tokio::time::Instant::now() < deadline {
-        let got = foreign
+        let message = amqp
             .channel
             .basic_get(LISTENER.into(), BasicGetOptions { no_ack: true })
             .await
             .expect("basic.get");
-        match got {
+        match message {
             Some(message) => {
                 let event: Value = serde_json::from_slice(&message.delivery.data).expect("an event");
                 ids.insert(event["id"].to_string());
             }
-            None if ids.len() as u64 >= wanted => break,
+            None if ids.len() as u64 >= expected => break,
             None => tokio::time::sleep(Duration::from_millis(50)).await,
         }
     }
+
     ids.len() as u64
 }

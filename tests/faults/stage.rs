@@ -1,4 +1,4 @@
-//! Where the faults happen: roles as processes of their own, a network between them and the servers, and the servers.
+//! The system under test: two processes per role, which reach the servers through proxies that can inject faults.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,8 +12,8 @@ use crate::webhooks::Listener;
 pub(crate) struct Stage {
     pub(crate) world: Arc<World>,
     pub(crate) shop: Shop,
-    /// Relays, workers, sweeps and webhooks, in this order: two of each.
-    cast: Vec<(&'static str, Option<Process>)>,
+    /// One entry per entry of `ROLES`; `None` while that process is down.
+    processes: [Option<Process>; ROLES.len()],
     /// Between the roles and the broker.
     pub(crate) to_broker: Proxy,
     /// Between the roles and the database.
@@ -26,47 +26,58 @@ pub(crate) const ROLES: [&str; 8] = [
     "relay", "relay", "worker", "worker", "sweep", "sweep", "webhooks", "webhooks",
 ];
 
+// Indexes into `ROLES`.
+pub(crate) const RELAYS: [usize; 2] = [0, 1];
+pub(crate) const WORKERS: [usize; 2] = [2, 3];
+const SWEEPS: [usize; 2] = [4, 5];
+pub(crate) const WEBHOOKS: [usize; 2] = [6, 7];
+
 impl Stage {
+    // RENAME: new
     pub(crate) async fn set() -> Self {
         Self::set_with(&[]).await
     }
 
-    /// With these settings for the roles besides.
+    /// Starts the system with additional variables for the roles.
+    // RENAME: with_environment
     pub(crate) async fn set_with(environment: &[(&str, &str)]) -> Self {
         Self::set_at("", environment).await
     }
 
-    /// With the roles at this broker, if it is said (the virtual host is that of the world).
+    /// Starts the system with the roles connected to the port of `amqp_url`, or to the default broker if it is empty.
+    // RENAME: with_broker
     pub(crate) async fn set_at(amqp_url: &str, environment: &[(&str, &str)]) -> Self {
         let world = Arc::new(World::with_timeouts(&["2s", "3s"]).await);
         let mut target: Url = world.amqp_url.parse().expect("a URL");
         if let Ok(url) = amqp_url.parse::<Url>() {
             target.set_port(url.port()).expect("a port");
         }
-        let (to_broker, amqp_url) = between(target.as_str()).await;
-        let (to_database, database_url) = between(&world.database_url).await;
+        let (to_broker, amqp_url) = start_proxy(target.as_str()).await;
+        let (to_database, database_url) = start_proxy(&world.database_url).await;
+
         let listener = Listener::open(&world).await;
-        let mut all = vec![
+        let mut variables = vec![
             ("OVERDUE_AMQP_URL".to_owned(), amqp_url),
             ("OVERDUE_DATABASE_URL".to_owned(), database_url),
             ("OVERDUE_WEBHOOKS".to_owned(), listener.file().to_owned()),
         ];
-        all.extend(
+        variables.extend(
             environment
                 .iter()
                 .map(|(name, value)| ((*name).to_owned(), (*value).to_owned())),
         );
+
         let shop = Shop::open(&world).await;
-        let cast = ROLES.map(|role| (role, None)).into();
         let mut stage = Self {
             world,
             shop,
-            cast,
+            processes: Default::default(),
             to_broker,
             to_database,
-            environment: all,
+            environment: variables,
             listener,
         };
+
         for index in 0..ROLES.len() {
             stage.start(index).await;
         }
@@ -74,9 +85,9 @@ impl Stage {
         stage
     }
 
-    /// Starts one of the cast.
+    /// Starts the process with this index in `ROLES`.
     pub(crate) async fn start(&mut self, index: usize) {
-        let (role, process) = &mut self.cast[index];
+        let role = ROLES[index];
         let arguments = [
             "run",
             "--only",
@@ -92,64 +103,71 @@ impl Stage {
         ];
         let mut command = self.world.command(&arguments);
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
+
         let started = self.world.start_command(command);
-        started.says("running").await;
-        *process = Some(started);
+        started.wait_for_log("running").await;
+        self.processes[index] = Some(started);
     }
 
-    /// Ends one of the cast by SIGKILL, if it runs.
+    /// Sends SIGKILL to the process with this index, if it is running.
     pub(crate) async fn kill(&mut self, index: usize) {
-        if let Some(process) = self.cast[index].1.take() {
+        if let Some(process) = self.processes[index].take() {
             process.kill().await;
         }
     }
 
-    /// Which of the sweeps sweeps.
+    /// Returns the index of the sweep leader.
     pub(crate) fn leader(&self) -> Option<usize> {
-        (0..self.cast.len()).find(|index| {
-            let (role, process) = &self.cast[*index];
-            *role == "sweep"
-                && process
-                    .as_ref()
-                    .is_some_and(|process| process.log_text().contains("sweeping as the leader"))
+        SWEEPS.into_iter().find(|index| {
+            self.processes[*index]
+                .as_ref()
+                .is_some_and(|process| process.log_text().contains("sweeping as the leader"))
         })
     }
 
-    /// Ends what is left by SIGKILL, closes the shop and looks at the books. Roles that have died by themselves count as
-    /// wrong.
+    /// Restarts killed processes, lets all orders settle, and shuts down. An unexpected exit or a panic is a problem.
+    // RENAME: finish
     pub(crate) async fn end(mut self) -> Books {
-        for index in 0..self.cast.len() {
-            if self.cast[index].1.is_none() {
+        for index in 0..ROLES.len() {
+            if self.processes[index].is_none() {
                 self.start(index).await;
             }
         }
-        let mut books = self.shop.close(&self.world).await;
-        books.deliver(self.listener.taken(books.facts()).await);
-        for (role, process) in self.cast {
+
+        let mut report = self.shop.close(&self.world).await;
+        let delivered = self.listener.wait_for_events(report.expected_events()).await;
+        report.record_deliveries(delivered);
+
+        for (role, process) in ROLES.into_iter().zip(self.processes) {
             let Some(mut process) = process else { continue };
-            if process.has_ended() {
-                books
-                    .wrong
+            if process.has_exited() {
+                report
+                    .problems
                     .push(format!("a {role} ended by itself: {}", process.log_text()));
             }
             if process.log_text().contains("panicked") {
-                books.wrong.push(format!("a {role} panicked: {}", process.log_text()));
+                report
+                    .problems
+                    .push(format!("a {role} panicked: {}", process.log_text()));
             }
             process.kill().await;
         }
+
         if let Ok(world) = Arc::try_unwrap(self.world) {
             world.close().await;
         }
-        books
+        report
     }
 }
 
-async fn between(url: &str) -> (Proxy, String) {
+/// Returns a proxy for the server at `url`, and the URL that leads through it.
+async fn start_proxy(url: &str) -> (Proxy, String) {
     let mut url = url.to_owned();
-    (Proxy::before(&mut url).await, url)
+    (Proxy::intercept(&mut url).await, url)
 }
 
-/// Waits, since a fault is to last for a while.
+/// Sleeps for the duration of a fault.
+// RENAME: sleep_secs
 pub(crate) async fn lasts(seconds: f64) {
     tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
 }

@@ -1,45 +1,50 @@
-//! A service that is told of everything by webhooks, and is not always well.
+//! A webhook endpoint that subscribes to all events and fails some deliveries.
 
 use std::collections::HashSet;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tests::{Receiver, Reply, World};
 
-/// The service, and the file that names it.
+/// The endpoint and its configuration file.
 pub(crate) struct Listener {
-    /// Events, by their IDs, that it has said it has.
-    taken: Arc<Mutex<HashSet<String>>>,
+    /// IDs of the events that it has accepted.
+    accepted: Arc<Mutex<HashSet<String>>>,
     file: PathBuf,
     _receiver: Receiver,
 }
 
-/// How long the last deliveries may take once nothing is broken any more. What the service has refused comes again after some
-/// seconds.
+/// How long deliveries may take after the last fault, including the retries of rejected events.
 const DELIVERED_WITHIN: Duration = Duration::from_secs(120);
 
 impl Listener {
-    /// Listens, and has its queue declared.
+    /// Starts the endpoint and declares its queue.
     pub(crate) async fn open(world: &World) -> Self {
-        let (receiver, taken) = (Receiver::start().await, Arc::<Mutex<HashSet<String>>>::default());
-        let shared = Arc::clone(&taken);
-        let refused = Mutex::new(HashSet::new());
-        receiver.answers(move |received| {
+        let receiver = Receiver::start().await;
+        let accepted = Arc::<Mutex<HashSet<String>>>::default();
+
+        let shared = Arc::clone(&accepted);
+        let rejected = Mutex::new(HashSet::new());
+        receiver.respond_with(move |received| {
             let id = received.event()["id"].to_string();
-            let mut taken = shared.lock().unwrap_or_else(PoisonError::into_inner);
-            let mut refused = refused.lock().unwrap_or_else(PoisonError::into_inner);
-            // One in twenty is not taken at first; not twice, since the third attempt is made after minutes.
-            if !taken.contains(&id) && refused.len() <= taken.len() / 20 && refused.insert(id.clone()) {
-                return if refused.len().is_multiple_of(3) {
-                    Reply::HangsUp
+            let mut accepted = shared.lock();
+            let mut rejected = rejected.lock();
+
+            // Reject one event in twenty, but only once, because a third attempt would come minutes later.
+            if !accepted.contains(&id) && rejected.len() <= accepted.len() / 20 && rejected.insert(id.clone()) {
+                return if rejected.len().is_multiple_of(3) {
+                    Reply::Disconnect
                 } else {
                     Reply::status(503)
                 };
             }
-            taken.insert(id);
+
+            accepted.insert(id);
             Reply::status(204)
         });
+
         let text = format!(
             "[[endpoint]]\nname = \"listener\"\nurl = \"{}\"\ntypes = [\"#\"]\nallow_private = true\n\
              keys = [\"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"]\n",
@@ -48,14 +53,15 @@ impl Listener {
         let file = std::env::temp_dir().join(format!("overdue-{}-endpoints.toml", world.vhost));
         std::fs::write(&file, text).expect("the file is written");
         let listener = Self {
-            taken,
+            accepted,
             file,
             _receiver: receiver,
         };
-        let declared = world
-            .overdue(&["topology", "declare", "--webhooks", listener.file()])
+
+        let output = world
+            .run_cli(&["topology", "declare", "--webhooks", listener.file()])
             .await;
-        assert!(declared.status.success(), "{declared:?}");
+        assert!(output.status.success(), "{output:?}");
         listener
     }
 
@@ -64,11 +70,12 @@ impl Listener {
         self.file.to_str().expect("a path")
     }
 
-    /// How many different events it has been sent, once they are as many as there are facts, or none comes any more.
-    pub(crate) async fn taken(&self, facts: u64) -> u64 {
-        let count = || self.taken.lock().unwrap_or_else(PoisonError::into_inner).len() as u64;
+    /// Returns the number of distinct accepted events, once it reaches `expected` or the time is up.
+    pub(crate) async fn wait_for_events(&self, expected: u64) -> u64 {
+        let count = || self.accepted.lock().len() as u64;
         let deadline = tokio::time::Instant::now() + DELIVERED_WITHIN;
-        while count() < facts && tokio::time::Instant::now() < deadline {
+
+        while count() < expected && tokio::time::Instant::now() < deadline {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         count()

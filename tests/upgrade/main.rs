@@ -1,5 +1,5 @@
-//! An upgrade, and the way back: the version before and this one side by side, with orders flowing. `make test-upgrade` builds the
-//! version before, and says which one it is.
+//! Upgrade and rollback: the previous and the current version run side by side while orders flow.
+//! `make test-upgrade` builds the previous version.
 
 mod broker;
 mod payments;
@@ -17,139 +17,173 @@ struct Version {
 }
 
 impl Version {
-    /// A command as this version has it, set up for this world.
+    fn previous() -> Self {
+        Self {
+            name: "the previous version",
+            program: env("OVERDUE_TEST_VERSION_BEFORE").into(),
+        }
+    }
+
+    fn current() -> Self {
+        Self {
+            name: "the current version",
+            program: tests::binary(),
+        }
+    }
+
+    /// Returns a command that runs this version with the world's settings.
     fn command(&self, world: &World, arguments: &[&str]) -> Command {
         let prepared = world.command(arguments);
         let mut command = Command::new(&self.program);
         command.args(arguments).kill_on_drop(true);
+
         for (name, value) in prepared.as_std().get_envs() {
             match value {
                 Some(value) => command.env(name, value),
                 None => command.env_remove(name),
             };
         }
+
         command
     }
 
-    async fn does(&self, world: &World, arguments: &[&str]) {
+    async fn run(&self, world: &World, arguments: &[&str]) {
         let output = self.command(world, arguments).output().await.expect("the program runs");
-        let said = [output.stdout, output.stderr]
+        let text = [output.stdout, output.stderr]
             .map(|text| String::from_utf8_lossy(&text).into_owned())
             .concat();
-        assert!(output.status.success(), "{} {arguments:?}: {said}", self.name);
+        assert!(output.status.success(), "{} {arguments:?}: {text}", self.name);
     }
 
-    async fn starts(&self, world: &World) -> Process {
+    async fn start(&self, world: &World) -> Process {
         let arguments = ["run", "--sweep-every", "1s", "--sweep-grace", "5s"];
         let mut command = self.command(world, &arguments);
-        // The version before ignores this, and must not park the reminders of this one.
+        // The previous version ignores this, and must not park the current version's reminders.
         command.env("OVERDUE_REMIND_BEFORE", "1s");
+
         let process = world.start_command(command);
-        process.says("running").await;
+        process.wait_for_log("running").await;
         process
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_versions_work_side_by_side_and_either_may_be_the_last() {
-    let before = Version {
-        name: "the version before",
-        program: env("OVERDUE_TEST_VERSION_BEFORE").into(),
-    };
-    let this = Version {
-        name: "this version",
-        program: tests::binary(),
-    };
-    let world = World::bare(&["2s"]).await;
+async fn two_versions_close_orders_through_upgrade_and_rollback() {
+    let previous = Version::previous();
+    let current = Version::current();
+
+    let world = World::without_topology(&["2s"]).await;
     world.execute("drop schema public cascade; create schema public").await;
-    before.does(&world, &["migrate"]).await;
-    before.does(&world, &["topology", "declare"]).await;
-    world.stock("tea", 100_000).await;
-    let shop = Shop::at(&world.database_url);
-    let customers = Customers::come(&shop, "c");
-    let mut begun = Instant::now();
-    let mut step = async |what: &str| {
-        shop.closes(100).await;
-        println!("{what:75} 100 orders closed in {:.1} s", begun.elapsed().as_secs_f64());
-        begun = Instant::now();
+    previous.run(&world, &["migrate"]).await;
+    previous.run(&world, &["topology", "declare"]).await;
+
+    world.add_stock("tea", 100_000).await;
+    let shop = Shop::connect(&world.database_url);
+    let customers = Customers::start(&shop, "c");
+
+    let mut step_start = Instant::now();
+    let mut assert_orders_close = async |label: &str| {
+        shop.wait_for_more_closes(100).await;
+        println!(
+            "{label:75} 100 orders closed in {:.1} s",
+            step_start.elapsed().as_secs_f64()
+        );
+        step_start = Instant::now();
     };
-    let old = [before.starts(&world).await, before.starts(&world).await];
-    step("the version before, alone").await;
+
+    let old = [previous.start(&world).await, previous.start(&world).await];
+    assert_orders_close("the previous version, alone").await;
 
     for arguments in [&["migrate"][..], &["topology", "declare"]] {
-        this.does(&world, arguments).await;
+        current.run(&world, arguments).await;
     }
-    step("schema and topology are new").await;
-    // A node is drained, or runs out of memory: the old version starts on what is new.
+    assert_orders_close("schema and topology are new").await;
+
+    // An old process may restart on the new schema, for example when its node is drained.
     let [killed, old] = old;
     killed.kill().await;
-    let restarted = before.starts(&world).await;
-    step("an old process was killed and started again").await;
-    let new = this.starts(&world).await;
-    step("both versions").await;
+    let restarted = previous.start(&world).await;
+    assert_orders_close("an old process was killed and started again").await;
+
+    let new = current.start(&world).await;
+    assert_orders_close("both versions").await;
+
     for process in [old, restarted] {
         process.stop().await;
     }
-    step("this version, alone").await;
+    assert_orders_close("the current version, alone").await;
 
-    // And back: what the new version has sent and written is there for the old one.
-    before.does(&world, &["migrate"]).await;
-    before.does(&world, &["topology", "declare"]).await;
-    let old = before.starts(&world).await;
-    step("rolled back: both versions").await;
+    // Roll back: the previous version must handle the current version's messages and rows.
+    previous.run(&world, &["migrate"]).await;
+    previous.run(&world, &["topology", "declare"]).await;
+    let old = previous.start(&world).await;
+    assert_orders_close("rolled back: both versions").await;
     new.stop().await;
-    step("rolled back: the version before, alone").await;
+    assert_orders_close("rolled back: the previous version, alone").await;
 
-    let orders = customers.leave().await;
-    shop.is_quiet().await;
-    let known = shop.statuses().await;
+    let orders = customers.stop().await;
+    shop.wait_until_idle().await;
+    let statuses = shop.statuses().await;
     assert!(
-        orders.iter().all(|id| known[id.as_str()] == "closed"),
+        orders.iter().all(|id| statuses[id.as_str()] == "closed"),
         "every order closed"
     );
-    before.does(&world, &["audit"]).await;
-    this.does(&world, &["audit"]).await;
-    assert_eq!(world.number("select count(*) from parked").await, 0);
+
+    previous.run(&world, &["audit"]).await;
+    current.run(&world, &["audit"]).await;
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
     let reminded = "select count(*) from order_trail where step = 'announced' and detail like '%order.expiring%'";
-    assert!(world.number(reminded).await > 0, "no reminder was published");
+    assert!(world.query_i64(reminded).await > 0, "no reminder was published");
+
     println!(
-        "{} orders, all closed once; both versions find the books clean",
+        "{} orders, all closed once; the audits of both versions pass",
         orders.len()
     );
+
     old.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_two_versions_the_one_before_closes_nothing_during_a_watch() {
-    let before = Version {
-        name: "the version before",
-        program: env("OVERDUE_TEST_VERSION_BEFORE").into(),
-    };
+async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
+    let previous = Version::previous();
     let world = World::new().await;
-    world.stock("tea", 10).await;
-    let old = before.starts(&world).await;
+    world.add_stock("tea", 10).await;
+    let old = previous.start(&world).await;
     eventually("it has a heartbeat", async || {
-        world.number("select count(*) from processes").await == 1
+        world.query_i64("select count(*) from processes").await == 1
     })
     .await;
+
     assert_eq!(
-        world.overdue(&["run", "--watch"]).await.status.code(),
+        world.run_cli(&["run", "--watch"]).await.status.code(),
         Some(2),
-        "no watch begins beside it"
+        "a watch must not start while a live process runs"
     );
 
     // The old process misses the switch, as if it had been cut off.
     world.execute("select overdue_begin_watch()").await;
     let order = world.overdue_order("tea").await;
-    world.foreign().await.due_now(order.id.as_str().as_bytes()).await;
-    old.says("only watches").await;
+    world
+        .amqp_client()
+        .await
+        .publish_due(order.id.as_str().as_bytes())
+        .await;
+    old.wait_for_log("only watches").await;
     drop(old);
-    assert_eq!(
-        (world.status(&order.id).await.as_str(), world.shelf("tea").await),
-        ("pending", (9, 1))
-    );
-    let output_of = async |arguments: &[&str]| before.command(&world, arguments).output().await.expect("it runs");
+
+    assert_eq!(world.status(&order.id).await, "pending");
+    let tests::Stock { available, reserved } = world.stock_levels("tea").await;
+    assert_eq!(available, 9);
+    assert_eq!(reserved, 1);
+
+    let output_of = async |arguments: &[&str]| {
+        previous
+            .command(&world, arguments)
+            .output()
+            .await
+            .expect("the process runs")
+    };
     let cancelled = output_of(&["order", "cancel", order.id.as_str()]).await;
     if output_of(&["watch", "--help"]).await.status.success() {
         assert!(
@@ -163,17 +197,18 @@ async fn of_two_versions_the_one_before_closes_nothing_during_a_watch() {
         }
     }
 
-    // Alone and without --watch, it would end a watch that no operator has stored.
-    assert!(world.overdue(&["watch", "start"]).await.status.success());
+    // An old process without --watch must not end a watch that an operator has started.
+    assert!(world.run_cli(&["watch", "start"]).await.status.success());
     if !output_of(&["go-live", "--help"]).await.status.success() {
         world.execute("delete from processes").await;
         assert!(!output_of(&["run"]).await.status.success());
     }
-    assert_eq!(world.number("select count(ended_at) from watch_mode").await, 0);
+    assert_eq!(world.query_i64("select count(ended_at) from watch_mode").await, 0);
 
-    assert!(world.overdue(&["go-live", "--force"]).await.status.success());
-    let old = before.starts(&world).await;
-    world.becomes(&order.id, "closed").await;
+    assert!(world.run_cli(&["go-live", "--force"]).await.status.success());
+    let old = previous.start(&world).await;
+    world.wait_for_status(&order.id, "closed").await;
+
     old.stop().await;
     world.close().await;
 }

@@ -1,12 +1,12 @@
-//! Payments that the version before decides, on the old schema and on the new one.
+//! The previous version processes payments, first on the old schema and then on the new one.
 
 use gateway_sim::Simulator;
-use tests::{World, env, eventually, simulator, wechat_environment};
+use tests::{World, eventually, simulator, wechat_environment};
 
 use crate::Version;
 
 /// Creates a late payment, a payment of a wrong amount and one that is on time.
-async fn pay_three(world: &World, simulator: &Simulator, prefix: &str) {
+async fn process_three_payments(world: &World, simulator: &Simulator, prefix: &str) {
     for (name, status, paid_minor) in [
         ("late", "cancelled", 1999),
         ("wrong", "pending", 1),
@@ -26,57 +26,61 @@ async fn pay_three(world: &World, simulator: &Simulator, prefix: &str) {
     }
 
     let decided = format!(
-        "select (select count(*) from refunds where order_id like '{prefix}%' and state in ('succeeded', 'needs_person'))
+        "select (select count(*) from refunds
+                 where order_id like '{prefix}%' and state in ('succeeded', 'needs_person'))
               + (select count(*) from orders where id like '{prefix}%' and status = 'paid')"
     );
-    eventually("all three are decided", async || world.number(&decided).await == 3).await;
+    eventually("all three are decided", async || world.query_i64(&decided).await == 3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_versions_agree_about_payments() {
-    let before = Version {
-        name: "the version before",
-        program: env("OVERDUE_TEST_VERSION_BEFORE").into(),
-    };
-    let this = Version {
-        name: "this version",
-        program: tests::binary(),
-    };
-    let (world, simulator) = (World::bare(&["2s"]).await, simulator().await);
+    let previous = Version::previous();
+    let current = Version::current();
+    let world = World::without_topology(&["2s"]).await;
+    let simulator = simulator().await;
+
     world.execute("drop schema public cascade; create schema public").await;
-    before.does(&world, &["migrate"]).await;
-    before.does(&world, &["topology", "declare"]).await;
-    let mut command = before.command(&world, &["run"]);
+    previous.run(&world, &["migrate"]).await;
+    previous.run(&world, &["topology", "declare"]).await;
+
+    let mut command = previous.command(&world, &["run"]);
     command.envs(wechat_environment(&simulator));
     let old = world.start_command(command);
-    old.says("running").await;
+    old.wait_for_log("running").await;
 
-    pay_three(&world, &simulator, "before").await;
-    this.does(&world, &["migrate"]).await;
-    pay_three(&world, &simulator, "during").await;
+    process_three_payments(&world, &simulator, "before").await;
+    current.run(&world, &["migrate"]).await;
+    process_three_payments(&world, &simulator, "during").await;
     assert_eq!(
         world
-            .number("select count(*) from refunds where cause in ('late', 'wrong_amount')")
+            .query_i64("select count(*) from refunds where cause in ('late', 'wrong_amount')")
             .await,
         4
     );
 
-    this.does(
-        &world,
-        &["order", "return-payment", "before-wrong", "--reason", "too little"],
-    )
-    .await;
+    current
+        .run(
+            &world,
+            &["order", "return-payment", "before-wrong", "--reason", "too little"],
+        )
+        .await;
     let refunded = "select count(*) from refunds where kind = 'refund' and state = 'succeeded'";
-    eventually("the old process refunds it", async || world.number(refunded).await == 3).await;
+    eventually("the old process refunds it", async || {
+        world.query_i64(refunded).await == 3
+    })
+    .await;
 
-    let balance = world.look_at_the_books().await.balances.remove(0);
-    let sums = [
-        balance.applied_minor,
+    let balance = world.audit_report().await.balances.remove(0);
+    assert_eq!(balance.applied_minor, 2 * 1999, "both timely payments");
+    assert_eq!(
         balance.refunded_minor,
-        balance.operator_minor,
-        balance.remainder_minor,
-    ];
-    assert_eq!(sums, [3998, 3999, 1, 0]);
+        2 * 1999 + 1,
+        "both late payments and one underpayment"
+    );
+    assert_eq!(balance.operator_minor, 1, "the other underpayment");
+    assert_eq!(balance.remainder_minor, 0);
+
     old.stop().await;
     world.close().await;
 }
