@@ -27,7 +27,7 @@ pub(crate) async fn admit(
     next: Next,
 ) -> Response {
     let Some(token) = &service.token else {
-        return match why_not_local(request.headers()) {
+        return match non_local_reason(request.headers()) {
             None => next.run(request).await,
             Some(detail) => Problem::new(ProblemKind::ForeignOrigin, detail).into_response(),
         };
@@ -36,7 +36,7 @@ pub(crate) async fn admit(
     let Some(authorization) = request.headers().get(AUTHORIZATION) else {
         return Problem::new(ProblemKind::Unauthorized, TOKEN_REQUIRED).into_response();
     };
-    let presented = bearer(authorization.as_bytes()).unwrap_or_default();
+    let presented = bearer_token(authorization.as_bytes()).unwrap_or_default();
 
     let peer = request
         .extensions()
@@ -61,13 +61,14 @@ pub(crate) async fn admit(
 /// Returns the reason why a request does not come from a program on this machine. A browser on this machine can send
 /// requests for any web page. Such a request is recognised by its `Host`, which is not a local name, or by `Origin` and
 /// `Sec-Fetch-Site`, which show that the page belongs to another site.
-fn why_not_local(headers: &HeaderMap) -> Option<String> {
-    let text = |name: &str| {
+fn non_local_reason(headers: &HeaderMap) -> Option<String> {
+    let header = |name: &str| {
         headers
             .get(name)
             .map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned())
     };
-    let host = text("host").unwrap_or_default();
+
+    let host = header("host").unwrap_or_default();
     if !is_loopback(&host) {
         let host: String = host.chars().take(100).collect();
         return Some(format!(
@@ -75,11 +76,19 @@ fn why_not_local(headers: &HeaderMap) -> Option<String> {
              use 127.0.0.1, localhost or [::1]"
         ));
     }
-    let other_origin = text("origin").filter(|origin| origin.split_once("://").is_none_or(|(_, from)| from != host));
-    let is_cross_site = text("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none");
-    (other_origin.is_some() || is_cross_site).then(|| {
-        "without a token (OVERDUE_API_TOKEN) Overdue rejects requests from web pages of other sites".to_owned()
-    })
+
+    let is_other_origin = header("origin").is_some_and(|origin| {
+        origin
+            .split_once("://")
+            .is_none_or(|(_, origin_host)| origin_host != host)
+    });
+    let is_cross_site = header("sec-fetch-site").is_some_and(|site| site != "same-origin" && site != "none");
+    if is_other_origin || is_cross_site {
+        let reason = "without a token (OVERDUE_API_TOKEN) Overdue rejects requests from web pages of other sites";
+        return Some(reason.to_owned());
+    }
+
+    None
 }
 
 fn is_loopback(host: &str) -> bool {
@@ -91,13 +100,16 @@ fn is_loopback(host: &str) -> bool {
         .strip_prefix('[')
         .and_then(|name| name.strip_suffix(']'))
         .unwrap_or(name);
+
     name.eq_ignore_ascii_case("localhost") || address.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 /// Returns the token in the value of an `Authorization` header, or `None` if its scheme is not `Bearer`.
-fn bearer(value: &[u8]) -> Option<&[u8]> {
-    let (scheme, token) = value.split_at_checked(7)?;
-    scheme.eq_ignore_ascii_case(b"bearer ").then(|| token.trim_ascii())
+fn bearer_token(value: &[u8]) -> Option<&[u8]> {
+    const PREFIX: &[u8] = b"bearer ";
+
+    let (scheme, token) = value.split_at_checked(PREFIX.len())?;
+    scheme.eq_ignore_ascii_case(PREFIX).then(|| token.trim_ascii())
 }
 
 #[cfg(test)]
@@ -108,20 +120,21 @@ mod tests {
 
     #[test]
     fn a_bearer_token_is_found_in_its_header() {
-        assert_eq!(bearer(b"Bearer  abc"), Some(&b"abc"[..]));
-        assert_eq!(bearer(b"bearer abc"), Some(&b"abc"[..]));
-        assert_eq!(bearer(b"Basic abc"), None);
+        assert_eq!(bearer_token(b"Bearer  abc"), Some(&b"abc"[..]));
+        assert_eq!(bearer_token(b"bearer abc"), Some(&b"abc"[..]));
+        assert_eq!(bearer_token(b"Basic abc"), None);
+    }
+
+    fn headers(pairs: &[(&'static str, &'static str)]) -> HeaderMap {
+        pairs
+            .iter()
+            .map(|(name, value)| (name.parse().unwrap(), HeaderValue::from_static(value)))
+            .collect()
     }
 
     #[test]
-    fn without_a_token_only_programs_of_this_machine_are_served() {
-        let headers = |pairs: &[(&'static str, &'static str)]| -> HeaderMap {
-            pairs
-                .iter()
-                .map(|(name, value)| (name.parse().unwrap(), HeaderValue::from_static(value)))
-                .collect()
-        };
-        for ours in [
+    fn requests_from_local_programs_are_accepted() {
+        for local in [
             &[("host", "127.0.0.1:8080")][..],
             &[("host", "LOCALHOST")],
             &[("host", "[::1]:8080")],
@@ -133,9 +146,13 @@ mod tests {
                 ("origin", "http://127.9.9.9:1"),
             ],
         ] {
-            assert_eq!(why_not_local(&headers(ours)), None, "{ours:?}");
+            assert_eq!(non_local_reason(&headers(local)), None, "{local:?}");
         }
-        for theirs in [
+    }
+
+    #[test]
+    fn requests_with_a_foreign_host_or_origin_are_rejected() {
+        for foreign in [
             &[][..],
             &[("host", "shop.example")],
             &[("host", "127.0.0.1.shop.example:8080")],
@@ -144,7 +161,7 @@ mod tests {
             &[("host", "localhost"), ("origin", "null")],
             &[("host", "localhost"), ("sec-fetch-site", "cross-site")],
         ] {
-            assert!(why_not_local(&headers(theirs)).is_some(), "{theirs:?}");
+            assert!(non_local_reason(&headers(foreign)).is_some(), "{foreign:?}");
         }
     }
 }
