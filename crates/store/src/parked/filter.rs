@@ -1,3 +1,5 @@
+//! Filters for parked messages, and their SQL condition.
+
 use std::time::Duration;
 
 use crate::sql::Columns;
@@ -27,6 +29,7 @@ pub struct ParkedFilter {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ParkedState {
     /// The message waits for an operator.
+    // RENAME: OnHold
     Held,
     /// The message was published again.
     Requeued,
@@ -36,10 +39,15 @@ pub enum ParkedState {
 
 /// Condition for messages that match a filter and a state. `$1` to `$7` and `$9` are the fields of [`ParkedFilter`],
 /// and `$8` is the state.
-pub(crate) const MATCHES: &str = "state = $8 and ($1::bigint[] = '{}' or id = any($1)) and ($2::text is null or reason = $2)
-    and ($3::text is null or orders @> array[$3]) and ($4::float8 is null or first_at <= clock_timestamp() - $4 * interval '1 second')
-    and ($5::text is null or headers->>'x-overdue-endpoint' = $5) and ($6::text is null or headers->>'x-overdue-event' = $6)
-    and ($7::float8 is null or last_at > clock_timestamp() - $7 * interval '1 second') and ($9::text is null or changed_by = $9)";
+pub(crate) const MATCHES: &str = "state = $8
+    and ($1::bigint[] = '{}' or id = any($1))
+    and ($2::text is null or reason = $2)
+    and ($3::text is null or orders @> array[$3])
+    and ($4::float8 is null or first_at <= clock_timestamp() - $4 * interval '1 second')
+    and ($5::text is null or headers->>'x-overdue-endpoint' = $5)
+    and ($6::text is null or headers->>'x-overdue-event' = $6)
+    and ($7::float8 is null or last_at > clock_timestamp() - $7 * interval '1 second')
+    and ($9::text is null or changed_by = $9)";
 
 /// Returns the condition for a page of [`MATCHES`]: at most `$12` messages by ascending ID, after `$10` and up to
 /// `$11`.
@@ -48,9 +56,9 @@ pub(crate) fn matching_page() -> String {
 }
 
 impl ParkedFilter {
-    /// Returns the arguments of [`MATCHES`], followed by these numbers.
-    pub(crate) fn columns(&self, state: ParkedState, numbers: &[i64]) -> Columns<'_> {
-        let mut columns: Columns<'_> = vec![
+    /// Returns the parameters of [`MATCHES`], followed by `extra` from `$10` on.
+    pub(crate) fn parameters(&self, state: ParkedState, extra: &[i64]) -> Columns<'_> {
+        let mut parameters: Columns<'_> = vec![
             Box::new(&self.ids),
             Box::new(&self.reason),
             Box::new(&self.order),
@@ -61,8 +69,9 @@ impl ParkedFilter {
             Box::new(state.as_str()),
             Box::new(&self.changed_by),
         ];
-        columns.extend(numbers.iter().map(|number| Box::new(*number) as _));
-        columns
+
+        parameters.extend(extra.iter().map(|number| Box::new(*number) as _));
+        parameters
     }
 }
 

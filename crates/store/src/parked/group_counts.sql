@@ -1,6 +1,9 @@
--- Counts the parked messages that wait for an operator (`held`) by reason, for the console. $1: maximum to which each group is counted. A
--- group may be very large, so the statement does not use `group by`: the recursive part jumps through the index from each reason to the
--- next.
+-- Counts the parked messages that wait for an operator (`held`) by reason, for the console.
+--
+-- A group may be very large, so the statement avoids `group by`: the recursive part skips through the index from each
+-- reason to the next (a loose index scan).
+--
+-- $1: maximum to which each group is counted.
 with recursive reasons as (
     (select reason from parked where state = 'held' order by reason limit 1)
     union all
@@ -11,12 +14,14 @@ with recursive reasons as (
 select r.reason, counted.messages, first.first_at, last.last_at, last.detail, last.last_id
 from reasons r
 cross join lateral (
-    select count(*) as messages from (select from parked p where p.state = 'held' and p.reason = r.reason limit $1) bounded
+    select count(*) as messages
+    from (select from parked p where p.state = 'held' and p.reason = r.reason limit $1) bounded
 ) counted
 cross join lateral (
     select p.first_at from parked p where p.state = 'held' and p.reason = r.reason order by p.id limit 1
 ) first
 cross join lateral (
-    select p.last_at, p.detail, p.id as last_id from parked p where p.state = 'held' and p.reason = r.reason order by p.id desc limit 1
+    select p.last_at, p.detail, p.id as last_id
+    from parked p where p.state = 'held' and p.reason = r.reason order by p.id desc limit 1
 ) last
 where r.reason is not null

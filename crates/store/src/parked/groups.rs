@@ -1,4 +1,4 @@
-//! Summaries of parked messages by reason. They count only held messages, which are those that wait for an operator.
+//! Summaries of parked messages by reason. Requeued and dropped messages are not counted.
 
 use postgres_from_row::FromRow;
 use time::OffsetDateTime;
@@ -6,7 +6,7 @@ use time::OffsetDateTime;
 use super::ParkedTable;
 use crate::StoreError;
 
-/// Summary of the held messages with the same reason.
+/// Summary of the parked messages with the same reason.
 #[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct ParkedGroup {
     /// Reason for parking.
@@ -24,7 +24,7 @@ pub struct ParkedGroup {
 }
 
 impl ParkedTable {
-    /// Returns the held messages by reason, the largest group first.
+    /// Groups the parked messages by reason, the largest group first.
     pub async fn groups(&self) -> Result<Vec<ParkedGroup>, StoreError> {
         let groups = "select reason, count(*) as messages, min(first_at) as first_at, max(last_at) as last_at,
                           (array_agg(detail order by last_at desc))[1] as detail, max(id) as last_id
@@ -32,12 +32,10 @@ impl ParkedTable {
         Ok(self.client.replanning().query_as(groups, &[]).await?)
     }
 
-    /// Returns the held messages by reason, by ascending reason. Groups are counted up to `count_max + 1`, which means
+    /// Groups the parked messages by reason, sorted by reason. Groups are counted up to `count_max + 1`, which means
     /// "more than `count_max`". The times are those of the rows with the lowest and the highest ID.
     pub async fn groups_up_to(&self, count_max: i64) -> Result<Vec<ParkedGroup>, StoreError> {
-        Ok(self
-            .client
-            .query_as(include_str!("group_counts.sql"), &[&count_max.saturating_add(1)])
-            .await?)
+        let sql = include_str!("group_counts.sql");
+        Ok(self.client.query_as(sql, &[&count_max.saturating_add(1)]).await?)
     }
 }

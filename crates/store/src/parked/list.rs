@@ -1,4 +1,4 @@
-//! Pages and counts of parked messages. A `ParkedEntry` leaves out bytes and headers, which may be large.
+//! Pages and counts of parked messages. A `ParkedEntry` leaves out the body and headers, which may be large.
 
 use postgres_from_row::FromRow;
 use time::OffsetDateTime;
@@ -9,7 +9,7 @@ use crate::StoreError;
 use crate::parked::{COLUMNS as ALL_COLUMNS, ParkedRow, ParkedTable, parked_row};
 use crate::sql::arguments;
 
-/// Parked message without its bytes and headers.
+/// Parked message without its body and headers.
 #[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct ParkedEntry {
     /// ID of the message in the table.
@@ -54,13 +54,15 @@ impl ParkedTable {
 
     /// Returns the number of messages that match the filter and the state, and the highest ID.
     pub async fn count(&self, filter: &ParkedFilter, state: ParkedState) -> Result<(i64, i64), StoreError> {
-        let count = format!("select count(*), coalesce(max(id), 0) from parked where {MATCHES}");
+        let sql = format!("select count(*) as messages, coalesce(max(id), 0) as last_id from parked where {MATCHES}");
+        let parameters = filter.parameters(state, &[]);
+
         let row = self
             .client
             .replanning()
-            .query_one(&count, &arguments(&filter.columns(state, &[])))
+            .query_one(&sql, &arguments(&parameters))
             .await?;
-        Ok((row.try_get(0)?, row.try_get(1)?))
+        Ok((row.try_get("messages")?, row.try_get("last_id")?))
     }
 
     /// Returns the number of messages up to the ID `until` that match the filter and the state. Counts up to
@@ -73,14 +75,16 @@ impl ParkedTable {
         count_max: i64,
     ) -> Result<i64, StoreError> {
         let count = format!("select count(*) from (select from parked where {MATCHES} and id <= $10 limit $11) chosen");
+        let parameters = filter.parameters(state, &[until, count_max]);
+
         Ok(self
             .client
             .replanning()
-            .query_value(&count, &arguments(&filter.columns(state, &[until, count_max])))
+            .query_value(&count, &arguments(&parameters))
             .await?)
     }
 
-    /// Returns the messages of [`ParkedTable::page`] without bytes and headers.
+    /// Returns the messages of [`ParkedTable::page`] without bodies and headers.
     pub async fn entries(
         &self,
         filter: &ParkedFilter,
@@ -124,10 +128,8 @@ impl ParkedTable {
         count_max: i64,
     ) -> Result<Vec<Row>, StoreError> {
         let page = format!("select {columns} from parked where {}", matching_page());
-        Ok(self
-            .client
-            .replanning()
-            .query(&page, &arguments(&filter.columns(state, &[after, until, count_max])))
-            .await?)
+        let parameters = filter.parameters(state, &[after, until, count_max]);
+
+        Ok(self.client.replanning().query(&page, &arguments(&parameters)).await?)
     }
 }

@@ -86,29 +86,32 @@ impl ParkedTable {
             history: Vec::new(),
             at: OffsetDateTime::UNIX_EPOCH,
         };
-        let tried = self.client.within(async |client| {
+
+        let trial = self.client.within(async |client| {
             let transaction = client.transaction().await?;
             add_one(&transaction, &empty).await?;
             transaction.rollback().await
         });
-        Ok(tried.await?)
+        Ok(trial.await?)
     }
 
     /// Adds messages, all or none. A message that is parked already updates its row and counter; `add_message.sql` has
-    /// the rules. The call may wait for a moment, because messages are added one after another, and the row of a
-    /// message that is being requeued is locked until that has ended. Adding them in turn ensures that no lower ID can
-    /// appear later, so an action on all messages up to an ID handles only those that the operator has seen.
+    /// the rules.
+    ///
+    /// Concurrent calls are serialized, so that no lower ID can appear later. An action on all messages up to an ID
+    /// therefore affects only those that the operator has seen. The call also waits for a row that is being requeued.
     pub async fn add(&self, records: &[ParkRecord]) -> Result<(), StoreError> {
-        let added = self.client.transaction(async |transaction| {
+        let insertion = self.client.transaction(async |transaction| {
             transaction
                 .batch_execute(&format!("set local lock_timeout = '{LOCK_TIMEOUT}'; {WAIT_FOR_TURN}"))
                 .await?;
+
             for record in records {
                 add_one(transaction, record).await?;
             }
             Ok(())
         });
-        Ok(added.await?)
+        Ok(insertion.await?)
     }
 
     /// Returns a message in any state.
@@ -118,6 +121,7 @@ impl ParkedTable {
             .query(&format!("select {COLUMNS} from parked where id = $1"), &[&id])
             .await?
             .pop();
+
         Ok(row.as_ref().map(parked_row).transpose()?)
     }
 
@@ -129,7 +133,7 @@ impl ParkedTable {
         by: &str,
     ) -> Result<u64, StoreError> {
         // Changing to `held` restores a dropped message. If the same message was parked again since, it has a new row
-        // that is held, and the old row is not restored.
+        // in that state, and the old row is not restored.
         let change = "update parked p set state = $3,
                           changed_at = case when $3 <> 'held' then clock_timestamp() end,
                           changed_by = case when $3 <> 'held' then $4 end,
@@ -140,7 +144,9 @@ impl ParkedTable {
                             -- If the same message was dropped twice, the later row is restored.
                             and not exists (
                                 select from parked later
-                                where later.id = any($1) and later.state = $2 and later.fingerprint = p.fingerprint and later.id > p.id)))";
+                                where later.id = any($1) and later.state = $2
+                                  and later.fingerprint = p.fingerprint and later.id > p.id)))";
+
         Ok(self
             .client
             .replanning()
@@ -157,14 +163,19 @@ impl ParkedTable {
             .client
             .query_one(include_str!("drop_settled.sql"), &[&reasons, &after, &count_max])
             .await?;
-        let (checked, last): (i64, Option<i64>) = (row.try_get(0)?, row.try_get(1)?);
-        Ok((row.try_get(2)?, last.filter(|_| checked == count_max)))
+
+        let checked_count: i64 = row.try_get("checked_count")?;
+        let last_id: Option<i64> = row.try_get("last_id")?;
+        let next_after = if checked_count == count_max { last_id } else { None };
+        Ok((row.try_get("dropped_count")?, next_after))
     }
 
     /// Deletes messages that were requeued or dropped longer than [`PARKED_RETENTION`] ago.
+    // RENAME: delete_expired
     pub async fn tidy(&self) -> Result<u64, StoreError> {
         let seconds = PARKED_RETENTION.as_secs_f64();
-        let delete = "delete from parked where state <> 'held' and changed_at < statement_timestamp() - $1 * interval '1 second'";
+        let delete = "delete from parked
+                      where state <> 'held' and changed_at < statement_timestamp() - $1 * interval '1 second'";
         Ok(self.client.replanning().execute(delete, &[&seconds]).await?)
     }
 }
@@ -175,6 +186,7 @@ pub(crate) fn parked_row(row: &Row) -> Result<ParkedRow, tokio_postgres::Error> 
         row.try_get(name)
             .map(|text| serde_json::from_str(text).unwrap_or_default())
     };
+
     Ok(ParkedRow {
         id: row.try_get("id")?,
         record: ParkRecord {

@@ -46,16 +46,17 @@ const DELIVERY_HEADERS: [&str; 6] = [
 /// Adds a message, or updates the row that has it already. `add_message.sql` has the rules.
 pub(crate) async fn add_one(transaction: &Transaction<'_>, record: &ParkRecord) -> Result<(), Error> {
     let json = |map: &Map<String, Value>| serde_json::to_string(map).unwrap_or_else(|_| "{}".to_owned());
-    let (properties, headers) = (json(&record.properties), json(&record.headers));
+    let properties = json(&record.properties);
+    let headers = json(&record.headers);
     let attempts = i32::try_from(record.attempts).unwrap_or(i32::MAX);
     let fingerprint = fingerprint(record);
-    let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
+
     // An empty list turns off the comparison by orders, which applies only to these reasons.
-    let reasons = if reasons.contains(&record.reason.as_str()) {
-        reasons
-    } else {
-        Vec::new()
-    };
+    let mut reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
+    if !reasons.contains(&record.reason.as_str()) {
+        reasons.clear();
+    }
+
     let arguments: [&(dyn ToSql + Sync); 12] = [
         &record.reason,
         &record.detail,
@@ -70,19 +71,17 @@ pub(crate) async fn add_one(transaction: &Transaction<'_>, record: &ParkRecord) 
         &record.at,
         &reasons,
     ];
-    transaction
-        .execute(
-            &transaction.prepare_cached(include_str!("add_message.sql")).await?,
-            &arguments,
-        )
-        .await
-        .map(drop)
+
+    let statement = transaction.prepare_cached(include_str!("add_message.sql")).await?;
+    transaction.execute(&statement, &arguments).await?;
+    Ok(())
 }
 
 /// Returns a hash that deliveries of the same message with the same reason share.
 fn fingerprint(record: &ParkRecord) -> Vec<u8> {
     let mut headers = record.headers.clone();
     headers.retain(|name, _| !DELIVERY_HEADERS.contains(&name.as_str()));
+
     let mut hash = Sha256::new();
     for part in [
         record.reason.as_bytes(),
@@ -93,5 +92,6 @@ fn fingerprint(record: &ParkRecord) -> Vec<u8> {
         hash.update((part.len() as u64).to_be_bytes());
         hash.update(part);
     }
+
     hash.finalize().to_vec()
 }
