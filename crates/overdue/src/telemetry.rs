@@ -17,7 +17,7 @@ use crate::failure::Failure;
 use crate::log_filter::log_filter;
 use crate::settings::{LogFormat, LogSettings};
 
-/// Maximum time for writing the last lines of the log, because nobody may be reading standard error.
+/// Maximum time for writing the last lines of the log, because standard error may be blocked.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Guard of the thread that writes the log: the thread ends when the guard is dropped.
@@ -55,9 +55,9 @@ impl Write for LogOutput {
     }
 
     fn write_all(&mut self, line: &[u8]) -> io::Result<()> {
-        let written = self.0.write_all(line);
+        let result = self.0.write_all(line);
         WRITTEN.fetch_add(1, Ordering::Relaxed);
-        written
+        result
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -65,21 +65,22 @@ impl Write for LogOutput {
     }
 }
 
-/// Returns the number of log lines that were dropped because nobody read standard error.
+/// Returns the number of log lines that were dropped because standard error was blocked.
 pub(crate) fn dropped_lines() -> u64 {
     DROPPED.get().map_or(0, |dropped| dropped.dropped_lines() as u64)
 }
 
-/// Waits until all lines of the log are written, or for `FLUSH_TIMEOUT` if nobody reads them.
+/// Waits until all lines of the log are written, for at most `FLUSH_TIMEOUT`.
 pub(crate) fn write_last_lines() {
     let until = Instant::now() + FLUSH_TIMEOUT;
     let is_written = || WRITTEN.load(Ordering::Relaxed) + dropped_lines() >= LOGGED.load(Ordering::Relaxed);
+
     while !is_written() && Instant::now() < until {
         std::thread::sleep(Duration::from_millis(1));
     }
 }
 
-/// Sends panics to the log. The default hook writes to standard error directly, and would block if nobody reads it.
+/// Sends panics to the log. The default hook writes to standard error directly, which may block.
 pub(crate) fn log_panics() {
     std::panic::set_hook(Box::new(|panic| {
         tracing::error!(backtrace = %std::backtrace::Backtrace::force_capture(), "{panic}");
@@ -106,47 +107,31 @@ pub(crate) fn init(settings: &LogSettings, quiet: bool) -> Result<Telemetry, Fai
     } else {
         settings.filter.as_str()
     };
-    // A directive for a module of lapin would take precedence over `lapin=off` below.
-    let allowed: Vec<&str> = directives
-        .split(',')
-        .filter(|directive| !directive.trim_start().starts_with("lapin"))
-        .collect();
-    let (filter, ignored) = log_filter(&allowed.join(","));
-    // lapin is turned off, because it logs whole messages with their bodies at WARN, and at ERROR errors that it also
-    // returns to the caller. sqlx logs statements below WARN. The target `overdue::trace` has the spans of traces,
-    // which are exported and not logged.
-    let quiet_libraries = ["lapin=off", "sqlx=warn", "overdue::trace=off", "opentelemetry=off"];
-    let filter = quiet_libraries
-        .into_iter()
-        .flat_map(str::parse::<Directive>)
-        .fold(filter, EnvFilter::add_directive);
-    let (writer, guard) = NonBlockingBuilder::default()
-        .buffered_lines_limit(settings.lines_max)
-        .thread_name("log")
-        .finish(LogOutput(stderr()));
-    let _ = DROPPED.set(writer.error_counter());
-    let _ = WRITER.set(guard);
-    let writer = LogQueue(writer);
-    let lines = tracing_subscriber::fmt::layer()
+    let (filter, ignored) = build_filter(directives);
+
+    let writer = start_log_thread(settings.lines_max);
+    let log_layer = tracing_subscriber::fmt::layer()
         .with_writer(move || writer.clone())
         .log_internal_errors(false)
         .with_ansi(stderr().is_terminal());
-    let lines = match settings.format {
-        LogFormat::Text => lines.with_filter(filter).boxed(),
-        LogFormat::Json => lines.json().with_filter(filter).boxed(),
+    let log_layer = match settings.format {
+        LogFormat::Text => log_layer.with_filter(filter).boxed(),
+        LogFormat::Json => log_layer.json().with_filter(filter).boxed(),
     };
-    let registry = tracing_subscriber::registry().with(lines);
+
+    let registry = tracing_subscriber::registry().with(log_layer);
     #[cfg(feature = "otel")]
     let traces = settings.otlp_endpoint.as_ref().map(provider).transpose()?;
     #[cfg(feature = "otel")]
     let registry = registry.with(traces.as_ref().map(|traces| {
         use opentelemetry::trace::TracerProvider;
-        let ours = tracing_subscriber::filter::filter_fn(|metadata| metadata.target() == trace::TARGET);
+        let own_spans = tracing_subscriber::filter::filter_fn(|metadata| metadata.target() == trace::TARGET);
         tracing_opentelemetry::layer()
             .with_tracer(traces.tracer("overdue"))
-            .with_filter(ours)
+            .with_filter(own_spans)
     }));
     registry.init();
+
     if !ignored.is_empty() {
         let ignored = ignored.join(",");
         let advice = "use off, error, warn, info, debug or trace, or a filter such as info,overdue_worker=debug";
@@ -156,27 +141,70 @@ pub(crate) fn init(settings: &LogSettings, quiet: bool) -> Result<Telemetry, Fai
             "a part of the log filter (--log, OVERDUE_LOG) is invalid and ignored"
         );
     }
+
     if !cfg!(feature = "otel") && settings.otlp_endpoint.is_some() {
         let advice =
             "this build cannot export traces: build it with `--features overdue/otel`, or omit --otlp-endpoint";
         return Err(Failure::settings(advice));
     }
+
     Ok(Telemetry {
         #[cfg(feature = "otel")]
         traces,
     })
 }
 
+/// Returns the log filter, with noisy libraries silenced, and the invalid directives that it ignores.
+fn build_filter(directives: &str) -> (EnvFilter, Vec<String>) {
+    // A directive for a module of lapin would take precedence over `lapin=off` below.
+    let allowed: Vec<&str> = directives
+        .split(',')
+        .filter(|directive| !directive.trim_start().starts_with("lapin"))
+        .collect();
+    let (filter, ignored) = log_filter(&allowed.join(","));
+
+    let overrides = [
+        // lapin logs whole messages with their bodies at WARN, and at ERROR repeats errors that it returns.
+        "lapin=off",
+        // sqlx logs statements below WARN.
+        "sqlx=warn",
+        // The spans of traces are exported, not logged.
+        "overdue::trace=off",
+        "opentelemetry=off",
+    ];
+    let filter = overrides
+        .into_iter()
+        .flat_map(str::parse::<Directive>)
+        .fold(filter, EnvFilter::add_directive);
+
+    (filter, ignored)
+}
+
+/// Starts the thread that writes the log, and returns its queue.
+fn start_log_thread(lines_max: usize) -> LogQueue {
+    let (writer, guard) = NonBlockingBuilder::default()
+        .buffered_lines_limit(lines_max)
+        .thread_name("log")
+        .finish(LogOutput(stderr()));
+
+    let _ = DROPPED.set(writer.error_counter());
+    let _ = WRITER.set(guard);
+    LogQueue(writer)
+}
+
 #[cfg(feature = "otel")]
 fn provider(endpoint: &url::Url) -> Result<opentelemetry_sdk::trace::SdkTracerProvider, Failure> {
     use opentelemetry_otlp::{Protocol, WithExportConfig, WithHttpConfig};
+
     let invalid = |error: &dyn std::fmt::Display| Failure::settings(format!("--otlp-endpoint is invalid: {error}"));
+
     // A blocking client can only be built on a thread that runs no async tasks.
     let url = endpoint.clone();
-    let client = std::thread::spawn(move || network::http::blocking_client_to(&url, Duration::from_secs(10))).join();
-    let client = client
+    let client = std::thread::spawn(move || network::http::blocking_client_to(&url, Duration::from_secs(10)))
+        .join()
         .map_err(|_| invalid(&"no HTTP client"))?
         .map_err(|error| invalid(&error))?;
+
     let exporter = opentelemetry_otlp::SpanExporter::builder()
         .with_http()
         .with_http_client(client)
@@ -184,6 +212,7 @@ fn provider(endpoint: &url::Url) -> Result<opentelemetry_sdk::trace::SdkTracerPr
         .with_endpoint(endpoint.as_str())
         .build()
         .map_err(|error| invalid(&error))?;
+
     let resource = opentelemetry_sdk::Resource::builder()
         .with_service_name(service_name())
         .build();

@@ -30,23 +30,22 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let client = servers::migrated_client(&args.database).await?;
     servers::check_columns(&client).await?;
     let audit = store::audit(&client, args.grace.0).await?;
+
     if args.json {
         print_json(&audit)?;
     } else {
-        print(table(
-            &["rule", "broken by", "for example"],
-            audit.checks.iter().map(row),
-        ));
+        let header = ["rule", "broken by", "for example"];
+        print(table(&header, audit.checks.iter().map(check_row)));
+
         if !audit.balances.is_empty() {
-            print(format_args!(
-                "\n{}",
-                table(&BALANCE_HEADER, audit.balances.iter().map(balance_row))
-            ));
+            let balances = table(&BALANCE_HEADER, audit.balances.iter().map(balance_row));
+            print(format_args!("\n{balances}"));
         }
         if audit.is_stock_remote {
             print("The stock was not checked, because the shop stores it.");
         }
     }
+
     match audit.checks.iter().filter(|check| check.violations > 0).count() {
         0 => Ok(()),
         1 => Err(Failure::negative("1 rule is broken")),
@@ -54,7 +53,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     }
 }
 
-fn row(check: &Check) -> [String; 3] {
+fn check_row(check: &Check) -> [String; 3] {
     let broken_by = if check.violations == 0 {
         "-".to_owned()
     } else {

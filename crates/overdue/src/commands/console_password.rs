@@ -1,3 +1,5 @@
+//! `overdue console-password`: hashes a password for the console's users file.
+
 use std::io::{BufRead, BufReader, IsTerminal, Write, stderr, stdin};
 
 use console::PASSWORD_CHARACTERS_MIN;
@@ -11,16 +13,21 @@ pub(crate) fn run() -> Result<(), Failure> {
     if stdin().is_terminal() {
         let _ = write!(stderr(), "Password (visible as you type; use a pipe to hide it): ");
     }
+
     let mut password = String::new();
-    let read = text::decoded(stdin().lock()).and_then(|text| BufReader::new(text).read_line(&mut password));
-    read.map_err(|error| anyhow::anyhow!("cannot read the password: {error}"))?;
+    text::decoded(stdin().lock())
+        .and_then(|input| BufReader::new(input).read_line(&mut password))
+        .map_err(|error| anyhow::anyhow!("cannot read the password: {error}"))?;
+
     let password = text::without_line_end(&password);
     if password.chars().count() < PASSWORD_CHARACTERS_MIN {
         return Err(Failure::settings(format!(
             "the password must have at least {PASSWORD_CHARACTERS_MIN} characters"
         )));
     }
-    let hash = console::hash_password(password);
-    print(hash.map_err(|error| anyhow::anyhow!("cannot hash the password: {error}"))?);
+
+    let hash =
+        console::hash_password(password).map_err(|error| anyhow::anyhow!("cannot hash the password: {error}"))?;
+    print(hash);
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Check that the quotes of a CSV file are closed. The library `csv` does not check this: after a stray quote it reads
-//! everything up to the next quote as one field, over any number of lines.
+//! Detects unclosed quotes in a CSV file. The `csv` crate does not: after a stray quote it reads everything up to the
+//! next quote as one field, over any number of lines.
 
 use std::io::{self, Read};
 
@@ -11,7 +11,7 @@ pub(super) struct QuoteChecker<R> {
     /// Number of the current line.
     line: u64,
     /// Number of the line in which the last quoted field began.
-    opened_in: u64,
+    opening_quote_line: u64,
 }
 
 /// Position of the reader within a field.
@@ -19,7 +19,7 @@ pub(super) struct QuoteChecker<R> {
 enum Position {
     FieldStart,
     /// Within a field that does not begin with a quote.
-    Bare,
+    Unquoted,
     Quoted,
     /// After a quote within a quoted field: the field ends, perhaps after blanks, or a second quote escapes it.
     QuoteAfterQuoted,
@@ -32,14 +32,14 @@ impl<R> QuoteChecker<R> {
             delimiter,
             position: Position::FieldStart,
             line: first_line,
-            opened_in: first_line,
+            opening_quote_line: first_line,
         }
     }
 
     fn error(&self) -> io::Error {
         let text = format!(
             "the quote that is opened in line {} is not closed at the end of its field",
-            self.opened_in
+            self.opening_quote_line
         );
         io::Error::new(io::ErrorKind::InvalidData, text)
     }
@@ -53,12 +53,15 @@ impl<R> QuoteChecker<R> {
             (_, _) if ends_field => Position::FieldStart,
             (Position::QuoteAfterQuoted, _) => return Err(self.error()),
             (Position::FieldStart, b'"') => {
-                self.opened_in = self.line;
+                self.opening_quote_line = self.line;
                 Position::Quoted
             }
-            (Position::FieldStart | Position::Bare, _) => Position::Bare,
+            (Position::FieldStart | Position::Unquoted, _) => Position::Unquoted,
         };
-        self.line += u64::from(byte == b'\n');
+
+        if byte == b'\n' {
+            self.line += 1;
+        }
         Ok(())
     }
 }
@@ -69,6 +72,7 @@ impl<R: Read> Read for QuoteChecker<R> {
         if count == 0 && !buffer.is_empty() && self.position == Position::Quoted {
             return Err(self.error());
         }
+
         buffer[..count].iter().try_for_each(|byte| self.check(*byte))?;
         Ok(count)
     }
@@ -78,14 +82,19 @@ impl<R: Read> Read for QuoteChecker<R> {
 mod tests {
     use super::*;
 
+    fn read(text: &str) -> Result<String, String> {
+        io::read_to_string(QuoteChecker::new(text.as_bytes(), b',', 1)).map_err(|error| error.to_string())
+    }
+
     #[test]
-    fn an_unclosed_quote_is_reported_with_its_line() {
-        let read = |text: &str| {
-            io::read_to_string(QuoteChecker::new(text.as_bytes(), b',', 1)).map_err(|error| error.to_string())
-        };
+    fn valid_quoting_passes_through_unchanged() {
         for text in ["a,\"b \"\"c\"\"\nd\" ,e\n", "5\" pipe,\"\",x", "\"a\"\r\n\"b\"", ""] {
             assert_eq!(read(text).as_deref(), Ok(text));
         }
+    }
+
+    #[test]
+    fn an_unclosed_quote_is_reported_with_its_line() {
         for text in ["a\n1,\"5 inch\n2,tea\n", "a\n1,\"5 inch\n2,tea\n3,\"7 inch\n"] {
             assert!(read(text).unwrap_err().contains("opened in line 2"), "{text}");
         }

@@ -17,7 +17,8 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    let report = diagnosis::examine(&args.scope, true).await?;
+    let needs_broker = true;
+    let report = diagnosis::examine(&args.scope, needs_broker).await?;
 
     if args.json {
         print_json(&report)?;

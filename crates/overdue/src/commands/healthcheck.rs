@@ -26,23 +26,32 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let path = if args.ready { "readyz" } else { "healthz" };
-    let url = format!("http://{}/{path}", reachable(args.listen));
+    let url = format!("http://{}/{path}", connect_address(args.listen));
+
     // Without TLS, no certificates are needed.
-    let builder = Client::builder().no_proxy().timeout(TIMEOUT).tls_certs_only([]);
-    let client = builder.build().map_err(anyhow::Error::from)?;
-    let failed = |error: reqwest::Error| {
-        let timeout = error
-            .is_timeout()
-            .then(|| format!("no response within {} s", TIMEOUT.as_secs()));
-        Failure::negative(format!("{url}: {}", timeout.unwrap_or_else(|| root_cause(&error))))
+    let client = Client::builder()
+        .no_proxy()
+        .timeout(TIMEOUT)
+        .tls_certs_only([])
+        .build()
+        .map_err(anyhow::Error::from)?;
+    let to_failure = |error: reqwest::Error| {
+        let cause = if error.is_timeout() {
+            format!("no response within {} s", TIMEOUT.as_secs())
+        } else {
+            root_cause(&error)
+        };
+        Failure::negative(format!("{url}: {cause}"))
     };
-    let response = client.get(&url).send().await.map_err(failed)?;
+
+    let response = client.get(&url).send().await.map_err(to_failure)?;
     let status = response.status();
-    let text = response.text().await.map_err(failed)?;
+    let text = response.text().await.map_err(to_failure)?;
     if status.is_success() {
         print(text.trim_end());
         return Ok(());
     }
+
     Err(Failure::negative(format!(
         "{url} returned {}: {}",
         status.as_u16(),
@@ -59,7 +68,7 @@ fn root_cause(mut error: &dyn Error) -> String {
 }
 
 /// Returns the address to connect to: `listen` itself, or the loopback address if the process listens at all addresses.
-fn reachable(listen: SocketAddr) -> SocketAddr {
+fn connect_address(listen: SocketAddr) -> SocketAddr {
     let ip = match listen.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),
         IpAddr::V6(ip) if ip.is_unspecified() => Ipv6Addr::LOCALHOST.into(),
@@ -79,7 +88,7 @@ mod tests {
             ("[::]:8080", "[::1]:8080"),
             ("10.0.0.7:80", "10.0.0.7:80"),
         ] {
-            assert_eq!(reachable(listen.parse().unwrap()), expected.parse().unwrap());
+            assert_eq!(connect_address(listen.parse().unwrap()), expected.parse().unwrap());
         }
     }
 }

@@ -2,15 +2,20 @@
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 
-use csv::{Reader, ReaderBuilder};
+use csv::{ByteRecord, ReaderBuilder};
 use order::OrderId;
 use support::text;
 
 use super::csv_quotes::QuoteChecker;
 use crate::failure::Failure;
 
-/// Entry of a list: its line number, and the ID or the reason why it is invalid.
-pub(super) type Entry = (u64, Result<OrderId, String>);
+/// Entry of a list.
+pub(super) struct Entry {
+    /// Line number, starting at 1.
+    pub(super) line: u64,
+    /// The ID, or the reason why it is invalid.
+    pub(super) id: Result<OrderId, String>,
+}
 
 /// Delimiters that the columns of a file may have.
 const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
@@ -34,79 +39,106 @@ pub(super) fn lines(
     input: impl Read,
     warn: impl FnOnce(String),
 ) -> Result<impl Iterator<Item = Result<Entry, Failure>>, Failure> {
-    let mut input = BufReader::new(text::decoded(input).map_err(unreadable)?);
+    let mut input = BufReader::new(text::decoded(input).map_err(read_error)?);
+
     // The first two lines are read ahead for the warning, and put back before the rest of the input below.
     let mut start = Vec::new();
     for _ in 0..2 {
-        input.read_until(b'\n', &mut start).map_err(unreadable)?;
+        input.read_until(b'\n', &mut start).map_err(read_error)?;
     }
-    if let Some(why) = looks_like_csv(&String::from_utf8_lossy(&start)) {
-        warn(why);
+    if let Some(warning) = csv_warning(&String::from_utf8_lossy(&start)) {
+        warn(warning);
     }
-    let entry = |(index, line): (usize, std::io::Result<Vec<u8>>)| {
-        let number = index as u64 + 1;
-        let line = utf8(number, line.map_err(unreadable)?)?;
-        let id = line.trim();
-        Ok((!id.is_empty()).then(|| (number, OrderId::new(id).map_err(|error| error.to_string()))))
-    };
-    Ok(Cursor::new(start)
+
+    let entries = Cursor::new(start)
         .chain(input)
         .split(b'\n')
-        .enumerate()
-        .map(entry)
-        .filter_map(Result::transpose))
+        .zip(1..)
+        .map(|(bytes, line)| parse_line(line, bytes.map_err(read_error)?))
+        .filter_map(Result::transpose);
+    Ok(entries)
+}
+
+/// Returns `None` for an empty line.
+fn parse_line(line: u64, bytes: Vec<u8>) -> Result<Option<Entry>, Failure> {
+    let text = decode_utf8(line, bytes)?;
+    if text.trim().is_empty() {
+        return Ok(None);
+    }
+
+    let id = OrderId::new(text.trim()).map_err(|error| error.to_string());
+    Ok(Some(Entry { line, id }))
 }
 
 /// Reads the IDs in a column of a CSV file, and skips empty fields.
 pub(super) fn column(input: impl Read, name: &str) -> Result<impl Iterator<Item = Result<Entry, Failure>>, Failure> {
-    let mut input = BufReader::new(text::decoded(input).map_err(unreadable)?);
+    let mut input = BufReader::new(text::decoded(input).map_err(read_error)?);
     let mut header = Vec::new();
-    input.read_until(b'\n', &mut header).map_err(unreadable)?;
-    // Excel may write the delimiter into a line of its own before the header.
-    let declared = header.strip_prefix(b"sep=").and_then(|rest| rest.first().copied());
-    if declared.is_some() {
+    input.read_until(b'\n', &mut header).map_err(read_error)?;
+
+    // Excel may declare the delimiter in a `sep=` line before the header.
+    let declared_delimiter = header.strip_prefix(b"sep=").and_then(|rest| rest.first().copied());
+    let mut header_line = 1;
+    if declared_delimiter.is_some() {
         header.clear();
-        input.read_until(b'\n', &mut header).map_err(unreadable)?;
+        input.read_until(b'\n', &mut header).map_err(read_error)?;
+        header_line = 2;
     }
-    let header_line = if declared.is_some() { 2 } else { 1 };
-    // `lines_behind` corrects the line numbers that the library `csv` reports. The library never sees the line `sep=`.
-    // With CRLF, it also starts each record before it has counted the line feed of the previous one.
-    let lines_behind = header_line - 1 + u64::from(header.ends_with(b"\r\n"));
-    // Unless the file declares a delimiter, the most frequent one in the header is used. A tie goes to the first in
-    // `DELIMITERS`.
-    let count = |delimiter: &u8| header.iter().filter(|byte| *byte == delimiter).count();
-    let delimiter = declared
-        .or_else(|| DELIMITERS.into_iter().rev().max_by_key(count))
-        .unwrap_or(b',');
-    let checked = QuoteChecker::new(Cursor::new(header).chain(input), delimiter, header_line);
-    let mut reader: Reader<_> = ReaderBuilder::new()
+
+    // The line numbers of the `csv` crate need an offset, because it never sees the `sep=` line. With CRLF, it also
+    // starts each record before it has counted the line feed of the previous one.
+    let mut line_offset = header_line - 1;
+    if header.ends_with(b"\r\n") {
+        line_offset += 1;
+    }
+
+    let delimiter = declared_delimiter.unwrap_or_else(|| guess_delimiter(&header));
+    let input = QuoteChecker::new(Cursor::new(header).chain(input), delimiter, header_line);
+    let mut reader = ReaderBuilder::new()
         .delimiter(delimiter)
         .flexible(true)
-        .from_reader(checked);
-    let headers = reader.byte_headers().map_err(unreadable)?;
-    let headers = headers
-        .iter()
-        .map(|field| Ok(utf8(header_line, field.to_vec())?.trim().to_owned()));
-    let headers: Vec<String> = headers.collect::<Result<_, Failure>>()?;
-    let index = index_of(name, &headers)?;
-    let entry = move |record: Result<csv::ByteRecord, csv::Error>| {
-        let record = record.map_err(unreadable)?;
-        let line = record.position().map_or(0, csv::Position::line) + lines_behind;
-        let field = utf8(line, record.get(index).unwrap_or_default().to_vec())?;
-        let id = without_text_marker(field.trim());
-        let checked = match is_rounded(id) {
-            true => Err(format!(
-                "{id} was rounded by a spreadsheet: format the column as text, enter the ID again, and save the list"
-            )),
-            false => OrderId::new(id).map_err(|error| error.to_string()),
-        };
-        Ok((!id.is_empty()).then_some((line, checked)))
+        .from_reader(input);
+
+    let mut headers = Vec::new();
+    for field in reader.byte_headers().map_err(read_error)? {
+        headers.push(decode_utf8(header_line, field.to_vec())?.trim().to_owned());
+    }
+    let index = column_index(name, &headers)?;
+
+    let entries = reader
+        .into_byte_records()
+        .map(move |record| parse_record(&record.map_err(read_error)?, index, line_offset))
+        .filter_map(Result::transpose);
+    Ok(entries)
+}
+
+/// Returns the most frequent delimiter in the header. A tie goes to the first in `DELIMITERS`.
+fn guess_delimiter(header: &[u8]) -> u8 {
+    let count = |delimiter: &u8| header.iter().filter(|byte| *byte == delimiter).count();
+    DELIMITERS.into_iter().rev().max_by_key(count).unwrap_or(b',')
+}
+
+/// Reads the ID in the column `index`. Returns `None` for an empty field.
+fn parse_record(record: &ByteRecord, index: usize, line_offset: u64) -> Result<Option<Entry>, Failure> {
+    let line = record.position().map_or(0, csv::Position::line) + line_offset;
+    let field = decode_utf8(line, record.get(index).unwrap_or_default().to_vec())?;
+    let text = without_text_marker(field.trim());
+    if text.is_empty() {
+        return Ok(None);
+    }
+
+    let id = if is_rounded(text) {
+        Err(format!(
+            "{text} was rounded by a spreadsheet: format the column as text, enter the ID again, and save the list"
+        ))
+    } else {
+        OrderId::new(text).map_err(|error| error.to_string())
     };
-    Ok(reader.into_byte_records().map(entry).filter_map(Result::transpose))
+    Ok(Some(Entry { line, id }))
 }
 
 /// Returns the index of the column with this name. An exact match takes precedence over one in another letter case.
-fn index_of(name: &str, headers: &[String]) -> Result<usize, Failure> {
+fn column_index(name: &str, headers: &[String]) -> Result<usize, Failure> {
     let indexes = |matches: &dyn Fn(&str) -> bool| -> Vec<usize> {
         headers
             .iter()
@@ -115,10 +147,12 @@ fn index_of(name: &str, headers: &[String]) -> Result<usize, Failure> {
             .map(|(index, _)| index)
             .collect()
     };
+
     let mut found = indexes(&|header| header == name);
     if found.is_empty() {
         found = indexes(&|header| header.eq_ignore_ascii_case(name.trim()));
     }
+
     let problem = match found[..] {
         [index] => return Ok(index),
         [] => format!("the first line has no column {name:?}, only {}", headers.join(", ")),
@@ -138,48 +172,57 @@ fn without_text_marker(field: &str) -> &str {
 
 /// Returns true for numbers such as `8.42317E+17`, which a spreadsheet has rounded.
 fn is_rounded(id: &str) -> bool {
-    let number = |text: &str| {
+    let is_number = |text: &str| {
         !text.is_empty()
             && text
                 .bytes()
                 .all(|byte| byte.is_ascii_digit() || matches!(byte, b'.' | b','))
     };
+
     id.split_once("E+")
-        .is_some_and(|(mantissa, exponent)| number(mantissa) && number(exponent))
+        .is_some_and(|(mantissa, exponent)| is_number(mantissa) && is_number(exponent))
 }
 
 /// Returns a warning if the first lines of a list look like a CSV file.
-fn looks_like_csv(text: &str) -> Option<String> {
+fn csv_warning(text: &str) -> Option<String> {
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let first = lines.next()?;
-    let delimiters = |line: &str| DELIMITERS.map(|delimiter| line.bytes().filter(|byte| *byte == delimiter).count());
+
     let name: String = first
         .chars()
         .filter(|c| c.is_alphanumeric())
         .collect::<String>()
         .to_lowercase();
+    let is_header = HEADERS.iter().chain(&CHINESE_HEADERS).any(|header| *header == name);
+
     let is_quoted = first.len() > 2 && first.starts_with('"') && first.ends_with('"');
-    let has_columns = delimiters(first) != [0; 3]
-        && lines
-            .next()
-            .is_some_and(|second| delimiters(second) == delimiters(first));
-    let shown: String = first.chars().take(60).collect();
-    let appearance = if HEADERS.iter().chain(&CHINESE_HEADERS).any(|header| *header == name) {
+    let counts = delimiter_counts(first);
+    let has_delimiters = counts.iter().any(|count| *count > 0);
+    let has_columns = has_delimiters && lines.next().map(delimiter_counts) == Some(counts);
+
+    let appearance = if is_header {
         "looks like a header"
     } else if is_quoted || has_columns {
         "looks like a line of a CSV file"
     } else {
         return None;
     };
+
+    let excerpt: String = first.chars().take(60).collect();
     Some(format!(
-        "the first line, {shown:?}, {appearance}, but is read as an order ID; `--column NAME` reads a column of a CSV \
-         file"
+        "the first line, {excerpt:?}, {appearance}, but is read as an order ID; `--column NAME` reads a column of a \
+         CSV file"
     ))
+}
+
+/// Counts each of the `DELIMITERS` in a line.
+fn delimiter_counts(line: &str) -> [usize; 3] {
+    DELIMITERS.map(|delimiter| line.bytes().filter(|byte| *byte == delimiter).count())
 }
 
 /// Converts the bytes of a line to text. Fails if they are not UTF-8, because an ID with wrong characters would match
 /// no order. `text::decoded` has already converted UTF-16.
-fn utf8(line: u64, text: Vec<u8>) -> Result<String, Failure> {
+fn decode_utf8(line: u64, text: Vec<u8>) -> Result<String, Failure> {
     String::from_utf8(text).map_err(|_| {
         Failure::settings(format!(
             "line {line} of standard input is neither UTF-8 nor UTF-16: save the list as UTF-8"
@@ -187,7 +230,7 @@ fn utf8(line: u64, text: Vec<u8>) -> Result<String, Failure> {
     })
 }
 
-fn unreadable(error: impl std::fmt::Display) -> Failure {
+fn read_error(error: impl std::fmt::Display) -> Failure {
     Failure::other(format!("cannot read standard input: {error}"))
 }
 
@@ -195,11 +238,23 @@ fn unreadable(error: impl std::fmt::Display) -> Failure {
 mod tests {
     use super::*;
 
+    /// Returns the line number and the ID of each entry.
     fn ids(entries: impl Iterator<Item = Result<Entry, Failure>>) -> Vec<(u64, String)> {
         entries
             .map(|entry| entry.unwrap())
-            .map(|(line, id)| (line, id.unwrap().to_string()))
+            .map(|entry| (entry.line, entry.id.unwrap().to_string()))
             .collect()
+    }
+
+    fn header_error(csv: &[u8], name: &str) -> String {
+        column(csv, name).err().expect("the header is rejected").to_string()
+    }
+
+    /// Reads a list of valid IDs, and returns the warning about it.
+    fn warning_for(text: &str) -> Option<String> {
+        let mut warning = None;
+        ids(lines(text.as_bytes(), |message| warning = Some(message)).unwrap());
+        warning
     }
 
     #[test]
@@ -212,57 +267,69 @@ mod tests {
         ] {
             assert_eq!(ids(column(text.as_bytes(), "order id").unwrap()), expected, "{text:?}");
         }
-        let changed = "sep=;\norder id;total\n=\"1001\";5\n;\n'7;6\n";
-        let ids_of = |text: &str| ids(column(text.as_bytes(), "order id").unwrap());
-        assert_eq!(ids_of(changed), [(3, "1001".to_owned()), (5, "7".to_owned())]);
-        let rounded = column(&b"id\n8.42317E+17\n"[..], "id")
-            .unwrap()
-            .next()
-            .unwrap()
-            .unwrap();
-        assert!(rounded.1.unwrap_err().contains("rounded"));
-        let Err(twice) = column(&b"id,name,id\n1,A,2\n"[..], "id") else {
-            panic!("the name is ambiguous")
-        };
-        assert!(twice.to_string().contains("2 columns"), "{twice}");
-        let Err(missing) = column(&b"id,total\n1,2\n"[..], "number") else {
-            panic!("the column does not exist")
-        };
-        assert!(missing.to_string().contains("id, total"), "{missing}");
     }
 
     #[test]
-    fn an_id_in_another_encoding_is_refused_with_its_line() {
-        // `1001`, and an ID in Chinese as GBK has it.
-        let text = b"id\n1001\n\xb6\xa9\xb5\xa5-7\n";
-        fn refused(mut entries: impl Iterator<Item = Result<Entry, Failure>>) -> Failure {
-            entries.find_map(Result::err).unwrap()
-        }
+    fn excel_delimiter_lines_and_text_markers_are_supported() {
+        let text = "sep=;\norder id;total\n=\"1001\";5\n;\n'7;6\n";
+        let entries = column(text.as_bytes(), "order id").unwrap();
+
+        assert_eq!(ids(entries), [(3, "1001".to_owned()), (5, "7".to_owned())]);
+    }
+
+    #[test]
+    fn a_rounded_id_is_invalid() {
+        let mut entries = column(&b"id\n8.42317E+17\n"[..], "id").unwrap();
+        let entry = entries.next().unwrap().unwrap();
+
+        assert!(entry.id.unwrap_err().contains("rounded"));
+    }
+
+    #[test]
+    fn an_ambiguous_column_name_is_rejected() {
+        let error = header_error(b"id,name,id\n1,A,2\n", "id");
+        assert!(error.contains("2 columns"), "{error}");
+    }
+
+    #[test]
+    fn a_missing_column_is_reported_with_the_existing_ones() {
+        let error = header_error(b"id,total\n1,2\n", "number");
+        assert!(error.contains("id, total"), "{error}");
+    }
+
+    #[test]
+    fn an_id_in_another_encoding_is_rejected_with_its_line() {
+        // The third line is a Chinese ID in GBK.
+        let text: &[u8] = b"id\n1001\n\xb6\xa9\xb5\xa5-7\n";
+
         for failure in [
-            refused(lines(&text[..], drop).unwrap()),
-            refused(column(&text[..], "id").unwrap()),
+            lines(text, drop).unwrap().find_map(Result::err).unwrap(),
+            column(text, "id").unwrap().find_map(Result::err).unwrap(),
         ] {
             assert!(failure.to_string().contains("line 3 of standard input"), "{failure}");
         }
-        let Err(header) = column(&b"sep=;\nid;\xb6\xa9\n1;2\n"[..], "id") else {
-            panic!("the header is not UTF-8")
-        };
-        assert!(header.to_string().contains("line 2 of standard input"), "{header}");
     }
 
     #[test]
-    fn lines_are_ids_and_a_warning_names_what_looks_like_a_csv_file() {
-        let read = |text: &str| {
-            let mut why = None;
-            let count = ids(lines(text.as_bytes(), |warning| why = Some(warning)).unwrap()).len();
-            (count, why)
-        };
+    fn a_header_in_another_encoding_is_rejected_with_its_line() {
+        let error = header_error(b"sep=;\nid;\xb6\xa9\n1;2\n", "id");
+        assert!(error.contains("line 2 of standard input"), "{error}");
+    }
+
+    #[test]
+    fn only_lists_that_look_like_csv_cause_a_warning() {
         for text in ["1001\n\n1002\n", "SO, 7\nSO 8\n", "\u{feff}1001"] {
-            assert_eq!(read(text).1, None, "{text:?}");
+            assert_eq!(warning_for(text), None, "{text:?}");
         }
+
         for text in ["order_id\n1001\n", "\"1001\"\n", "1001,5\n1002,6\n", "订单号\n1\n"] {
-            assert!(read(text).1.unwrap().contains("--column NAME"), "{text:?}");
+            assert!(warning_for(text).unwrap().contains("--column NAME"), "{text:?}");
         }
-        assert_eq!(read("1001\n\n1002\n").0, 2);
+    }
+
+    #[test]
+    fn empty_lines_are_skipped() {
+        let entries = lines(&b"1001\n\n1002\n"[..], drop).unwrap();
+        assert_eq!(ids(entries).len(), 2);
     }
 }

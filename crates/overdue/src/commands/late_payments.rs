@@ -23,18 +23,20 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let client = migrated_client(&args.database).await?;
-    let (before, _) = LatePaymentRule::registered(&client).await?;
+    let (current, _) = LatePaymentRule::registered(&client).await?;
     let rule = LatePaymentRule {
-        treatment: args.treatment.unwrap_or(before.treatment),
-        within: args.within.map_or(before.within, |within| within.0),
+        treatment: args.treatment.unwrap_or(current.treatment),
+        within: args.within.map_or(current.within, |within| within.0),
     };
-    if rule != before {
+
+    if rule != current {
         if let Some(location) = store::registered_order_location(&client).await? {
             check_late_payments(&location, rule.treatment)?;
         }
         rule.register(&client, RuleOrigin::Command).await?;
         print("The new rule applies to all processes now. Give them these settings before their next start:");
     }
+
     print(LatePaymentSettings::of(rule));
     Ok(())
 }

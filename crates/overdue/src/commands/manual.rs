@@ -1,4 +1,4 @@
-//! Descriptions that the program generates: man pages, shell completions, and that of the HTTP API.
+//! Generates the man pages, the shell completions and the OpenAPI document.
 
 use std::path::PathBuf;
 
@@ -23,10 +23,11 @@ pub(crate) struct CompletionsArgs {
 /// Writes a page for each command.
 pub(crate) fn write_pages(args: &ManArgs, commands: Command) -> Result<(), Failure> {
     let folder = &args.folder;
-    let failed = |error| Failure::settings(format!("cannot write man pages to {}: {error}", folder.display()));
+    let write_error = |error| Failure::settings(format!("cannot write man pages to {}: {error}", folder.display()));
+
     std::fs::create_dir_all(folder)
         .and_then(|()| clap_mangen::generate_to(commands, folder))
-        .map_err(failed)
+        .map_err(write_error)
 }
 
 /// Prints the script with which a shell completes the commands.
@@ -57,6 +58,7 @@ mod tests {
         write_pages(&ManArgs { folder: folder.clone() }, commands.clone()).unwrap();
         commands = commands.disable_help_subcommand(true);
         commands.build();
+
         let found = variables_of(&commands, &folder);
         std::fs::remove_dir_all(&folder).unwrap();
         found
@@ -66,17 +68,23 @@ mod tests {
         let page = folder.join(format!("{}.1", command.get_display_name().unwrap_or("overdue")));
         // Pages escape hyphens by backslashes.
         let text = std::fs::read_to_string(page).unwrap().replace('\\', "");
-        let shown = command.get_arguments().filter(|argument| !argument.is_hide_set());
-        let variables = shown.filter_map(Arg::get_env);
-        let own = variables.map(|variable| (variable.to_str().unwrap().to_owned(), text.clone()));
-        let with_pages = command.get_subcommands().filter(|command| !command.is_hide_set());
-        own.chain(with_pages.flat_map(|command| variables_of(command, folder)))
-            .collect()
+
+        let mut variables: Vec<_> = command
+            .get_arguments()
+            .filter(|argument| !argument.is_hide_set())
+            .filter_map(Arg::get_env)
+            .map(|variable| (variable.to_str().unwrap().to_owned(), text.clone()))
+            .collect();
+
+        for subcommand in command.get_subcommands().filter(|command| !command.is_hide_set()) {
+            variables.extend(variables_of(subcommand, folder));
+        }
+        variables
     }
 
     /// Gives the same variable to all arguments that have one.
     fn with_variable(command: Command, name: &'static str) -> Command {
-        let replaced = |argument: Arg| {
+        let replace_variable = |argument: Arg| {
             if argument.get_env().is_some() {
                 argument.env(name)
             } else {
@@ -84,7 +92,7 @@ mod tests {
             }
         };
         command
-            .mut_args(replaced)
+            .mut_args(replace_variable)
             .mut_subcommands(|command| with_variable(command, name))
     }
 
@@ -98,6 +106,7 @@ mod tests {
                 "{variable}:\n{page}"
             );
         }
+
         // Cargo sets this variable for tests, so every argument has a value from the environment.
         let name = "CARGO_MANIFEST_DIR";
         let value = std::env::var(name).unwrap();

@@ -9,7 +9,7 @@ use crate::settings::DatabaseSettings;
 pub(crate) struct Args {
     #[command(flatten)]
     database: DatabaseSettings,
-    /// Also create a database role for each part of Overdue, with only the rights that it needs
+    /// Also create a database role for each part of Overdue, with only the privileges that it needs
     /// (docs/database-roles.sql)
     #[arg(long)]
     roles: bool,
@@ -17,15 +17,17 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     // `database::migrate` takes a lock that lasts until `connection` is discarded, so no other process migrates or
-    // grants rights meanwhile.
+    // grants privileges meanwhile.
     let mut connection = servers::database(&args.database).await?;
     let version = database::migrate(&mut connection).await?;
     print(format_args!("the schema is up to date: version {version}"));
+
     if args.roles {
         store::grant_roles(&servers::single_client(&args.database)?).await?;
-        print("the rights of the roles are granted");
+        print("the privileges of the roles are granted");
     }
     connection.discard();
+
     if database::build_list_index(&mut *servers::database(&args.database).await?).await? {
         print("the index of ended orders is built");
     }

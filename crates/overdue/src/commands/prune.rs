@@ -25,15 +25,20 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let missing = || Failure::settings("set --keep-orders (OVERDUE_KEEP_ORDERS), for example to 90days");
     let keep = args.retention.keep_orders.ok_or_else(missing)?;
+
     let client = servers::migrated_client(&args.database).await?;
     if !args.dry_run {
         servers::reject_watch(&client).await?;
     }
+
     let mut pruning = Pruning::begin(&client, keep.0, args.dry_run).await?;
+    // Each call prunes one page of orders.
     while pruning.next_page().await?.is_some() {}
+
     if args.json {
         return Ok(print_json(pruning.report())?);
     }
+
     let PruneReport {
         ended_before,
         rows,
@@ -45,15 +50,17 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     print(format_args!(
         "{verb} these rows of orders that ended before {ended_before}:"
     ));
+
     for (table, count) in rows {
         print(format_args!("{count:>10} {table}"));
     }
+
     if !rows.contains_key("orders") {
         print("`orders` is a view, so the shop's own orders and items stay.");
     }
     if let Some(error) = refusal {
         print(format_args!(
-            "{refused} orders stay, because the database refuses their deletion: {}",
+            "{refused} orders stay, because the database rejects their deletion: {}",
             escape(error)
         ));
     }

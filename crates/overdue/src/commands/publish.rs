@@ -53,34 +53,34 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         .due
         .or(from_now)
         .ok_or_else(|| Failure::settings("--after is too long"))?;
+
     let lanes = args.lanes.lanes();
     let broker = servers::broker(&args.broker, "publish").await?;
     broker::check_presence(&Topology::new(&lanes), &broker).await?;
     let publisher = Publisher::new(broker, "publish", args.broker.confirm_timeout());
+
     let mut publication = Publication {
         publisher,
         due,
         lanes,
         bare: args.bare,
-        sent: 0,
+        confirmed: 0,
         invalid: 0,
         unconfirmed: Vec::new(),
         error: None,
     };
+
     if let Some(name) = &args.column {
         publication.publish_list(id_list::column(stdin(), name)?).await?;
     } else if args.ids.is_empty() {
-        publication
-            .publish_list(id_list::lines(stdin(), |why| {
-                print_to_stderr(format!("warning: {why}"))
-            })?)
-            .await?;
+        let warn = |warning| print_to_stderr(format!("warning: {warning}"));
+        publication.publish_list(id_list::lines(stdin(), warn)?).await?;
     } else {
         // Arguments have no line number, and clap has already validated them.
-        publication
-            .publish_list(args.ids.into_iter().map(|id| Ok((0, Ok(id)))))
-            .await?;
+        let entries = args.ids.into_iter().map(|id| Ok(Entry { line: 0, id: Ok(id) }));
+        publication.publish_list(entries).await?;
     }
+
     publication.finish().await
 }
 
@@ -91,7 +91,7 @@ struct Publication {
     lanes: Lanes,
     bare: bool,
     /// Number of orders whose messages RabbitMQ has confirmed.
-    sent: usize,
+    confirmed: usize,
     /// Number of lines that are not order IDs.
     invalid: usize,
     unconfirmed: Vec<OrderId>,
@@ -104,19 +104,22 @@ impl Publication {
     async fn publish_list(&mut self, entries: impl Iterator<Item = Result<Entry, Failure>>) -> Result<(), Failure> {
         let mut chunk = Vec::with_capacity(CHUNK_ORDERS);
         for entry in entries {
-            match entry? {
-                (_, Ok(id)) => chunk.push(id),
-                (line, Err(error)) => {
+            let Entry { line, id } = entry?;
+            match id {
+                Ok(id) => chunk.push(id),
+                Err(error) => {
                     self.invalid += 1;
                     show_status("");
                     print_to_stderr(format_args!("line {line}: {error}"));
                 }
             }
+
             if chunk.len() == CHUNK_ORDERS {
                 self.publish(&chunk).await;
                 chunk.clear();
             }
         }
+
         self.publish(&chunk).await;
         Ok(())
     }
@@ -126,6 +129,7 @@ impl Publication {
         // The hop is the lane for the time that is left. It is chosen per chunk, because reading a long list takes
         // time.
         let hop = self.lanes.choose(self.due.remaining(OffsetDateTime::now_utc()));
+
         let mut by_shard: BTreeMap<Shard, Vec<OrderId>> = BTreeMap::new();
         for id in ids {
             by_shard
@@ -133,23 +137,29 @@ impl Publication {
                 .or_default()
                 .push(id.clone());
         }
+
         let orders_per_message = if self.bare { 1 } else { wire::ORDERS_MAX };
-        let groups = by_shard
-            .iter()
-            .flat_map(|(shard, ids)| ids.chunks(orders_per_message).map(|group| (*shard, group)));
-        let (groups, messages): (Vec<&[OrderId]>, Vec<OutgoingMessage>) = groups
-            .map(|(shard, group)| (group, self.message(group, hop, shard)))
-            .unzip();
-        for (group, result) in groups.into_iter().zip(self.publisher.publish(&messages).await) {
+        let mut groups = Vec::new();
+        let mut messages = Vec::new();
+        for (shard, ids) in &by_shard {
+            for group in ids.chunks(orders_per_message) {
+                groups.push(group);
+                messages.push(self.message(group, hop, *shard));
+            }
+        }
+
+        let results = self.publisher.publish(&messages).await;
+        for (group, result) in groups.into_iter().zip(results) {
             match result {
-                Ok(()) => self.sent += group.len(),
+                Ok(()) => self.confirmed += group.len(),
                 Err(error) => {
                     self.unconfirmed.extend_from_slice(group);
                     self.error.get_or_insert(error);
                 }
             }
         }
-        show_status(format_args!("{} orders published", self.sent));
+
+        show_status(format_args!("{} orders published", self.confirmed));
     }
 
     fn message(&self, group: &[OrderId], hop: Hop, shard: Shard) -> OutgoingMessage {
@@ -166,8 +176,10 @@ impl Publication {
     async fn finish(self) -> Result<(), Failure> {
         show_status("");
         self.publisher.close().await;
-        print_to_stderr(format_args!("{} orders published, due {}", self.sent, self.due));
+
+        print_to_stderr(format_args!("{} orders published, due {}", self.confirmed, self.due));
         self.unconfirmed.iter().for_each(print);
+
         if let Some(error) = self.error {
             let advice = "publish the IDs on standard output again (duplicates do no harm)";
             print_to_stderr(format_args!(
@@ -176,6 +188,7 @@ impl Publication {
             ));
             return Err(error.into());
         }
+
         match self.invalid {
             0 => Ok(()),
             invalid => Err(Failure::negative(format!(

@@ -75,6 +75,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 .await?
                 .list(state.map(<&str>::from), limit.into())
                 .await?;
+
             let header = [
                 "order", "refund", "amount", "state", "since", "payment", "why", "problem",
             ];
@@ -114,6 +115,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             print(format_args!("refund {refund_no} is resolved"));
         }
     }
+
     Ok(())
 }
 
@@ -133,6 +135,7 @@ fn print_advice(refunds: &[RefundRecord]) {
 fn row(refund: &RefundRecord) -> [String; 8] {
     // The transaction ID is cut to 64 characters for the table, because a gateway may send one of any length.
     let transaction_id = format!("{:.64}", refund.transaction_id.as_deref().unwrap_or("unknown"));
+
     [
         refund.order_id.clone(),
         refund.refund_no.clone(),

@@ -76,31 +76,32 @@ async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(),
 }
 
 async fn verify(shop: &ShopSettings, json: bool) -> Result<(), Failure> {
-    let needed = || Failure::settings("this command needs --shop-url (OVERDUE_SHOP_URL) and OVERDUE_SHOP_SECRET");
-    let settings = shop.service()?.ok_or_else(needed)?;
+    let missing = || Failure::settings("this command needs --shop-url (OVERDUE_SHOP_URL) and OVERDUE_SHOP_SECRET");
+    let settings = shop.service()?.ok_or_else(missing)?;
     let environment = Environment::system(settings.call_timeout).map_err(Failure::settings)?;
-    report(&remote::verify(&settings, &environment).await, json)
+    report_checks(&remote::verify(&settings, &environment).await, json)
 }
 
 /// Prints the results of `overdue shop verify` or `overdue gateway verify`. Fails if a check failed or was skipped, but
 /// not if the service merely lacks an optional call.
-pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
+pub(super) fn report_checks(checks: &[Check], json: bool) -> Result<(), Failure> {
     if json {
         print_json(&checks)?;
     } else {
         print(plain_table(&["check", "rule", "verdict"], checks.iter().map(row)));
     }
+
     let count = |matches: fn(&Verdict) -> bool| checks.iter().filter(|check| matches(&check.verdict)).count();
     let failed = count(|verdict| matches!(verdict, Verdict::Failed(_)));
     let skipped = count(|verdict| matches!(verdict, Verdict::Skipped(_)));
     let omitted = count(|verdict| matches!(verdict, Verdict::NotOffered(_)));
     let passed = checks.len() - failed - skipped - omitted;
-    let omitted = if omitted > 0 {
-        format!(", {omitted} of optional calls were omitted")
-    } else {
-        String::new()
-    };
-    let summary = format!("{passed} checks passed, {failed} failed, {skipped} were skipped{omitted}");
+
+    let mut summary = format!("{passed} checks passed, {failed} failed, {skipped} were skipped");
+    if omitted > 0 {
+        summary += &format!(", {omitted} of optional calls were omitted");
+    }
+
     if failed + skipped > 0 {
         return Err(Failure::negative(summary));
     }
@@ -113,9 +114,9 @@ pub(super) fn report(checks: &[Check], json: bool) -> Result<(), Failure> {
 fn row(Check { name, rule, verdict }: &Check) -> [String; 3] {
     let verdict = match verdict {
         Verdict::Passed => "passed".to_owned(),
-        Verdict::Failed(why) => format!("FAILED: {why}"),
-        Verdict::Skipped(why) => format!("skipped: {why}"),
-        Verdict::NotOffered(why) => format!("omitted: {why}"),
+        Verdict::Failed(reason) => format!("FAILED: {reason}"),
+        Verdict::Skipped(reason) => format!("skipped: {reason}"),
+        Verdict::NotOffered(reason) => format!("omitted: {reason}"),
     };
     [name.clone(), rule.to_string(), verdict]
 }

@@ -28,15 +28,18 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         sku,
         quantity,
     } = args;
+
     let mut connection = servers::migrated_database(&database).await?;
     if are_remote(&database).await? {
         return Err(Failure::settings(
             "the shop stores the orders and their stock: change the stock there",
         ));
     }
-    // During a watch, the stock must not change. A trigger normally refuses the change, but `inventory` may be a view,
+
+    // During a watch, the stock must not change. A trigger normally rejects the change, but `inventory` may be a view,
     // which cannot have that trigger, so the mode is checked here.
     servers::reject_watch(&servers::single_client(&database)?).await?;
+
     let stock = shop::add_stock(&mut connection, &sku, quantity).await?;
     print(format_args!(
         "{sku}: {} available, {} reserved",

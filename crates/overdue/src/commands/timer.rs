@@ -22,14 +22,14 @@ pub(crate) enum Args {
         kinds: TimerKinds,
         #[command(flatten)]
         name: Name,
-        /// Time at which the timer fires, in RFC 3339 form. A time in the past fires it at once
-        #[arg(long, value_parser = due_at, value_name = "TIME", group = "due")]
+        /// Time at which the timer fires, in RFC 3339 form. A time in the past fires it immediately
+        #[arg(long, value_parser = parse_due_at, value_name = "TIME", group = "due")]
         due_at: Option<Deadline>,
         /// Time from now until the timer fires; excludes --due-at
         #[arg(long, value_parser = duration, value_name = "DURATION", group = "due")]
         after: Option<HumanDuration>,
         /// Data for the event of the timer: JSON of at most 8,192 bytes
-        #[arg(long, value_name = "JSON", value_parser = json)]
+        #[arg(long, value_name = "JSON", value_parser = parse_json)]
         data: Option<Box<RawValue>>,
     },
     /// Cancel an armed timer
@@ -54,7 +54,7 @@ pub(crate) enum Args {
         #[command(flatten)]
         database: DatabaseSettings,
         /// Subject of the timers, such as an order's ID; includes all states unless --state names one
-        #[arg(long, value_parser = subject)]
+        #[arg(long, value_parser = parse_subject)]
         subject: Option<String>,
         /// Kind of the timers
         #[arg(long, value_parser = timer_kind)]
@@ -98,10 +98,14 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         } => {
             let id = name.id()?;
             kinds.check(&id)?;
+
             let due = due_at.map_or(TimerDue::After(after.unwrap_or_default().0), TimerDue::At);
             let mut connection = servers::migrated_database(&database).await?;
             outbox::arm_timer(&mut connection, &id, due, data.as_ref().map(|data| data.get())).await?;
-            let timer = outbox::timer(&mut connection, &id).await?.ok_or_else(|| unknown(&id))?;
+
+            let timer = outbox::timer(&mut connection, &id)
+                .await?
+                .ok_or_else(|| not_found(&id))?;
             print(format_args!(
                 "timer {id} fires at {} (revision {})",
                 Deadline::at(timer.due_at),
@@ -111,8 +115,11 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::Cancel { database, name } => {
             let id = name.id()?;
             let mut connection = servers::migrated_database(&database).await?;
+
             if !outbox::cancel_timer(&mut connection, &id).await? {
-                let timer = outbox::timer(&mut connection, &id).await?.ok_or_else(|| unknown(&id))?;
+                let timer = outbox::timer(&mut connection, &id)
+                    .await?
+                    .ok_or_else(|| not_found(&id))?;
                 let fired_at = timer
                     .fired_at
                     .map_or(String::new(), |at| format!(" at {}", Deadline::at(at)));
@@ -126,7 +133,10 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::Show { database, name, json } => {
             let id = name.id()?;
             let mut connection = servers::migrated_database(&database).await?;
-            let timer = outbox::timer(&mut connection, &id).await?.ok_or_else(|| unknown(&id))?;
+            let timer = outbox::timer(&mut connection, &id)
+                .await?
+                .ok_or_else(|| not_found(&id))?;
+
             let view = TimerView::from(timer);
             if json {
                 print_json(&view)?;
@@ -142,31 +152,37 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             limit,
             json,
         } => {
-            // A list of all subjects has armed timers only by default, because there may be many that have ended.
-            let (state, if_empty) = match (state, &subject) {
-                (None, None) => (
-                    Some(TimerState::Armed),
-                    "no such timer is armed; use --state or --subject for other states",
-                ),
-                _ => (state, "no timer matches"),
-            };
-            let filter = TimerFilter { subject, kind, state };
-            let mut connection = servers::migrated_database(&database).await?;
-            // One timer more than the limit is requested, to find out whether the list is complete.
-            let found = outbox::timers(&mut connection, &filter, limit.saturating_add(1)).await?;
-            let is_cut = found.len() > limit;
-            let timers: Vec<TimerView> = found.into_iter().take(limit).map(TimerView::from).collect();
-            let table = table(&["kind", "subject", "state", "due", "revision"], timers.iter().map(row));
-            print_list(&timers, json, if_empty, table)?;
-            if is_cut {
-                print_to_stderr(format_args!("more than {limit} timers match; --limit prints more"));
-            }
+            list(&database, TimerFilter { subject, kind, state }, limit, json).await?;
         }
+    }
+
+    Ok(())
+}
+
+async fn list(database: &DatabaseSettings, mut filter: TimerFilter, limit: usize, json: bool) -> Result<(), Failure> {
+    // Without a subject, only armed timers are listed by default, because many may have ended.
+    let mut if_empty = "no timer matches";
+    if filter.state.is_none() && filter.subject.is_none() {
+        filter.state = Some(TimerState::Armed);
+        if_empty = "no such timer is armed; use --state or --subject for other states";
+    }
+
+    // One extra timer is requested, to find out whether the list is complete.
+    let mut connection = servers::migrated_database(database).await?;
+    let found = outbox::timers(&mut connection, &filter, limit.saturating_add(1)).await?;
+    let is_truncated = found.len() > limit;
+
+    let timers: Vec<TimerView> = found.into_iter().take(limit).map(TimerView::from).collect();
+    let table = table(&["kind", "subject", "state", "due", "revision"], timers.iter().map(row));
+    print_list(&timers, json, if_empty, table)?;
+
+    if is_truncated {
+        print_to_stderr(format_args!("more than {limit} timers match; --limit prints more"));
     }
     Ok(())
 }
 
-fn unknown(id: &TimerId) -> Failure {
+fn not_found(id: &TimerId) -> Failure {
     Failure::negative(format!("timer {id} does not exist"))
 }
 
@@ -196,17 +212,17 @@ fn row(timer: &TimerView) -> [String; 5] {
     .map(String::clone)
 }
 
-fn subject(text: &str) -> Result<String, String> {
+fn parse_subject(text: &str) -> Result<String, String> {
     check_subject(text)
         .map(|()| text.to_owned())
         .map_err(|error| error.to_string())
 }
 
-fn due_at(text: &str) -> Result<Deadline, String> {
+fn parse_due_at(text: &str) -> Result<Deadline, String> {
     let at: Deadline = text.parse().map_err(|error: BadDeadline| error.to_string())?;
     check_timer_due(at).map(|()| at).map_err(|error| error.to_string())
 }
 
-fn json(text: &str) -> Result<Box<RawValue>, String> {
+fn parse_json(text: &str) -> Result<Box<RawValue>, String> {
     RawValue::from_string(text.to_owned()).map_err(|error| format!("not JSON: {error}"))
 }

@@ -54,7 +54,7 @@ pub(crate) enum Args {
         #[arg(long, default_value = "/")]
         vhost: String,
     },
-    /// Print a definitions file with one RabbitMQ user per role, each with only the rights that its role needs
+    /// Print a definitions file with one RabbitMQ user per role, each with only the permissions that its role needs
     Users {
         /// Virtual host that the file describes
         #[arg(long, default_value = "/")]
@@ -64,57 +64,13 @@ pub(crate) enum Args {
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
-        Args::Claim { broker, database } => {
-            let client = servers::migrated_client(&database).await?;
-            let broker = servers::broker(&broker, "topology").await?;
-            if !ownership::claim(&client, &broker).await? {
-                return Err(Failure::negative(
-                    "PostgreSQL does not report the identity of the server",
-                ));
-            }
-            store::claim_registrations(&client).await?;
-            print(format_args!(
-                "the virtual host {} belongs to this database, and so do its payment gateways and webhook endpoints",
-                broker.vhost()
-            ));
-            Ok(())
-        }
+        Args::Claim { broker, database } => claim(&broker, &database).await,
         Args::Declare {
             broker,
             database,
             lanes,
             webhooks,
-        } => {
-            let topology = webhooks.topology(&lanes.lanes())?;
-            let broker = servers::broker(&broker, "topology").await?;
-            // The database may not exist yet. The virtual host gets no mark in that case.
-            let client = if database.is_set() {
-                Some(servers::migrated_client(&database).await)
-            } else {
-                None
-            };
-            if let Some(Ok(client)) = &client {
-                ownership::ensure_not_foreign(client, &broker).await?;
-            }
-            broker::declare(&topology, &broker).await?;
-            print(format_args!(
-                "the topology is declared in virtual host {}",
-                broker.vhost()
-            ));
-            let marked = match client {
-                Some(Ok(client)) => ownership::mark(&client, &broker, &topology)
-                    .await
-                    .map_err(Failure::from),
-                Some(Err(failure)) => Err(failure),
-                None => Ok(()),
-            };
-            if let Err(failure) = marked {
-                print_to_stderr(format_args!(
-                    "note: the virtual host is not marked as belonging to the database: {failure}"
-                ));
-            }
-            Ok(())
-        }
+        } => declare(&broker, &database, &webhooks.topology(&lanes.lanes())?).await,
         Args::Verify {
             broker,
             lanes,
@@ -126,19 +82,68 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             Ok(())
         }
         Args::Export { lanes, webhooks, vhost } => {
-            print(format_args!(
-                "{:#}",
-                webhooks.topology(&lanes.lanes())?.definitions(&vhost)
-            ));
+            let topology = webhooks.topology(&lanes.lanes())?;
+            print(format_args!("{:#}", topology.definitions(&vhost)));
             Ok(())
         }
     }
+}
+
+async fn claim(broker: &BrokerSettings, database: &DatabaseSettings) -> Result<(), Failure> {
+    let client = servers::migrated_client(database).await?;
+    let broker = servers::broker(broker, "topology").await?;
+
+    if !ownership::claim(&client, &broker).await? {
+        return Err(Failure::negative(
+            "PostgreSQL does not report the identity of the server",
+        ));
+    }
+
+    store::claim_registrations(&client).await?;
+    print(format_args!(
+        "the virtual host {} belongs to this database, and so do its payment gateways and webhook endpoints",
+        broker.vhost()
+    ));
+    Ok(())
+}
+
+async fn declare(broker: &BrokerSettings, database: &DatabaseSettings, topology: &Topology) -> Result<(), Failure> {
+    let broker = servers::broker(broker, "topology").await?;
+
+    // A connection error is not fatal, because the database may not exist yet. The virtual host then stays unmarked.
+    let client = if database.is_set() {
+        Some(servers::migrated_client(database).await)
+    } else {
+        None
+    };
+    if let Some(Ok(client)) = &client {
+        ownership::ensure_not_foreign(client, &broker).await?;
+    }
+
+    broker::declare(topology, &broker).await?;
+    print(format_args!(
+        "the topology is declared in virtual host {}",
+        broker.vhost()
+    ));
+
+    let mark_result = match client {
+        Some(Ok(client)) => ownership::mark(&client, &broker, topology).await.map_err(Failure::from),
+        Some(Err(failure)) => Err(failure),
+        None => Ok(()),
+    };
+    if let Err(failure) = mark_result {
+        print_to_stderr(format_args!(
+            "note: the virtual host is not marked as belonging to the database: {failure}"
+        ));
+    }
+    Ok(())
 }
 
 async fn verify(broker: &BrokerSettings, topology: &Topology, management: &ManagementSettings) -> Result<(), Failure> {
     let management = management.management()?;
     let broker = servers::broker(broker, "topology").await?;
     let verification = broker::verify(topology, &broker, management.as_ref()).await?;
+
     for finding in &verification.findings {
         print(finding);
     }
@@ -151,12 +156,14 @@ async fn verify(broker: &BrokerSettings, topology: &Topology, management: &Manag
     for unchecked in &verification.unchecked {
         print_to_stderr(format_args!("not checked: {unchecked}"));
     }
+
     if !verification.commands.is_empty() {
         print("to repair this, run:");
         for command in &verification.commands {
             print(format_args!("    {command}"));
         }
     }
+
     match verification.findings.len() {
         0 => {
             print(format_args!(

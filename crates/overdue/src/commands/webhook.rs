@@ -62,30 +62,9 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             webhooks,
             json,
         } => {
-            let mut stopped = store(&database).await?.all().await?;
-            let mut rows: Vec<EndpointRow> = Vec::new();
-            for Endpoint {
-                name, mut url, types, ..
-            } in webhooks.endpoints()?
-            {
-                url.set_query(None);
-                let stopped = stopped.extract_if(.., |other| other.name == name).next();
-                rows.push(EndpointRow {
-                    name,
-                    url: Some(url.to_string()),
-                    types,
-                    stopped,
-                });
-            }
-            // The remaining stops belong to endpoints that the file does not have.
-            for stopped in stopped {
-                rows.push(EndpointRow {
-                    name: stopped.name.clone(),
-                    url: None,
-                    types: vec![],
-                    stopped: Some(stopped),
-                });
-            }
+            let stops = store(&database).await?.all().await?;
+            let rows = endpoint_rows(webhooks.endpoints()?, stops);
+
             let table = table(&["endpoint", "url", "types", "stopped"], rows.iter().map(cells));
             print_list(
                 &rows,
@@ -108,8 +87,9 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                     names.join(", ")
                 )));
             }
-            let by = std::env::var("USER").unwrap_or_else(|_| "operator".to_owned());
-            if store(&database).await?.stop(&name, &reason, &by).await? {
+
+            let operator = std::env::var("USER").unwrap_or_else(|_| "operator".to_owned());
+            if store(&database).await?.stop(&name, &reason, &operator).await? {
                 print(format_args!(
                     "deliveries to endpoint {name} stop within two seconds; `overdue webhook resume {name}` resumes \
                      them"
@@ -125,6 +105,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             print(format_args!("deliveries to endpoint {name} are resumed"));
         }
     }
+
     Ok(())
 }
 
@@ -132,27 +113,44 @@ async fn store(settings: &DatabaseSettings) -> Result<StoppedEndpoints, Failure>
     Ok(StoppedEndpoints::new(migrated_client(settings).await?))
 }
 
-fn cells(
-    EndpointRow {
-        name,
-        url,
-        types,
-        stopped,
-    }: &EndpointRow,
-) -> [String; 4] {
-    let stopped = stopped.as_ref().map(
-        |StoppedEndpoint {
-             stopped_at,
-             stopped_by,
-             reason,
-             ..
-         }| { format!("{} by {stopped_by}: {reason}", Deadline::at(*stopped_at)) },
-    );
-    let url = url.as_deref().unwrap_or("(not in this file)");
-    [
-        name.clone(),
-        url.to_owned(),
-        types.join(" "),
-        stopped.unwrap_or_default(),
-    ]
+/// Combines the endpoints of the webhooks file with the stops that the database has recorded.
+fn endpoint_rows(endpoints: Vec<Endpoint>, mut stops: Vec<StoppedEndpoint>) -> Vec<EndpointRow> {
+    let mut rows = Vec::new();
+    for mut endpoint in endpoints {
+        endpoint.url.set_query(None);
+        let stopped = stops.extract_if(.., |stop| stop.name == endpoint.name).next();
+        rows.push(EndpointRow {
+            name: endpoint.name,
+            url: Some(endpoint.url.to_string()),
+            types: endpoint.types,
+            stopped,
+        });
+    }
+
+    // The remaining stops belong to endpoints that are not in the file.
+    for stop in stops {
+        rows.push(EndpointRow {
+            name: stop.name.clone(),
+            url: None,
+            types: vec![],
+            stopped: Some(stop),
+        });
+    }
+
+    rows
+}
+
+fn cells(row: &EndpointRow) -> [String; 4] {
+    let url = row.url.as_deref().unwrap_or("(not in this file)");
+    let stopped = match &row.stopped {
+        Some(stop) => format!(
+            "{} by {}: {}",
+            Deadline::at(stop.stopped_at),
+            stop.stopped_by,
+            stop.reason
+        ),
+        None => String::new(),
+    };
+
+    [row.name.clone(), url.to_owned(), row.types.join(" "), stopped]
 }

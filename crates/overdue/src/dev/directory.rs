@@ -15,11 +15,11 @@ use crate::failure::Failure;
 const LOCK_FILE: &str = "dev.lock";
 const INSTANCE_FILE: &str = "dev.json";
 
-/// Time for which the lock is tried again. `overdue dev env` takes it for a moment to test it, and a script may call
+/// How long to retry the lock. `overdue dev env` takes it for a moment to test it, and a script may call
 /// that command before `overdue dev` has taken it.
 const LOCK_GRACE: Duration = Duration::from_secs(1);
 
-const POLL_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A data directory that this process has locked.
 pub(super) struct DataDirectory {
@@ -47,27 +47,27 @@ pub(super) struct Ready {
 impl DataDirectory {
     /// Creates the directory if necessary, and locks it. If another process has the lock, the error describes it.
     pub(super) async fn lock(path: &Path) -> Result<Self, Failure> {
-        let unusable = |error| unusable(path, &error);
-        let lock = create(path).map_err(unusable)?;
-        let path = path.canonicalize().map_err(unusable)?;
+        let to_failure = |error| directory_error(path, &error);
+        let lock = create(path).map_err(to_failure)?;
+        let path = path.canonicalize().map_err(to_failure)?;
 
         let started = Instant::now();
         loop {
             match lock.try_lock() {
                 Ok(()) => break,
-                Err(TryLockError::WouldBlock) if started.elapsed() < LOCK_GRACE => sleep(POLL_EVERY).await,
+                Err(TryLockError::WouldBlock) if started.elapsed() < LOCK_GRACE => sleep(POLL_INTERVAL).await,
                 Err(TryLockError::WouldBlock) => return Err(already_running(&path)),
-                Err(TryLockError::Error(error)) => return Err(unusable(error)),
+                Err(TryLockError::Error(error)) => return Err(to_failure(error)),
             }
         }
 
         let directory = Self { path, _lock: lock };
-        directory.describe(None)?;
+        directory.write_instance(None)?;
         Ok(directory)
     }
 
-    /// Describes this process to other terminals.
-    pub(super) fn describe(&self, ready: Option<Ready>) -> anyhow::Result<()> {
+    /// Writes the instance file, from which commands in other terminals read the state of this process.
+    pub(super) fn write_instance(&self, ready: Option<Ready>) -> anyhow::Result<()> {
         let instance = Instance {
             process: std::process::id(),
             ready,
@@ -83,7 +83,7 @@ pub(super) async fn wait_until_ready(path: &Path) -> Result<Ready, Failure> {
 
     loop {
         if is_locked() {
-            let instance = read_instance(path).map_err(|error| unusable(path, &error))?;
+            let instance = read_instance(path).map_err(|error| directory_error(path, &error))?;
             if let Some(Instance {
                 process,
                 ready: Some(ready),
@@ -98,7 +98,7 @@ pub(super) async fn wait_until_ready(path: &Path) -> Result<Ready, Failure> {
                 std::path::absolute(path).as_deref().unwrap_or(path).display()
             )));
         }
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -144,7 +144,7 @@ fn already_running(path: &Path) -> Failure {
     .with_advice("Stop it first, or choose another directory with --data-dir.")
 }
 
-fn unusable(path: &Path, error: &io::Error) -> Failure {
+fn directory_error(path: &Path, error: &io::Error) -> Failure {
     let path = path.display();
     Failure::settings(format!(
         "cannot use {path} as data directory: {error}; choose another with --data-dir"

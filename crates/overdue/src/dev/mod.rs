@@ -1,5 +1,5 @@
-//! `overdue dev`: all roles on private servers, whose data stays in a directory. It takes the settings of `overdue run`,
-//! except for the URLs of the servers.
+//! `overdue dev`: runs all roles on private servers, whose data stays in a directory. It takes the settings of
+//! `overdue run`, except for the URLs of the servers.
 
 mod args;
 mod directory;
@@ -45,7 +45,7 @@ async fn start(mut args: Args) -> Result<(), Failure> {
         "Stopping PostgreSQL and RabbitMQ; the data stays in {}",
         directory.path.display()
     ));
-    let _ = directory.describe(None);
+    let _ = directory.write_instance(None);
     servers.stop().await?;
     outcome
 }
@@ -60,10 +60,10 @@ fn exclude_other_deployment(args: &Args) -> Result<(), Failure> {
     }
 
     // An unreadable directory is reported when it is locked or its servers start.
-    let own = Servers::at(&args.data_dir, Profile::Development)
+    let own_servers = Servers::at(&args.data_dir, Profile::Development)
         .and_then(|servers| servers.state())
         .unwrap_or(None);
-    match args.given.other_server(own.as_ref()) {
+    match args.given.other_server(own_servers.as_ref()) {
         None => Ok(()),
         // An ignored variable could be the one that points the shop file to a copy of its database.
         Some(variable) if args.close => Err(Failure::settings(format!(
@@ -106,21 +106,19 @@ async fn serve(
 
     let starting = async {
         retry_during_short_outage(|| prepare_servers(run)).await?;
-        let started = Roles::start(&run.only, &run.roles, &run.http, &run.lanes, None, shutdown).await;
-        started.map_err(|failure| failure.with_advice(FRESH_START))
+        Roles::start(&run.only, &run.roles, &run.http, &run.lanes, None, shutdown)
+            .await
+            .map_err(|failure| failure.with_advice(FRESH_START_ADVICE))
     };
-    let roles = match shutdown
-        .run_until_cancelled(starting)
-        .await
-        .unwrap_or_else(|| Err(Failure::stopped()))
-    {
-        Err(failure) if failure.is_stop() => return Ok(()),
-        started => started?,
+    let roles = match shutdown.run_until_cancelled(starting).await {
+        None => return Ok(()),
+        Some(Err(failure)) if failure.is_stop() => return Ok(()),
+        Some(result) => result?,
     };
 
     let address = roles.address.context("the HTTP server has no address")?;
     let summary = summary::summary(&args, roles.mode, address, state.ports);
-    directory.describe(Some(Ready {
+    directory.write_instance(Some(Ready {
         summary: summary.clone(),
         exports: args.given.exports(state, address),
     }))?;
@@ -130,7 +128,7 @@ async fn serve(
 }
 
 /// Advice after a failed start. Errors suggest commands that need the servers, but these stop with `overdue dev`.
-const FRESH_START: &str =
+const FRESH_START_ADVICE: &str =
     "If the data is from a start with other settings, delete the data directory, or choose another with --data-dir.";
 
 /// Creates or upgrades the schema and the topology.

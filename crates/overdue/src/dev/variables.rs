@@ -31,7 +31,8 @@ pub(super) fn is_server_url(name: &str) -> bool {
     SERVER_URLS.iter().any(|variable| variable.name == name)
 }
 
-/// The settings of `overdue run` that the user gave as flags or variables. It adds no flags of its own.
+/// The settings of `overdue run` that the user gave as flags or variables. Implements clap's `Args` only to read the
+/// parsed arguments, and adds no flags.
 #[derive(Default)]
 pub(super) struct GivenSettings {
     /// Values by the names of their variables.
@@ -44,11 +45,11 @@ impl GivenSettings {
     /// Returns a variable that names a server other than those of this data directory.
     pub(super) fn other_server(&self, own: Option<&State>) -> Option<&str> {
         let own_urls: Vec<String> = own.into_iter().flat_map(urls).map(|(_, url)| url).collect();
-        let other = self
-            .values
+
+        self.values
             .iter()
-            .find(|(name, url)| is_server_url(name) && !own_urls.contains(url));
-        other.map(|(name, _)| name.as_str())
+            .find(|(name, url)| is_server_url(name) && !own_urls.contains(url))
+            .map(|(name, _)| name.as_str())
     }
 
     /// Returns shell commands that give other commands these settings, servers and address.
@@ -105,7 +106,7 @@ fn run_settings() -> Vec<(String, Arg)> {
 }
 
 /// Returns the value of an argument as its variable would have it. Paths become absolute, for use in any folder.
-fn text_of(matches: &ArgMatches, id: &str) -> Option<String> {
+fn variable_value(matches: &ArgMatches, id: &str) -> Option<String> {
     let values: Vec<String> = match matches.try_get_many::<PathBuf>(id) {
         Ok(paths) => paths?
             .flat_map(std::path::absolute)
@@ -126,10 +127,13 @@ impl FromArgMatches for GivenSettings {
             if is_flag && is_server_url(&name) {
                 given.server_flag = argument.get_long().map(|long| format!("--{long}"));
             }
-            if is_flag || std::env::var_os(&name).is_some() {
-                given.values.extend(text_of(matches, id).map(|text| (name, text)));
+
+            let is_given = is_flag || std::env::var_os(&name).is_some();
+            if is_given && let Some(value) = variable_value(matches, id) {
+                given.values.insert(name, value);
             }
         }
+
         Ok(given)
     }
 

@@ -1,5 +1,5 @@
-//! Rules by which a command gets installed settings. A script that names its own servers or another shop must
-//! never receive the credentials of this machine's deployment.
+//! Decides which of this machine's installed settings a command uses as defaults. A script that names its own servers
+//! or another shop must never receive the credentials of this machine's deployment.
 
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -29,8 +29,8 @@ pub(crate) struct Invocation {
     shop_file: Option<PathBuf>,
 }
 
-/// Restarts this process with the installed settings in its environment, where the units have them too, so that proxy
-/// and `PG…` variables also apply. Returns if there is nothing to add.
+/// Restarts this process with the installed settings in its environment, as the systemd units have them, so that proxy
+/// and `PG…` variables also apply. Returns without a restart if there is nothing to add.
 pub(crate) fn apply(invocation: &Invocation) -> Result<(), Failure> {
     let defaults = invocation.defaults();
     if defaults.is_empty() {
@@ -55,7 +55,8 @@ impl Invocation {
             return Self::new(command, matches, folder, shop_file);
         }
 
-        let (mut accepted, mut flags) = (Vec::new(), Variables::new());
+        let mut accepted = Vec::new();
+        let mut flags = Variables::new();
         for argument in command.get_arguments() {
             let Some(name) = env::name_of(argument) else { continue };
             let id = argument.get_id().as_str();
@@ -72,6 +73,7 @@ impl Invocation {
                 flags.insert(name.to_owned(), values.collect::<Vec<_>>().join(","));
             }
         }
+
         Self {
             folder: folder.to_owned(),
             accepted,
@@ -97,12 +99,15 @@ impl Invocation {
         installed
     }
 
-    /// Returns true if the call names a server. A subcommand that uses no server is complete with any setting.
+    /// Returns true if the call needs no installed settings: it names a server, or its subcommand uses no server and
+    /// was given at least one setting.
     fn is_self_contained(&self, given: &Variables) -> bool {
         let is_server = |name: &String| SERVERS.iter().any(|server| is_same_setting(name, server.name));
+        let names_server = given.keys().any(is_server);
+        let uses_server = self.accepted.iter().any(is_server);
         let has_setting = self.accepted.iter().any(|name| given.contains_key(name));
 
-        given.keys().any(is_server) || (has_setting && !self.accepted.iter().any(is_server))
+        names_server || (has_setting && !uses_server)
     }
 
     fn read(&self) -> Variables {
@@ -122,13 +127,8 @@ impl Invocation {
 
     /// Returns true if the call names a shop other than the installed one. A copy of the shop file is the same shop.
     fn names_other_shop(&self, given: &Variables, installed: &Variables) -> bool {
-        let file_in = |variables: &Variables| variables.get(env::OVERDUE_SHOP_FILE.name).map(PathBuf::from);
-        let content = |path: Option<PathBuf>| text::read_again(&path?);
-
-        // An unreadable file counts as another one, except under the installed path.
-        let file = self.shop_file.clone().or_else(|| file_in(given));
-        let is_copy = content(file.clone()).is_some_and(|text| Some(text) == content(file_in(installed)));
-        let is_other_file = file.is_some() && file != file_in(installed) && !is_copy;
+        let given_file = self.shop_file.as_deref().or_else(|| shop_file_in(given));
+        let is_other_file = given_file.is_some_and(|file| !is_same_shop_file(file, shop_file_in(installed)));
 
         let urls = [
             env::OVERDUE_SHOP_URL,
@@ -138,4 +138,16 @@ impl Invocation {
         let is_other = |name| given.get(name).is_some_and(|url| installed.get(name) != Some(url));
         is_other_file || urls.iter().any(|url| is_other(url.name))
     }
+}
+
+fn shop_file_in(variables: &Variables) -> Option<&Path> {
+    variables.get(env::OVERDUE_SHOP_FILE.name).map(Path::new)
+}
+
+/// Returns true if `file` has the content or the path of the installed shop file.
+fn is_same_shop_file(file: &Path, installed: Option<&Path>) -> bool {
+    let content = text::read_again(file);
+    let is_copy = content.is_some() && content == installed.and_then(text::read_again);
+
+    is_copy || installed == Some(file)
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::str::Chars;
+
 use support::text;
 
 /// Content of a settings file.
@@ -27,11 +28,16 @@ impl EnvFile {
         let mut rest = text.trim_ascii_start();
 
         while let Some(line) = rest.split_inclusive(['\n', '\r']).next() {
-            let Some((name, _)) = line.split_once('=').filter(|_| !line.starts_with(['#', ';'])) else {
-                rest = rest[line.len()..].trim_ascii_start();
-                continue;
+            let is_comment = line.starts_with(['#', ';']);
+            let name = match line.split_once('=') {
+                Some((name, _)) if !is_comment => name,
+                _ => {
+                    rest = rest[line.len()..].trim_ascii_start();
+                    continue;
+                }
             };
 
+            // The value is read from `rest`, because it may span several lines.
             let mut characters = rest[name.len() + 1..].chars();
             if let Err(advice) = file.assign(name.trim_ascii_end(), read_value(&mut characters)) {
                 let number = text::line_at(text, text.len() - rest.len());
@@ -42,24 +48,24 @@ impl EnvFile {
             }
             rest = characters.as_str().trim_ascii_start();
         }
+
         file
     }
 
     fn assign(&mut self, name: &str, value: String) -> Result<(), &'static str> {
-        if [name, &value]
-            .iter()
-            .any(|text| text.contains(['\0', '\u{feff}', char::REPLACEMENT_CHARACTER]))
-        {
+        let signs_of_wrong_encoding = ['\0', '\u{feff}', char::REPLACEMENT_CHARACTER];
+        if name.contains(signs_of_wrong_encoding) || value.contains(signs_of_wrong_encoding) {
             return Err("save the file as UTF-8 without a byte-order mark");
         }
         if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
             return Err("write NAME=value, without `export`");
         }
 
-        match value.is_empty() {
-            true => self.variables.remove(name),
-            false => self.variables.insert(name.to_owned(), value),
-        };
+        if value.is_empty() {
+            self.variables.remove(name);
+        } else {
+            self.variables.insert(name.to_owned(), value);
+        }
         Ok(())
     }
 }
@@ -93,6 +99,7 @@ fn read_double_quoted(mut characters: impl Iterator<Item = char>) -> String {
     }
 }
 
+/// Reads the rest of the line without trailing blanks. A backslash escapes a character or continues the line.
 fn read_unquoted(characters: &mut Chars) -> String {
     let mut value = String::new();
     let mut trimmed_length = 0;

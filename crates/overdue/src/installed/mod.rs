@@ -46,5 +46,6 @@ pub(crate) fn read(folder: &Path) -> io::Result<EnvFile> {
                 .insert(variable.to_string(), path.display().to_string());
         }
     }
+
     Ok(settings)
 }

@@ -1,4 +1,4 @@
-//! Address and first user of the console.
+//! Configures the address and the first user of the console.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
@@ -25,12 +25,15 @@ pub(super) fn check_address(requested: Option<SocketAddr>) -> Result<(), Failure
 
     // The running console occupies its own port.
     let is_own_port = installed_address()?.is_some_and(|installed| installed.port() == requested.port());
-    let bound = TcpListener::bind((requested.ip(), if is_own_port { 0 } else { requested.port() }));
+    let port_to_test = if is_own_port { 0 } else { requested.port() };
+    let bound = TcpListener::bind((requested.ip(), port_to_test));
 
-    let problem = match bound {
-        _ if requested.port() < 1024 => "the services cannot use ports below 1024".to_owned(),
-        Err(error) => error.to_string(),
-        Ok(_) => return Ok(()),
+    let problem = if requested.port() < 1024 {
+        "the services cannot use ports below 1024".to_owned()
+    } else if let Err(error) = bound {
+        error.to_string()
+    } else {
+        return Ok(());
     };
     Err(Failure::settings(format!(
         "--console-listen {requested}: {problem}; choose another address"

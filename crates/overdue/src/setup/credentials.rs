@@ -16,6 +16,9 @@ use super::steps::Steps;
 /// Mode of folders. With the setgid bit, new files get the folder's group.
 const FOLDER_MODE: u32 = 0o2750;
 
+/// User ID and group ID of root.
+const ROOT: u32 = 0;
+
 /// Creates the folders, and stores the files that were given as arguments.
 pub(super) fn store(steps: &Steps, plan: &Plan) -> Result<()> {
     steps.create_folder(CREDENTIALS)?;
@@ -29,11 +32,9 @@ pub(super) fn store(steps: &Steps, plan: &Plan) -> Result<()> {
         if let Some(previous) = fs::read(path).ok().filter(|previous| previous != content) {
             steps.write(&path.with_added_extension("previous"), previous, 0o600)?;
         }
-        steps.write(
-            path,
-            content,
-            if is_private(path, content, plan) { 0o600 } else { 0o640 },
-        )?;
+
+        let mode = if is_private(path, content, plan) { 0o600 } else { 0o640 };
+        steps.write(path, content, mode)?;
     }
 
     for (variable, path) in &plan.additions {
@@ -50,7 +51,7 @@ pub(super) fn protect(steps: &Steps, plan: &Plan) -> Result<()> {
     }
     let group = group_id();
 
-    // The folder is opened last, when its private files are protected.
+    // The folder itself becomes readable last, after its private files are protected.
     let paths = layout::contents(Path::new(CREDENTIALS))
         .into_iter()
         .filter(|path| !path.is_symlink());
@@ -66,48 +67,46 @@ pub(super) fn protect(steps: &Steps, plan: &Plan) -> Result<()> {
     Ok(())
 }
 
+/// Gives a file or folder to root and the services' group, with this mode.
 fn share(steps: &Steps, path: &Path, group: Option<u32>, mode: u32) -> Result<()> {
-    let present = path
-        .metadata()
-        .ok()
-        .map(|file| (file.uid(), Some(file.gid()), file.mode() & 0o7777));
-    if present == Some((0, group, mode)) {
-        return Ok(());
+    if let Ok(file) = path.metadata() {
+        let has_service_group = Some(file.gid()) == group;
+        if file.uid() == ROOT && has_service_group && file.mode() & 0o7777 == mode {
+            return Ok(());
+        }
+
+        if file.uid() != ROOT || (file.gid() != ROOT && !has_service_group) {
+            steps.note(format!(
+                "{} had another owner or group; its readers must join the group {GROUP}",
+                path.display()
+            ));
+        }
     }
 
-    if present.is_some_and(|(user, other, _)| user != 0 || (other != Some(0) && other != group)) {
-        steps.note(format!(
-            "{} had another owner or group; its readers must join the group {GROUP}",
-            path.display()
-        ));
-    }
     steps.change(
         format_args!("let only root and the services read {}", path.display()),
         || {
-            chown(path, Some(0), group)?;
+            chown(path, Some(ROOT), group)?;
             Ok(fs::set_permissions(path, Permissions::from_mode(mode))?)
         },
     )
 }
 
-/// Removes the permissions that the roles have. A group of the owner keeps its own.
+/// Removes the services' permissions for a file. If it belongs to another group, that group keeps its permissions.
 fn hide(steps: &Steps, path: &Path, group: Option<u32>) -> Result<()> {
     let file = path.metadata()?;
-    let of_roles = if Some(file.gid()) == group { 0o077 } else { 0o007 };
-    if file.mode() & of_roles == 0 {
+    let service_bits = if Some(file.gid()) == group { 0o077 } else { 0o007 };
+    if file.mode() & service_bits == 0 {
         return Ok(());
     }
 
-    let restrict = || {
-        Ok(fs::set_permissions(
-            path,
-            Permissions::from_mode(file.mode() & !of_roles),
-        )?)
-    };
+    let permissions = Permissions::from_mode(file.mode() & !service_bits);
+    let restrict = || Ok(fs::set_permissions(path, permissions)?);
     steps.change(format_args!("hide {} from the services", path.display()), restrict)
 }
 
-/// Returns true for a file with a URL, such as the login of commands or its backup, unless a setting names it.
+/// Returns true if the services must not read this file: it contains a URL, such as the login for commands or its
+/// backup, and no setting names it.
 fn is_private(path: &Path, content: &[u8], plan: &Plan) -> bool {
     let content = String::from_utf8_lossy(content);
     let scheme = text::bare(&content).split_once("://").map(|(scheme, _)| scheme);
@@ -117,10 +116,7 @@ fn is_private(path: &Path, content: &[u8], plan: &Plan) -> bool {
 }
 
 fn group_id() -> Option<u32> {
-    program::run("getent", &["group", GROUP])
-        .ok()?
-        .split(':')
-        .nth(2)?
-        .parse()
-        .ok()
+    // The entry has the form `name:password:id:members`.
+    let entry = program::run("getent", &["group", GROUP]).ok()?;
+    entry.split(':').nth(2)?.parse().ok()
 }

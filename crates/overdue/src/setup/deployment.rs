@@ -16,40 +16,37 @@ use crate::output::print;
 use crate::servers;
 use crate::settings::{DatabaseSettings, env, from_variables};
 
-/// Attempts of `overdue doctor`. Workers and the sweep's leader begin shortly after their first heartbeat.
+/// Attempts of `overdue doctor`. Workers and the sweep's leader start shortly after their first heartbeat.
 const DOCTOR_ATTEMPTS: u32 = 3;
 const DOCTOR_PAUSE: Duration = Duration::from_secs(2);
 
 /// Migrates, starts the first watch and declares the topology, before any new process runs.
 pub(super) async fn prepare(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
     // In a dry run, the database and its tables may be missing.
-    let or_in_dry_run = |answer: Result<bool, Failure>, assumed| match answer {
+    let assume_in_dry_run = |result: Result<bool, Failure>, assumed| match result {
         Err(_) if steps.is_dry_run => Ok(assumed),
-        answer => answer,
+        result => result,
     };
 
-    let has_roles = plan.manages(Server::PostgreSql) || or_in_dry_run(uses_roles().await, false)?;
-    overdue(
-        steps,
-        if has_roles {
-            &["migrate", "--roles"]
-        } else {
-            &["migrate"]
-        },
-    )?;
-
-    if or_in_dry_run(needs_watch(plan).await, plan.has_shop())? {
-        overdue(steps, &["watch", "start"])?;
+    let has_roles = plan.manages(Server::PostgreSql) || assume_in_dry_run(uses_roles().await, false)?;
+    if has_roles {
+        run_overdue(steps, &["migrate", "--roles"])?;
+    } else {
+        run_overdue(steps, &["migrate"])?;
     }
-    overdue(steps, &["topology", "declare"])
+
+    if assume_in_dry_run(needs_watch(plan).await, plan.has_shop())? {
+        run_overdue(steps, &["watch", "start"])?;
+    }
+    run_overdue(steps, &["topology", "declare"])
 }
 
 async fn uses_roles() -> Result<bool, Failure> {
     Ok(store::uses_roles(&client()?).await?)
 }
 
-/// Returns true for a shop on a database that no process has used. It is also true during a watch that only
-/// `OVERDUE_WATCH` upholds, because a restart without that variable would end it.
+/// Returns true if setup must run `overdue watch start`: for a shop on a database that no process has used yet, or
+/// during a watch that depends on `OVERDUE_WATCH`, because a restart without that variable would end it.
 async fn needs_watch(plan: &Plan) -> Result<bool, Failure> {
     let client = client()?;
     let is_new = store::registered_order_location(&client).await?.is_none();
@@ -63,7 +60,7 @@ async fn needs_watch(plan: &Plan) -> Result<bool, Failure> {
     })
 }
 
-fn overdue(steps: &Steps, arguments: &[&str]) -> Result<(), Failure> {
+fn run_overdue(steps: &Steps, arguments: &[&str]) -> Result<(), Failure> {
     // Standard error stays visible, because a migration reports there what it waits for.
     let run = || {
         let status = program::command(PROGRAM)
@@ -78,6 +75,7 @@ fn overdue(steps: &Steps, arguments: &[&str]) -> Result<(), Failure> {
 
 /// Prints the report of `overdue doctor`, and fails if it has findings.
 pub(super) async fn run_doctor() -> Result<(), Failure> {
+    // All attempts but the last are silent, and only wait for the services to become healthy.
     for _ in 1..DOCTOR_ATTEMPTS {
         if program::run(PROGRAM, &["doctor"]).is_ok() {
             break;
@@ -86,17 +84,17 @@ pub(super) async fn run_doctor() -> Result<(), Failure> {
     }
 
     print("\noverdue doctor:");
-    match program::command(PROGRAM)
+    let status = program::command(PROGRAM)
         .arg("doctor")
         .status()
-        .map_err(Failure::other)?
-        .success()
-    {
-        true => Ok(()),
-        false => Err(Failure::negative(
-            "the services run, but `overdue doctor` has found the faults above",
-        )),
+        .map_err(Failure::other)?;
+    if !status.success() {
+        return Err(Failure::negative(
+            "the services run, but `overdue doctor` has found the problems above",
+        ));
     }
+
+    Ok(())
 }
 
 pub(super) async fn describe_mode() -> Result<&'static str, Failure> {

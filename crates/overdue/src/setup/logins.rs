@@ -19,7 +19,7 @@ pub(super) const DEPLOYMENT: &str = "overdue";
 /// Comment or tag on the objects that setup has created, and therefore may change.
 pub(super) const MARK: &str = "overdue-setup";
 
-/// Login of commands. The other logins have the names of their roles.
+/// Login that command-line tools use. The other logins have the names of their roles.
 pub(super) const COMMANDS: &str = "commands";
 
 #[derive(Clone, Copy, PartialEq, Eq, strum::Display)]
@@ -89,9 +89,12 @@ impl Server {
 
 /// Returns the URL in a file, or `None` if there is no file.
 pub(super) fn read_url(path: &Path) -> Result<Option<String>> {
-    let url = path.exists().then(|| text::read(path)).transpose();
-    let url = url.map_err(|error| anyhow::anyhow!("cannot read {}: {error}", path.display()))?;
-    Ok(url.map(|url| text::bare(&url).to_owned()))
+    if !path.exists() {
+        return Ok(None);
+    }
+
+    let content = text::read(path).map_err(|error| anyhow::anyhow!("cannot read {}: {error}", path.display()))?;
+    Ok(Some(text::bare(&content).to_owned()))
 }
 
 /// Returns the password of a URL if it needs no escaping in SQL and URLs.

@@ -1,5 +1,5 @@
 //! `overdue setup`: installs or upgrades Overdue on one machine with systemd. Each step compares the machine with the
-//! wanted state, so the same code serves a first, a repeated and an interrupted run. `plan.rs` validates the input
+//! desired state, so the same code serves a first, a repeated and an interrupted run. `plan.rs` validates the input
 //! before anything changes, and every change goes through `steps.rs`.
 
 mod args;
@@ -73,7 +73,7 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
 
     if !Path::new(layout::NOTIFY_SCRIPT).exists() {
         steps.note(format!(
-            "to get a message about faults, create {} (docs/server.md)",
+            "to be notified of problems, create {} (docs/server.md)",
             layout::NOTIFY_SCRIPT
         ));
     }

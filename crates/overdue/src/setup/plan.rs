@@ -1,4 +1,4 @@
-//! The wanted state: the installed settings together with the arguments. It is validated before anything changes, so
+//! The desired state: the installed settings together with the arguments. It is validated before anything changes, so
 //! that a mistake does not stop running services.
 
 use std::path::{Path, PathBuf};
@@ -43,10 +43,8 @@ impl Plan {
         plan.choose_roles()?;
 
         plan.add_server(Server::PostgreSql, args.database.url_text()?)?;
-        plan.add_server(
-            Server::RabbitMq,
-            args.broker.is_set().then(|| args.broker.url()).transpose()?,
-        )?;
+        let broker_url = args.broker.is_set().then(|| args.broker.url()).transpose()?;
+        plan.add_server(Server::RabbitMq, broker_url)?;
         plan.add_shop(args)?;
 
         plan.validate().await?;
@@ -85,12 +83,14 @@ impl Plan {
 
     fn choose_roles(&mut self) -> Result<(), Failure> {
         for role in Role::ALL {
-            let own = layout::variables(&layout::role_file(role)).map_err(Failure::settings)?;
-            let has = |setting: Variable| own.contains_key(setting.name) || self.variables.contains_key(setting.name);
+            let role_variables = layout::variables(&layout::role_file(role)).map_err(Failure::settings)?;
+            let has = |setting: Variable| {
+                role_variables.contains_key(setting.name) || self.variables.contains_key(setting.name)
+            };
 
             let is_wanted = match role {
                 Role::Webhooks => has(env::OVERDUE_WEBHOOKS),
-                Role::Api => own.contains_key(env::OVERDUE_LISTEN.name),
+                Role::Api => role_variables.contains_key(env::OVERDUE_LISTEN.name),
                 Role::Relay | Role::Worker | Role::Sweep | Role::Console => true,
             };
             if is_wanted {
@@ -104,15 +104,12 @@ impl Plan {
     /// leave the orders behind.
     fn add_server(&mut self, server: Server, given: Option<SecretString>) -> Result<(), Failure> {
         let path = server.url_file();
-        if let Some(name) = self
-            .variables
-            .keys()
-            .find(|name| env::is_same_setting(name, server.variable().name))
-        {
-            let (settings, path) = (layout::settings_file(), path.display());
+        let is_url_setting = |name: &&String| env::is_same_setting(name, server.variable().name);
+        if let Some(name) = self.variables.keys().find(is_url_setting) {
             return Err(Failure::settings(format!(
-                "remove {name} from {}: the URL belongs in {path}",
-                settings.display()
+                "remove {name} from {}: the URL belongs in {}",
+                layout::settings_file().display(),
+                path.display()
             )));
         }
 
@@ -131,6 +128,7 @@ impl Plan {
             _ => {}
         }
 
+        // Setup manages the server if it generated the URL, or if there is no URL yet.
         let url = stored.or(given);
         if url == generated {
             self.managed.push(server);
@@ -143,23 +141,26 @@ impl Plan {
             )));
         }
 
-        self.variables
-            .extend(url.map(|url| (server.variable().to_string(), url)));
+        if let Some(url) = url {
+            self.variables.insert(server.variable().to_string(), url);
+        }
         Ok(())
     }
 
+    /// Plans the files for the shop's database URL and the shop file, if the arguments name them.
     fn add_shop(&mut self, args: &Args) -> Result<(), Failure> {
         let installed_url = self.variables.get(env::OVERDUE_SHOP_DATABASE_URL.name).cloned();
         let given_url = args.shop_database.url_text()?.map(|url| url.expose_secret().to_owned());
 
         if let Some(url) = given_url.filter(|url| Some(url) != installed_url.as_ref()) {
             if installed_url.is_some() {
-                let (name, file) = (env::OVERDUE_SHOP_DATABASE_URL, layout::settings_file());
                 return Err(Failure::settings(format!(
-                    "{} has another {name}: change it there",
-                    file.display()
+                    "{} has another {}: change it there",
+                    layout::settings_file().display(),
+                    env::OVERDUE_SHOP_DATABASE_URL
                 )));
             }
+
             self.add_file(
                 env::OVERDUE_SHOP_DATABASE_URL_FILE,
                 "shop-database-url",
@@ -186,7 +187,7 @@ impl Plan {
         Ok(())
     }
 
-    /// Checks the common settings, and those of each role with a file of its own.
+    /// Checks the common settings, and those of each role that has a settings file.
     async fn validate(&mut self) -> Result<(), Failure> {
         if self.variables.contains_key(env::OVERDUE_LISTEN.name) {
             let problem = format!("the roles cannot share the port of {}", env::OVERDUE_LISTEN);
@@ -196,23 +197,23 @@ impl Plan {
         }
         validation::check(&self.variables, &self.managed).await?;
 
-        for path in self
-            .roles
-            .iter()
-            .copied()
-            .map(layout::role_file)
-            .filter(|path| path.exists())
-        {
-            let mut own = layout::variables(&path)?;
-            own.retain(|_, value| !is_provided_later(Path::new(value)));
-            self.named_files.extend(sandbox::readable_files(&own)?);
+        for role in &self.roles {
+            let path = layout::role_file(*role);
+            if !path.exists() {
+                continue;
+            }
+
+            let mut role_variables = layout::variables(&path)?;
+            role_variables.retain(|_, value| !is_provided_later(Path::new(value)));
+            self.named_files.extend(sandbox::readable_files(&role_variables)?);
 
             let mut merged = self.variables.clone();
-            merged.retain(|name, _| !own.keys().any(|other| env::is_same_setting(name, other)));
-            merged.extend(own);
+            merged.retain(|name, _| !role_variables.keys().any(|other| env::is_same_setting(name, other)));
+            merged.extend(role_variables);
 
-            let checked = validation::check(&merged, &self.managed).await;
-            checked.map_err(|failure| failure.with_advice(&format!("This concerns {}.", path.display())))?;
+            validation::check(&merged, &self.managed)
+                .await
+                .map_err(|failure| failure.with_advice(&format!("This concerns {}.", path.display())))?;
         }
         Ok(())
     }

@@ -31,13 +31,10 @@ struct DatabaseRole {
 }
 
 impl PostgreSql {
-    /// Reads the state. Fails if a name that setup needs belongs to somebody else.
+    /// Reads the state. Fails if a database or role that setup needs exists, but was not created by setup.
     pub(super) fn inspect() -> Result<Self> {
-        let state = psql(&format!(
-            "\\set database {DEPLOYMENT}\n{}",
-            include_str!("postgresql_state.sql")
-        ))
-        .context(
+        let script = format!("\\set database {DEPLOYMENT}\n{}", include_str!("postgresql_state.sql"));
+        let state = psql(&script).context(
             "PostgreSQL does not run on this machine: run `apt install postgresql` or `systemctl start postgresql`, \
              or name a database with --database-url-file",
         )?;
@@ -48,17 +45,16 @@ impl PostgreSql {
             bail!("PostgreSQL has a database {DEPLOYMENT} that setup did not create: {advice}");
         }
 
-        // All databases share the roles, so members of existing ones would get rights in two deployments.
+        // All databases share the roles, so members of existing ones would get privileges in two deployments.
         let groups = store::role_names().into_iter().chain([OWNER]).map(str::to_owned);
         for name in groups.chain(Role::ALL.map(user_of)) {
-            if server
-                .roles
-                .get(&name)
-                .is_some_and(|role| role.comment.as_deref() != Some(MARK))
+            if let Some(role) = server.roles.get(&name)
+                && role.comment.as_deref() != Some(MARK)
             {
                 bail!("PostgreSQL has a role {name} that setup did not create: {advice}");
             }
         }
+
         Ok(server)
     }
 
@@ -88,25 +84,27 @@ impl PostgreSql {
             let create = format!("create database {DEPLOYMENT} owner {OWNER} {options}");
             steps.change(format_args!("create the database {DEPLOYMENT}"), || psql(&create))?;
         }
+
         if !self.is_private {
             let revoke = format!("revoke connect on database {DEPLOYMENT} from public");
             steps.change("close that database to other users", || psql(&revoke))?;
         }
+
         Ok(())
     }
 
     fn provision_user(&self, steps: &Steps, login: &str, user: &str, groups: &[&str]) -> Result<()> {
         let password = Server::PostgreSql.password(steps, login, user, self.port)?;
-        let present = self.roles.get(user);
+        let existing = self.roles.get(user);
 
-        let is_member = |group: &&str| present.is_some_and(|role| role.member_of.iter().any(|name| name == group));
-        if groups.iter().all(is_member) && self.accepts(user, &password) {
+        let is_member = |group: &&str| existing.is_some_and(|role| role.member_of.iter().any(|name| name == group));
+        if groups.iter().all(is_member) && self.can_log_in(user, &password) {
             return Ok(());
         }
 
-        // The admin option lets the owner run `overdue migrate --roles` without the right to change other roles.
+        // The admin option lets the owner run `overdue migrate --roles` without the privilege to change other roles.
         let option = if user == OWNER { "with admin option" } else { "" };
-        let (verb, create) = if present.is_some() {
+        let (verb, create) = if existing.is_some() {
             ("update", String::new())
         } else {
             ("create", create_role(user))
@@ -119,7 +117,7 @@ impl PostgreSql {
     }
 
     /// Returns true if the user can log in with this password.
-    fn accepts(&self, user: &str, password: &str) -> bool {
+    fn can_log_in(&self, user: &str, password: &str) -> bool {
         let url = format!(
             "postgres://{user}@127.0.0.1:{}/{DEPLOYMENT}?connect_timeout=10",
             self.port
@@ -163,18 +161,17 @@ fn commit(statements: &str) -> Result<String> {
 }
 
 fn psql(script: &str) -> Result<String> {
-    let psql = [
+    let arguments = [
+        "--user=postgres",
+        "--",
         "psql",
         "--no-psqlrc",
         "--no-password",
         "--quiet",
         "--tuples-only",
         "--no-align",
+        "--set=ON_ERROR_STOP=1",
+        "--set=VERBOSITY=terse",
     ];
-    let arguments = [
-        &["--user=postgres", "--"][..],
-        &psql,
-        &["--set=ON_ERROR_STOP=1", "--set=VERBOSITY=terse"],
-    ];
-    program::run_with_input("runuser", &arguments.concat(), script)
+    program::run_with_input("runuser", &arguments, script)
 }

@@ -1,4 +1,4 @@
-//! Calls of other programs.
+//! Runs external programs in a clean environment.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -31,7 +31,8 @@ pub(super) fn run_with_input(program: &str, arguments: &[&str], input: &str) -> 
         .stderr(Stdio::piped());
     let mut child = command.spawn().with_context(|| format!("cannot run {program}"))?;
 
-    let written = child
+    // A write error is returned last, because the program's own error explains more.
+    let write_result = child
         .stdin
         .take()
         .map_or(Ok(()), |mut pipe| pipe.write_all(input.as_bytes()));
@@ -44,6 +45,6 @@ pub(super) fn run_with_input(program: &str, arguments: &[&str], input: &str) -> 
         output.status,
         errors.trim()
     );
-    written?;
+    write_result?;
     Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -72,7 +72,7 @@ struct Queue {
 }
 
 impl RabbitMq {
-    /// Reads the state. Fails if a name that setup needs belongs to somebody else.
+    /// Reads the state. Fails if a virtual host or user that setup needs exists, but was not created by setup.
     pub(super) fn inspect() -> Result<Self> {
         let status = query(&["status", "--formatter=json"]).context(
             "RabbitMQ does not run on this machine: run `apt install rabbitmq-server` or `systemctl start \
@@ -101,6 +101,7 @@ impl RabbitMq {
                 bail!("RabbitMQ has a user {name} that setup did not create: {advice}");
             }
         }
+
         Ok(node)
     }
 
@@ -111,26 +112,27 @@ impl RabbitMq {
             steps.change(format_args!("create the virtual host {DEPLOYMENT}"), add)?;
         }
 
-        for (login, rights) in logins() {
-            match rights {
-                Some(rights) => self.provision_user(steps, login, &rights).await?,
+        for (login, template) in logins() {
+            match template {
+                Some(template) => self.provision_user(steps, login, &template).await?,
                 // The unit loads this file for every role, including those that do not read it.
                 None => steps.write(&Server::RabbitMq.login_file(login), "\n", 0o600)?,
             }
         }
+
         self.configure_node(steps)
     }
 
-    async fn provision_user(&self, steps: &Steps, login: &str, rights: &BrokerUser) -> Result<()> {
+    async fn provision_user(&self, steps: &Steps, login: &str, template: &BrokerUser) -> Result<()> {
         let user = user_of(login);
         let password = Server::RabbitMq.password(steps, login, &user, self.port().unwrap_or_default())?;
 
-        let permission = rights.permission(&user, DEPLOYMENT);
-        if self.definitions.permissions.contains(&permission) && accepts(login).await {
+        let permission = template.permission(&user, DEPLOYMENT);
+        if self.definitions.permissions.contains(&permission) && can_log_in(login).await {
             return Ok(());
         }
 
-        let tags: Vec<&str> = rights.tags.split_terminator(',').chain([MARK]).collect();
+        let tags: Vec<&str> = template.tags.split_terminator(',').chain([MARK]).collect();
         let definitions = json!({
             "users": [{ "name": user, "password": password, "tags": tags }],
             "permissions": [permission],
@@ -138,7 +140,7 @@ impl RabbitMq {
         steps.change(format_args!("set up the RabbitMQ user {user}"), || import(&definitions))
     }
 
-    /// Installs the recommended settings on a node that nobody else has configured or uses.
+    /// Installs the recommended settings, unless the node is shared or has a custom configuration.
     fn configure_node(&self, steps: &Steps) -> Result<()> {
         let is_loaded = |path: &str| self.status.config_files.iter().any(|loaded| loaded == path);
         if NODE_FILES.iter().all(|(path, _)| is_loaded(path)) {
@@ -199,15 +201,15 @@ impl RabbitMq {
     }
 }
 
-/// Returns each login with its permissions, or with `None` if it does not use RabbitMQ.
+/// Returns each login with the template for its permissions, or with `None` if it does not use RabbitMQ.
 fn logins() -> impl Iterator<Item = (&'static str, Option<BrokerUser>)> {
-    let rights_of = |name| broker::users().into_iter().find(|user| user.name == user_of(name));
+    let template_of = |name| broker::users().into_iter().find(|user| user.name == user_of(name));
 
     let roles = Role::ALL.map(|role| match role {
-        Role::Console => (role.name(), rights_of("operator")),
-        _ => (role.name(), rights_of(role.name())),
+        Role::Console => (role.name(), template_of("operator")),
+        _ => (role.name(), template_of(role.name())),
     });
-    [(COMMANDS, rights_of("operator"))].into_iter().chain(roles)
+    [(COMMANDS, template_of("operator"))].into_iter().chain(roles)
 }
 
 fn user_of(login: &str) -> String {
@@ -215,7 +217,7 @@ fn user_of(login: &str) -> String {
 }
 
 /// Returns true if the stored URL of a login works.
-async fn accepts(login: &str) -> bool {
+async fn can_log_in(login: &str) -> bool {
     let Ok(mut settings) = defaults::<BrokerSettings>() else {
         return false;
     };
@@ -228,10 +230,11 @@ fn import(definitions: &Value) -> Result<String> {
     const FILE: &str = "/run/overdue-setup.json";
     local::write_private(Path::new(FILE), definitions.to_string())?;
 
-    let shared = program::run("chown", &["rabbitmq", FILE]);
-    let imported = shared.and_then(|_| program::run("rabbitmqctl", &["import_definitions", FILE]));
+    let result = program::run("chown", &["rabbitmq", FILE])
+        .and_then(|_| program::run("rabbitmqctl", &["import_definitions", FILE]));
+
     std::fs::remove_file(FILE)?;
-    imported
+    result
 }
 
 fn query<T: DeserializeOwned>(arguments: &[&str]) -> Result<T> {

@@ -1,4 +1,5 @@
-//! Files and sockets that the settings name. Root's checks can open paths that the unit's sandbox hides from the roles.
+//! Checks that the services can open the files and sockets that the settings name. Opening them would prove nothing,
+//! because setup runs as root and outside the systemd sandbox.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,10 @@ use crate::settings::{CaSettings, env};
 
 /// Folders that the sandbox hides.
 const HIDDEN_FOLDERS: [&str; 5] = ["/home", "/root", "/run/user", "/tmp", "/var/tmp"];
+
+/// Permission bits for users other than a file's owner and group.
+const OTHERS_READ: u32 = 0o004;
+const OTHERS_ENTER: u32 = 0o001;
 
 /// Returns the files that these settings name. Fails if the services could not read one.
 pub(super) fn readable_files(variables: &Variables) -> Result<Vec<PathBuf>, Failure> {
@@ -50,9 +55,10 @@ fn check_path(label: &str, path: &Path) -> Result<(), Failure> {
         return Ok(());
     }
 
-    let advice = match path.exists() && !path.is_file() {
-        true => "connect to 127.0.0.1 instead of a socket".to_owned(),
-        false => format!("put the file into {CREDENTIALS}, and write its full path"),
+    let advice = if path.exists() && !path.is_file() {
+        "connect to 127.0.0.1 instead of a socket".to_owned()
+    } else {
+        format!("put the file into {CREDENTIALS}, and write its full path")
     };
     Err(Failure::settings(format!(
         "{label}: the services cannot read {}; {advice}",
@@ -65,12 +71,15 @@ fn is_readable_by_services(path: &Path) -> bool {
     if path.starts_with("/run/credentials") {
         return true;
     }
-    let Some(real) = path.canonicalize().ok().filter(|_| path.is_absolute()) else {
+    if !path.is_absolute() {
+        return false;
+    }
+    let Ok(real) = path.canonicalize() else {
         return false;
     };
 
-    let others_may = |path: &Path, bit: u32| path.metadata().is_ok_and(|metadata| metadata.mode() & bit != 0);
-    let is_public = others_may(&real, 0o004) && real.ancestors().skip(1).all(|folder| others_may(folder, 0o001));
+    let allows = |path: &Path, bit: u32| path.metadata().is_ok_and(|metadata| metadata.mode() & bit != 0);
+    let is_public = allows(&real, OTHERS_READ) && real.ancestors().skip(1).all(|folder| allows(folder, OTHERS_ENTER));
     let is_hidden = HIDDEN_FOLDERS
         .iter()
         .any(|folder| path.starts_with(folder) || real.starts_with(folder));

@@ -1,4 +1,4 @@
-//! The systemd units: their additions, their start, and the wait until they work.
+//! Configures and restarts the systemd units, and waits until they are ready.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
@@ -20,11 +20,10 @@ const TIMER: &str = "overdue-notify.timer";
 
 /// Time in which a role must send its first heartbeat.
 const START_TIMEOUT: Duration = Duration::from_mins(2);
-const POLL_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) fn check_systemd() -> Result<()> {
-    let state = systemctl(&["show", "--property=Version"]);
-    state
+    systemctl(&["show", "--property=Version"])
         .map(drop)
         .context("systemd does not run on this machine; docs/deploy.md has the steps for other systems")
 }
@@ -44,22 +43,21 @@ pub(super) fn configure(steps: &Steps, plan: &Plan) -> Result<()> {
             server.login_file("%i").display()
         ));
     }
+
     // Roles with their own logins get their own system users. Another database may authenticate the shared user's name.
     if plan.manages(Server::PostgreSql) {
         lines.push("User=overdue-%i".to_owned());
     }
+
     steps.write(Path::new(DROP_IN), lines.join("\n") + "\n", 0o644)
 }
 
-/// Returns a text that changes with the program, and with every file that the services read at their start.
+/// Returns a fingerprint of the program and of every file that the services read at their start.
 pub(super) fn inputs(plan: &Plan) -> String {
     let mut paths = vec![PROGRAM.into(), UNIT.into(), layout::settings_file()];
     paths.extend(Role::ALL.map(layout::role_file));
-    paths.extend(
-        [CREDENTIALS, LOGINS]
-            .into_iter()
-            .flat_map(|folder| layout::contents(Path::new(folder))),
-    );
+    paths.extend(layout::contents(Path::new(CREDENTIALS)));
+    paths.extend(layout::contents(Path::new(LOGINS)));
     paths.extend(
         plan.named_files
             .iter()
@@ -84,12 +82,12 @@ pub(super) fn inputs(plan: &Plan) -> String {
 
 /// Returns true if all units are enabled and active.
 pub(super) fn are_running(plan: &Plan) -> bool {
-    let runs =
-        |unit: &String| property(unit, "UnitFileState") == "enabled" && property(unit, "ActiveState") == "active";
-    units(plan).iter().all(runs)
+    units(plan)
+        .iter()
+        .all(|unit| property(unit, "UnitFileState") == "enabled" && property(unit, "ActiveState") == "active")
 }
 
-/// Returns true if the owner has changed the unit of a role with `systemctl edit`.
+/// Returns true if the operator has changed the unit of a role with `systemctl edit`.
 pub(super) fn has_override(role: Role) -> bool {
     !layout::contents(Path::new(&format!("/etc/systemd/system/{}.d", unit_of(role)))).is_empty()
 }
@@ -106,18 +104,21 @@ pub(super) async fn restart(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
         systemctl(&[&["start"], &units[..]].concat())
     })?;
 
-    for role in plan
-        .roles
-        .iter()
-        .filter(|role| !steps.is_dry_run && !is_masked(&unit_of(**role)))
-    {
-        wait_for(*role).await?;
+    if steps.is_dry_run {
+        return Ok(());
     }
+
+    for &role in &plan.roles {
+        if !is_masked(&unit_of(role)) {
+            wait_for_heartbeat(role).await?;
+        }
+    }
+
     Ok(())
 }
 
 /// Waits for a heartbeat of the unit's process, which proves that it has accepted its settings and its database.
-async fn wait_for(role: Role) -> Result<(), Failure> {
+async fn wait_for_heartbeat(role: Role) -> Result<(), Failure> {
     let unit = unit_of(role);
     let processes = Processes::new(deployment::client()?);
     let started = Instant::now();
@@ -129,7 +130,7 @@ async fn wait_for(role: Role) -> Result<(), Failure> {
         if processes.all().await?.iter().any(is_unit) {
             return Ok(());
         }
-        tokio::time::sleep(POLL_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 
     let log = program::run("journalctl", &["--unit", &unit, "--lines=8", "--output=cat"]).unwrap_or_default();
@@ -138,10 +139,12 @@ async fn wait_for(role: Role) -> Result<(), Failure> {
     )))
 }
 
-/// Returns the units to run. The owner turns one off by masking it.
+/// Returns the units to run. The operator turns one off by masking it.
 fn units(plan: &Plan) -> Vec<String> {
-    let roles = plan.roles.iter().copied().map(unit_of);
-    roles
+    plan.roles
+        .iter()
+        .copied()
+        .map(unit_of)
         .chain([TARGET, TIMER].map(str::to_owned))
         .filter(|unit| !is_masked(unit))
         .collect()

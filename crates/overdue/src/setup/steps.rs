@@ -20,7 +20,7 @@ pub(super) struct Steps {
     has_changes: Cell<bool>,
     /// Requirements that a dry run found unmet.
     blockers: RefCell<Vec<String>>,
-    /// Tasks that are left to the owner.
+    /// Tasks that are left to the operator.
     notes: RefCell<Vec<String>>,
 }
 
@@ -53,7 +53,7 @@ impl Steps {
             return Ok(());
         }
 
-        // The record goes first, so that the next run also restarts the services if this one is interrupted.
+        // Delete the record of the last run first, so that the next run restarts the services after an interruption.
         if Path::new(APPLIED).exists() {
             fs::remove_file(APPLIED)?;
         }
@@ -69,6 +69,7 @@ impl Steps {
         if Path::new(path).is_dir() {
             return Ok(());
         }
+
         self.change(format_args!("create {path}"), || {
             Ok(DirBuilder::new().mode(0o700).create(path)?)
         })
@@ -76,19 +77,20 @@ impl Steps {
 
     /// Replaces a file atomically, unless it has this content.
     pub(super) fn write(&self, path: &Path, content: impl AsRef<[u8]>, mode: u32) -> Result<()> {
-        if fs::read(path).is_ok_and(|present| present == content.as_ref()) {
+        if fs::read(path).is_ok_and(|current| current == content.as_ref()) {
             return Ok(());
         }
+
         self.change(format_args!("write {}", path.display()), || {
             write(path, content.as_ref(), mode)
         })
     }
 
-    /// Sets a variable in a settings file. The line is appended, so that the owner's lines stay as they are.
+    /// Sets a variable in a settings file. The line is appended, so that existing lines stay as they are.
     pub(super) fn set(&self, path: &Path, variable: Variable, value: &str) -> Result<()> {
         if layout::variables(path)?
             .get(variable.name)
-            .is_some_and(|present| present == value)
+            .is_some_and(|current| current == value)
         {
             return Ok(());
         }

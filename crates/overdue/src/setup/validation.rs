@@ -59,15 +59,14 @@ pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(
 
 fn check_urls(variables: &Variables) -> Result<(), Failure> {
     for name in Server::ALL.map(|server| server.variable().name) {
-        variables
-            .get(name)
-            .map_or(Ok(()), |url| sandbox::check_url(name, url))?;
+        if let Some(url) = variables.get(name) {
+            sandbox::check_url(name, url)?;
+        }
     }
 
     let in_shop_file = || {
-        ShopFile::read(variables.get(env::OVERDUE_SHOP_FILE.name)?.as_ref(), None)
-            .ok()?
-            .url
+        let path = variables.get(env::OVERDUE_SHOP_FILE.name)?;
+        ShopFile::read(path.as_ref(), None).ok()?.url
     };
     let shop_url = from_variables::<ShopDatabaseSettings>(variables)?
         .url_text()?
@@ -87,16 +86,11 @@ async fn conflict(
     }
 
     let default = settings.gateways.default.map(GatewayName::as_str);
-    Some(
-        store::lasting_gateway_conflicts(client, gateways, default)
-            .await
-            .ok()?
-            .first()?
-            .to_string(),
-    )
+    let conflicts = store::lasting_gateway_conflicts(client, gateways, default).await.ok()?;
+    conflicts.first().map(ToString::to_string)
 }
 
-/// Fails if a restart would end a live deployment's closing, or extend it to another shop.
+/// Fails if a restart would make a live deployment stop closing orders, or close those of an unwatched shop.
 async fn check_mode(client: &Client, settings: &RoleSettings, orders: &OrderLocation) -> Result<(), Failure> {
     let has_run = matches!(store::registered_order_location(client).await, Ok(Some(_)));
     let has_watched = matches!(store::watch_period(client).await, Ok(Some(_)));
@@ -120,6 +114,7 @@ async fn check_mode(client: &Client, settings: &RoleSettings, orders: &OrderLoca
     if has_run && (known.is_empty() || known.contains(&address)) {
         return Ok(());
     }
+
     Err(Failure::settings(format!(
         "Overdue is live, and would close orders in {place} at {address} without a watch. Run `overdue watch start` \
          first. After a trial with a copy of the shop, start with an empty database (docs/server.md#start-again)"

@@ -1,9 +1,10 @@
 //! `overdue gateway default` and `overdue gateway forget`, which change the gateways that are registered in the
-//! database. A trade that a customer can still pay must go on being queried at the merchant account where it began.
+//! database. Both protect one invariant: a trade that a customer can still pay is always queried at the merchant
+//! account where it was created.
 //!
-//! The trades of a merchant account that another one has replaced stay under the name `gateway@account`. Each account
-//! also stores the identity of the database that registered it. If that identity differs from this database's, this
-//! database is a copy, and must not use the account.
+//! When an account is replaced, its trades are kept under the name `gateway@account`. Each account also stores the
+//! identity of the database that registered it. If that is not this database's identity, this database is a copy and
+//! must not use the account.
 
 use clap::ValueEnum;
 use database::Client;
@@ -17,7 +18,7 @@ use crate::settings::env::PREVIOUS_PREFIX;
 /// Treatment of the open payments of an account that is to be forgotten.
 #[derive(Debug, Clone, Copy, clap::Args)]
 #[group(multiple = false)]
-pub(crate) struct Trades {
+pub(crate) struct OpenTradeFlags {
     /// Leave the orders to an operator, because the account cannot be queried. Pending orders are parked at their
     /// deadline
     #[arg(long)]
@@ -35,9 +36,8 @@ pub(super) fn registered_name(text: &str) -> Result<String, String> {
     GatewayName::from_str(text, true).map(|name| name.as_str().to_owned())
 }
 
-/// Sets the default gateway, which is queried about orders that have no row in `payments`. `keeps_trades` is the flag
-/// `--keep-trades`.
-pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades: bool) -> Result<(), Failure> {
+/// Sets the default gateway, which is queried about orders that have no row in `payments`.
+pub(super) async fn set_default(client: &Client, name: GatewayName, keep_trades: bool) -> Result<(), Failure> {
     name.check_as_default().map_err(Failure::settings)?;
 
     let name = name.as_str();
@@ -49,19 +49,22 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
         if let Some(owner) = previous.foreign_owner(&store::table_places(client).await?) {
             return Err(copied_database_error(&previous.name, &owner));
         }
+
         // The trades at the previous gateway are kept, unless Overdue is still watching and has never settled an order.
         // In that case the shop alone handles the trades.
         let period = store::watch_period(client).await?;
         let has_only_watched = period.is_some_and(|period| period.is_first && period.mode() == Mode::Watching);
         if !has_only_watched {
-            keep_default_trades(client, &previous.name, name, keeps_trades).await?;
+            keep_default_trades(client, &previous.name, name, keep_trades).await?;
         }
     }
+
     if !store::set_default_gateway(client, name).await? {
         return Err(Failure::negative(format!(
             "the gateway {name} is not registered: first start a process with settings of the gateway"
         )));
     }
+
     print(match name {
         "none" => "orders without a row in `payments` are settled by their status".to_owned(),
         name => format!("orders without a row in `payments` are paid at {name}"),
@@ -70,67 +73,82 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keeps_trades
 }
 
 /// Adds rows to `payments` for the pending orders that have none, one for the previous default gateway and one for the
-/// new gateway `name`, because the customer may pay at either. Fails if there are such orders and `is_wanted`
-/// (`--keep-trades`) is false.
-async fn keep_default_trades(client: &Client, previous: &str, name: &str, is_wanted: bool) -> Result<(), Failure> {
+/// new gateway `name`, because the customer may pay at either. Fails if there are such orders and `--keep-trades` was
+/// not given.
+async fn keep_default_trades(client: &Client, previous: &str, name: &str, keep_trades: bool) -> Result<(), Failure> {
     let trades = store::unrecorded_trades(client).await?;
-    if trades.count > 0 && !is_wanted {
+    if trades.count > 0 && !keep_trades {
         return Err(Failure::negative(format!(
             "customers may have begun to pay these orders at {previous}, since they are pending and have no row in \
              `payments`: {trades}. `overdue gateway default {name} --keep-trades` records their payments, so that they \
              are still queried there"
         )));
     }
+
     let gateways: Vec<&str> = [previous, name].into_iter().filter(|name| *name != "none").collect();
     store::record_default_trades(client, &gateways).await?;
     Ok(())
 }
 
-/// Removes the account of a gateway. With open trades, the account is only given up if a flag names their treatment:
-/// `--copy` marks them as closed, and `--gone` leaves them to an operator. Without a flag, the command fails.
-pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: Trades) -> Result<(), Failure> {
+/// Removes the account of a gateway. If it has open trades, the command fails unless a flag says how to handle them:
+/// `--copy` marks them as closed, and `--gone` leaves them to an operator.
+pub(super) async fn forget(client: &Client, name: &str, flags: OpenTradeFlags) -> Result<(), Failure> {
     let registered = store::registered_gateways(client).await?;
     let Some(gateway) = registered.iter().find(|gateway| gateway.name == name) else {
         return Err(Failure::negative(format!("the gateway {name} is not registered")));
     };
-    let places = store::table_places(client).await?;
-    match (gateway.foreign_owner(&places), copy) {
+
+    let foreign_owner = gateway.foreign_owner(&store::table_places(client).await?);
+    if flags.copy {
         // A snapshot of a whole server has the identity of the original, so `--copy` is also accepted for a database
         // that seems to be the original, unless processes are running on it.
-        (None, true)
-            if Processes::new(client.clone())
-                .all()
-                .await?
-                .iter()
-                .any(|process| !process.is_silent()) =>
-        {
-            let advice = "processes are using this database, so it does not seem to be a copy for tests. If it is, \
-                          stop them, and try again after a minute";
-            return Err(Failure::negative(advice));
+        if foreign_owner.is_none() {
+            ensure_no_running_processes(client).await?;
         }
-        (_, true) => {
-            store::disown_gateway(client, store::gateway_of(name)).await?;
-            print(format_args!(
-                "the payments at {name} that were copied with this database are never queried; the next process that \
-                 starts with settings of the gateway registers its own account"
-            ));
-            return Ok(());
-        }
-        (Some(owner), false) => return Err(copied_database_error(name, &owner)),
-        (None, false) => {}
-    }
-    if gone {
-        let account_name = store::give_up_gateway(client, name).await?;
+
+        store::disown_gateway(client, store::gateway_of(name)).await?;
         print(format_args!(
-            "an operator decides about the payments at {account_name}: pending orders are parked at their deadline, and \
-             `overdue refunds list` shows the refunds"
+            "the payments at {name} that were copied with this database are never queried; the next process that \
+             starts with settings of the gateway registers its own account"
         ));
         return Ok(());
     }
 
+    if let Some(owner) = foreign_owner {
+        return Err(copied_database_error(name, &owner));
+    }
+
+    if flags.gone {
+        let account_name = store::give_up_gateway(client, name).await?;
+        print(format_args!(
+            "an operator decides about the payments at {account_name}: pending orders are parked at their deadline, \
+             and `overdue refunds list` shows the refunds"
+        ));
+        return Ok(());
+    }
+
+    remove_account(client, gateway).await
+}
+
+async fn ensure_no_running_processes(client: &Client) -> Result<(), Failure> {
+    let processes = Processes::new(client.clone()).all().await?;
+    if processes.iter().all(|process| process.is_silent()) {
+        return Ok(());
+    }
+
+    Err(Failure::negative(
+        "processes are using this database, so it does not seem to be a copy for tests. If it is, \
+         stop them, and try again after a minute",
+    ))
+}
+
+/// Deletes a replaced account, or resets the current one. Fails if open trades still need the account.
+async fn remove_account(client: &Client, gateway: &RegisteredGateway) -> Result<(), Failure> {
+    let name = gateway.name.as_str();
     let issues_trade_numbers = GatewayName::from_str(name, true).is_ok_and(GatewayName::issues_trade_numbers);
     let is_forgotten = store::forget_gateway(client, name).await?
         || (issues_trade_numbers && store::forget_mistaken_account(client, name).await?);
+
     if !is_forgotten {
         let trades = store::open_trades(client, name).await?;
         if gateway.replaced_at.is_none() {
@@ -140,6 +158,7 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
         }
         return Err(open_trades_error(gateway, &trades));
     }
+
     print(match gateway.replaced_at {
         Some(_) => format!("the account {name} was deleted"),
         None => format!(
@@ -150,7 +169,7 @@ pub(super) async fn forget(client: &Client, name: &str, Trades { gone, copy }: T
     Ok(())
 }
 
-/// Returns the refusal to change a gateway whose account another database has registered.
+/// Returns the error for changing a gateway whose account another database has registered.
 fn copied_database_error(name: &str, owner: &str) -> Failure {
     Failure::negative(format!(
         "this database is a copy of {owner}, which has registered the account of {name}. If it is a copy for tests, \
@@ -159,7 +178,7 @@ fn copied_database_error(name: &str, owner: &str) -> Failure {
     ))
 }
 
-/// Returns the refusal to delete an account with open trades.
+/// Returns the error for deleting an account with open trades.
 fn open_trades_error(gateway: &RegisteredGateway, trades: &OpenTrades) -> Failure {
     let name = &gateway.name;
     let settings = match store::gateway_of(name) {
@@ -167,13 +186,14 @@ fn open_trades_error(gateway: &RegisteredGateway, trades: &OpenTrades) -> Failur
         gateway => format!("{PREVIOUS_PREFIX}{}_…", gateway.to_uppercase()),
     };
     let account = gateway.account.as_deref().unwrap_or(name);
-    let mut refusal = format!("customers can still pay these orders at {account}, so the account is kept: {trades}. ");
+
+    let mut message = format!("customers can still pay these orders at {account}, so the account is kept: {trades}. ");
     if gateway.replaced_at.is_none() {
-        refusal += &format!("A process with another account of {name} may start within 24 hours. ");
+        message += &format!("A process with another account of {name} may start within 24 hours. ");
     }
-    refusal += &format!(
+    message += &format!(
         "Only {account} is queried about these payments, so add its settings to the processes, as {settings}. If it \
          cannot be queried, `overdue gateway forget '{name}' --gone` leaves the orders to an operator"
     );
-    Failure::negative(refusal)
+    Failure::negative(message)
 }

@@ -57,14 +57,12 @@ async fn check_payments(accounts: &Accounts, trade_numbers: &[String]) -> Eviden
         }
     }
 
-    evidence.not_verified.extend(untested.into_iter().map(|gateway| {
+    for gateway in untested {
+        let problem = "the shop's trades may belong to another account or application";
         let advice = "add `--paid TRADE_NO` for a paid order of each application";
-        Finding::new(
-            gateway,
-            "the shop's trades may belong to another account or application",
-            advice,
-        )
-    }));
+        evidence.not_verified.push(Finding::new(gateway, problem, advice));
+    }
+
     evidence
 }
 
@@ -78,14 +76,14 @@ async fn find_payment(accounts: &Accounts, trade_no: &str) -> Result<(String, Tr
             trade_no: trade_no.to_owned(),
         };
         match accounts.payment(&trade).await {
-            Ok(Some(Trade {
-                discrepancy: Some(cause),
-                ..
-            }))
-            | Err(cause) => problem = cause,
-            Ok(Some(payment)) => return Ok((trade.gateway, payment)),
+            Ok(Some(payment)) => match payment.discrepancy {
+                Some(discrepancy) => problem = discrepancy,
+                None => return Ok((trade.gateway, payment)),
+            },
             Ok(None) => {}
+            Err(error) => problem = error,
         }
     }
+
     Err(problem)
 }

@@ -12,8 +12,8 @@ use signed::Environment;
 use store::RegisteredGateway;
 use time::format_description::well_known::Rfc3339;
 
-use self::change::Trades;
-use super::shop_service::report;
+use self::change::OpenTradeFlags;
+use super::shop_service::report_checks;
 use crate::failure::Failure;
 use crate::gateways::signed_http_settings;
 use crate::output::{print_list, table};
@@ -79,7 +79,7 @@ pub(crate) enum Args {
         #[arg(value_parser = change::registered_name)]
         name: String,
         #[command(flatten)]
-        trades: Trades,
+        trades: OpenTradeFlags,
     },
 }
 
@@ -108,31 +108,36 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             json,
         } => {
             let environment = Environment::system(CALL_TIMEOUT).map_err(Failure::settings)?;
-            let needed =
+            let missing_settings =
                 "this command needs --http-gateway-url (OVERDUE_HTTP_GATEWAY_URL) and OVERDUE_HTTP_GATEWAY_SECRET";
-            let settings = signed_http_settings(&gateway)?.ok_or_else(|| Failure::settings(needed))?;
+            let settings = signed_http_settings(&gateway)?.ok_or_else(|| Failure::settings(missing_settings))?;
+
             let trades = ProbeTrades {
                 unpaid: unpaid.as_deref(),
                 paid: paid.as_deref(),
                 refund: refund.as_deref(),
             };
             let checks = payment::verify(&settings, &environment, &trades).await;
-            report(&checks, json)?;
+            report_checks(&checks, json)?;
         }
         Args::Forget { database, name, trades } => {
             change::forget(&migrated_client(&database).await?, &name, trades).await?;
         }
     }
+
     Ok(())
 }
 
 fn row(gateway: &RegisteredGateway) -> [String; 4] {
     let is_default = if gateway.is_default { "yes" } else { "" };
     let since = gateway.registered_at.format(&Rfc3339).unwrap_or_default();
-    let account = match gateway.account.as_deref() {
-        _ if gateway.is_gone => "gone: an operator decides about its payments",
-        _ if gateway.replaced_at.is_some() => "replaced: it keeps its open payments",
-        account => account.unwrap_or("registered by the next process"),
+    let account = if gateway.is_gone {
+        "gone: an operator decides about its payments"
+    } else if gateway.replaced_at.is_some() {
+        "replaced: it keeps its open payments"
+    } else {
+        gateway.account.as_deref().unwrap_or("registered by the next process")
     };
+
     [&gateway.name, account, is_default, &since].map(str::to_owned)
 }

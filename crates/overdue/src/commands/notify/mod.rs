@@ -1,9 +1,9 @@
-//! `overdue notify`: passes the findings of `doctor` and `audit` to a command of the owner when they change.
+//! `overdue notify`: passes the findings of `doctor` and `audit` to a user-supplied command when they change.
 
 mod report;
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::failure::Failure;
 use crate::installed::Invocation;
 use crate::output::print;
 
-/// Time that the owner's command may take.
+/// Timeout of the user's command.
 const SEND_TIMEOUT: Duration = Duration::from_mins(2);
 
 #[derive(Debug, clap::Args)]
@@ -50,20 +50,24 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     print(format_args!("sent: {}", report.summary()));
 
     // The state is stored last, so that a crash repeats a message instead of losing it.
-    let folder = args.state_file.parent().map_or(Ok(()), std::fs::create_dir_all);
-    let stored = folder
-        .map_err(Into::into)
-        .and_then(|()| local::write_private(&args.state_file, state));
-    stored.map_err(|error| Failure::other(format!("{error:#}; name a writable file with --state-file")))
+    store_state(&args.state_file, state)
+        .map_err(|error| Failure::other(format!("{error:#}; name a writable file with --state-file")))
+}
+
+fn store_state(file: &Path, state: String) -> anyhow::Result<()> {
+    if let Some(folder) = file.parent() {
+        std::fs::create_dir_all(folder)?;
+    }
+    local::write_private(file, state)
 }
 
 async fn send(command: &[OsString], message: &str) -> anyhow::Result<()> {
-    let started = Command::new(&command[0])
+    let mut child = Command::new(&command[0])
         .args(&command[1..])
         .stdin(Stdio::piped())
         .kill_on_drop(true)
-        .spawn();
-    let mut child = started.context("cannot run it (a script must be executable, and begin with #!/bin/sh)")?;
+        .spawn()
+        .context("cannot run it (a script must be executable, and begin with #!/bin/sh)")?;
 
     let finished = async {
         // A write error is ignored, because the program may read only the first line.

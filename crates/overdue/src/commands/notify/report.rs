@@ -1,4 +1,4 @@
-//! Findings for a notification. Each check runs as a process of its own, so that an invalid setting, a crash or a hang
+//! Findings for a notification. Each check runs in a separate process, so that an invalid setting, a crash or a hang
 //! becomes a finding too.
 
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::output::escape;
 const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Maximum number of refunds and groups of parked messages that a message names.
-const NAMED_MAX: usize = 10;
+const LISTED_MAX: usize = 10;
 
 /// Units of the ages in findings.
 const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];
@@ -26,7 +26,7 @@ const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];
 #[derive(Default)]
 pub(super) struct Report {
     findings: Vec<Finding>,
-    /// Refunds and parked messages that wait for an operator. A new one is a change, although its finding exists.
+    /// Refunds and parked messages that wait for an operator. Each new one triggers a notification.
     waiting: Vec<String>,
 }
 
@@ -64,9 +64,11 @@ impl Report {
         if let Err(failure) = report.add_records(settings).await {
             report.findings.push(failure);
         }
+
         report
     }
 
+    /// Adds the waiting refunds, the parked messages and the violated audit rules.
     async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
         let list = ["refunds", "list", "--state=needs_person", "--limit=100000"];
         let refunds: Vec<Refund> = query(&list, settings).await?;
@@ -89,22 +91,13 @@ impl Report {
         Ok(())
     }
 
-    /// Returns a text that changes when a message is due. Ages and counts are left out, because they change with every
-    /// run while a fault lasts.
+    /// Returns a fingerprint of the report: a notification is sent when it changes. Ages and counts are left out,
+    /// because they change with every run while a problem lasts.
     pub(super) fn state(&self) -> String {
-        let is_figure = |word: &str| {
-            word.contains(|character: char| character.is_ascii_digit())
-                || TIME_UNITS.contains(&word.trim_end_matches([',', ';', ')']))
-        };
-        let without_figures = |Finding { object, problem, .. }: &Finding| {
-            let words: Vec<&str> = problem.split_whitespace().filter(|word| !is_figure(word)).collect();
-            format!("{object}: {}", words.join(" "))
-        };
-
         let mut lines: Vec<String> = self
             .findings
             .iter()
-            .map(without_figures)
+            .map(without_numbers)
             .chain(self.waiting.clone())
             .collect();
         lines.sort();
@@ -126,16 +119,28 @@ impl Report {
         paragraphs.extend(evidence_text::items(&Finding::summarize(&self.findings)));
 
         if !self.waiting.is_empty() {
-            let named = self.waiting[..self.waiting.len().min(NAMED_MAX)].join(", ");
-            let others = if self.waiting.len() > NAMED_MAX {
+            let listed = self.waiting[..self.waiting.len().min(LISTED_MAX)].join(", ");
+            let others = if self.waiting.len() > LISTED_MAX {
                 ", and others"
             } else {
                 ""
             };
-            paragraphs.push(format!("Waiting for an operator: {}{others}", escape(&named)));
+            paragraphs.push(format!("Waiting for an operator: {}{others}", escape(&listed)));
         }
         paragraphs.join("\n\n") + "\n"
     }
+}
+
+/// Formats a finding without the numbers and time units in its problem.
+fn without_numbers(finding: &Finding) -> String {
+    let words: Vec<&str> = finding
+        .problem
+        .split_whitespace()
+        .filter(|word| !word.contains(|character: char| character.is_ascii_digit()))
+        .filter(|word| !TIME_UNITS.contains(&word.trim_end_matches([',', ';', ')'])))
+        .collect();
+
+    format!("{}: {}", finding.object, words.join(" "))
 }
 
 /// Runs a subcommand, and parses its JSON. The exit code is ignored, because a check with findings also fails.
@@ -175,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_that_only_grows_older_is_no_change() {
+    fn the_state_ignores_ages_and_counts() {
         let state = |object: &str, problem: &str| {
             Report {
                 findings: vec![Finding::new(object, problem, "")],

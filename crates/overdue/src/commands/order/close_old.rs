@@ -1,5 +1,5 @@
-//! `overdue order close-old`: lets the sweep close held orders. An order is held, and stays pending, if it was overdue
-//! before Overdue first ran, or more than an hour before a watch ended.
+//! `overdue order close-old`: lets the sweep close the orders that are on hold. An order is on hold, and stays pending,
+//! if it was overdue before Overdue first ran, or more than an hour before a watch ended.
 
 use clap::Args;
 use database::Client;
@@ -22,17 +22,17 @@ pub(crate) struct OldStock {
     without_stock: bool,
 }
 
-/// Releases the held orders to the sweep, and prints their number.
+/// Releases the orders on hold to the sweep, and prints their number.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
     let client = servers::migrated_client(database).await?;
     let is_service = store::registered_order_location(&client).await? == Some(OrderLocation::ShopService);
     let may_be_unlisted = is_service && store::held_at_switch(&client).await?.is_some();
-    let is_zone_in_doubt = store::is_time_zone_in_doubt(&client).await?;
+    let is_time_zone_unconfirmed = store::is_time_zone_in_doubt(&client).await?;
 
     match release(&client, stock).await? {
         0 if may_be_unlisted => print("no old orders are known yet; the sweep will close any that the service lists"),
-        0 => print("no old orders are held, so there is nothing to close"),
-        count if is_zone_in_doubt => print(format_args!(
+        0 => print("no old orders are on hold, so there is nothing to close"),
+        count if is_time_zone_unconfirmed => print(format_args!(
             "the sweep will close {count} orders; because `time_zone` is not confirmed, those that may be recent \
              first get their full time to pay"
         )),
@@ -45,21 +45,22 @@ pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> 
 /// orders in Overdue's database; elsewhere, the shop's service or the shop file decides about the stock.
 async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
     servers::reject_watch(client).await?;
-    let refuse_flag = |reason| Failure::settings(format!("{reason}: run the command without --without-stock"));
+
+    let reject_flag = |reason| Failure::settings(format!("{reason}: run the command without --without-stock"));
     match store::registered_order_location(client).await? {
         Some(OrderLocation::ShopService) => {
             // `close_held_orders` counts Overdue's copies of the orders, which exist only for orders that the sweep has
             // reached. The number that was stored at the end of the watch may therefore be higher.
-            let held = store::held_at_switch(client).await?;
-            if held.is_some() && stock.without_stock {
-                return Err(refuse_flag("the shop's service decides about the stock"));
+            let count_at_switch = store::held_at_switch(client).await?;
+            if count_at_switch.is_some() && stock.without_stock {
+                return Err(reject_flag("the shop's service decides about the stock"));
             }
-            Ok(store::close_held_orders(client, true)
-                .await?
-                .max(held.unwrap_or_default()))
+
+            let count = store::close_held_orders(client, true).await?;
+            Ok(count.max(count_at_switch.unwrap_or_default()))
         }
         Some(OrderLocation::ShopTables(_)) if stock.without_stock => {
-            Err(refuse_flag("the shop file defines what a close changes"))
+            Err(reject_flag("the shop file defines what a close changes"))
         }
         Some(OrderLocation::ShopTables(_)) => store::close_held_shop_orders(client).await?.ok_or_else(|| {
             let advice = "wait until the log of `overdue run` has reported their number, and try again";

@@ -16,7 +16,7 @@ pub(crate) struct CreateArgs {
     /// ID of the order: 1 to 128 bytes of text in one line
     id: OrderId,
     /// Item of the order; repeat the flag for more items
-    #[arg(long = "item", value_parser = item, value_name = "SKU=QUANTITY", required = true)]
+    #[arg(long = "item", value_parser = parse_item, value_name = "SKU=QUANTITY", required = true)]
     items: Vec<Item>,
     /// Amount to be paid, in the smallest unit of the currency
     #[arg(long, default_value_t = 0)]
@@ -49,12 +49,15 @@ pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
         payment_timeout,
         ..
     } = args;
+
     if let Some(gateway) = gateway {
-        let refusal = |why| Failure::negative(format!("order {id} cannot be paid at {}: {why}", gateway.as_str()));
-        check_trade_no(gateway, id.as_str()).map_err(refusal)?;
+        let to_failure =
+            |reason| Failure::negative(format!("order {id} cannot be paid at {}: {reason}", gateway.as_str()));
+        check_trade_no(gateway, id.as_str()).map_err(to_failure)?;
     }
+
     let gateway = gateway.map(|gateway| gateway.as_str().to_owned());
-    let new = NewOrder {
+    let new_order = NewOrder {
         id,
         amount_minor,
         currency,
@@ -66,7 +69,8 @@ pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
         remind_before: args.remind_before,
         late_payments: args.late_payments,
     };
-    let order = shop::create_with(&mut *orders.connect().await?, &new, &options).await?;
+
+    let order = shop::create_with(&mut *orders.connect().await?, &new_order, &options).await?;
     print(format_args!(
         "order {} must be paid by {} (in {payment_timeout})",
         order.id, order.deadline
@@ -74,16 +78,17 @@ pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-fn item(text: &str) -> Result<Item, String> {
-    let form = || format!("{text:?} does not have the form SKU=QUANTITY, such as tea-250g=2");
-    let (sku, quantity) = text.rsplit_once('=').ok_or_else(form)?;
-    let quantity = quantity.parse().map_err(|_| form())?;
+fn parse_item(text: &str) -> Result<Item, String> {
+    let syntax_error = || format!("{text:?} does not have the form SKU=QUANTITY, such as tea-250g=2");
+    let (sku, quantity) = text.rsplit_once('=').ok_or_else(syntax_error)?;
+    let quantity = quantity.parse().map_err(|_| syntax_error())?;
+
     if sku.is_empty() {
-        Err(form())
-    } else {
-        Ok(Item {
-            sku: sku.to_owned(),
-            quantity,
-        })
+        return Err(syntax_error());
     }
+
+    Ok(Item {
+        sku: sku.to_owned(),
+        quantity,
+    })
 }

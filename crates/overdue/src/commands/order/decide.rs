@@ -1,4 +1,4 @@
-//! `overdue order accept-payment` and `return-payment`, which work wherever the orders are.
+//! `overdue order accept-payment` and `return-payment`. Both also work for remote orders.
 
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,7 @@ use crate::servers;
 
 /// Time for which the command waits until a worker has passed an accepted payment to the shop.
 const WORKER_WAIT: Duration = Duration::from_secs(15);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct DecideArgs {
@@ -32,24 +33,25 @@ pub(crate) struct DecideArgs {
     operator: Option<Operator>,
 }
 
-pub(super) async fn accept_payment(args: DecideArgs, rest_minor: Option<i64>) -> Result<(), Failure> {
-    let DecideArgs {
-        orders,
-        id,
-        payment,
-        reason,
-        operator,
-    } = args;
-    let decision = PaymentDecision {
-        payment,
-        reason,
-        operator,
-    };
-    let mut connection = servers::migrated_database(&orders.database).await?;
-    let id = shop::stored_id(&mut connection, &id).await?;
+impl DecideArgs {
+    fn decision(&self) -> PaymentDecision {
+        PaymentDecision {
+            payment: self.payment.clone(),
+            reason: self.reason.clone(),
+            operator: self.operator.clone(),
+        }
+    }
+}
 
-    if orders.remote_place().await?.is_some() {
-        let refund_no = shop::keep_payment(&mut connection, &id, &decision, rest_minor).await?;
+/// Accepts a payment. `remaining_minor` is the amount that is left after a partial refund at the gateway.
+pub(super) async fn accept_payment(args: DecideArgs, remaining_minor: Option<i64>) -> Result<(), Failure> {
+    let orders = &args.orders;
+    let decision = args.decision();
+    let mut connection = servers::migrated_database(&orders.database).await?;
+    let id = shop::stored_id(&mut connection, &args.id).await?;
+
+    if orders.remote_location().await?.is_some() {
+        let refund_no = shop::keep_payment(&mut connection, &id, &decision, remaining_minor).await?;
         let refunds = Refunds::new(servers::migrated_client(&orders.database).await?);
         if !wait_for_worker(&refunds, &refund_no).await? {
             print(format_args!(
@@ -58,39 +60,24 @@ pub(super) async fn accept_payment(args: DecideArgs, rest_minor: Option<i64>) ->
             return Ok(());
         }
     } else {
-        shop::accept_or_keep(&mut connection, &id, &decision, rest_minor).await?;
+        shop::accept_or_keep(&mut connection, &id, &decision, remaining_minor).await?;
     }
 
-    match is_paid(&mut connection, &id).await? {
-        true => print(format_args!("order {id} is paid")),
-        false => print(format_args!(
+    if is_paid(&mut connection, &id).await? {
+        print(format_args!("order {id} is paid"));
+    } else {
+        print(format_args!(
             "the payment is left to the shop; order {id} was not changed there"
-        )),
+        ));
     }
     Ok(())
 }
 
 pub(super) async fn return_payment(args: DecideArgs) -> Result<(), Failure> {
-    let DecideArgs {
-        orders,
-        id,
-        payment,
-        reason,
-        operator,
-    } = args;
-    let mut connection = servers::migrated_database(&orders.database).await?;
-    let id = shop::stored_id(&mut connection, &id).await?;
+    let mut connection = servers::migrated_database(&args.orders.database).await?;
+    let id = shop::stored_id(&mut connection, &args.id).await?;
 
-    shop::return_payment(
-        &mut connection,
-        &id,
-        &PaymentDecision {
-            payment,
-            reason,
-            operator,
-        },
-    )
-    .await?;
+    shop::return_payment(&mut connection, &id, &args.decision()).await?;
     print(format_args!(
         "the payment of order {id} will be refunded; `overdue refunds list` shows the progress"
     ));
@@ -111,7 +98,7 @@ async fn wait_for_worker(refunds: &Refunds, refund_no: &str) -> Result<bool, Fai
         if started.elapsed() > WORKER_WAIT {
             return Ok(false);
         }
-        tokio::time::sleep(Duration::from_millis(200)).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 
     match refunds.get(refund_no).await? {

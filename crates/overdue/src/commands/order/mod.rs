@@ -123,5 +123,6 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::CloseOld { database, stock } => close_old(&database, &stock).await?,
         Args::Show { database, id, json } => show::show(&database, &id, json).await?,
     }
+
     Ok(())
 }

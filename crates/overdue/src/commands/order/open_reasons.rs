@@ -7,14 +7,17 @@ use store::{ItemReply, OrderStep, OrderStore as _, ParkedTable, PostgresStore, S
 /// Number of the order's last steps and parked messages that are read.
 const ROWS_MAX: i64 = 50;
 
-/// Returns at least one reason.
+/// Explains why an overdue order is still pending. Returns at least one reason.
 pub(super) async fn open_reasons(client: &Client, id: &OrderId) -> Result<Vec<String>, StoreError> {
     let mut reasons = Vec::new();
 
     let loaded = PostgresStore::new(client.clone())
         .load(std::slice::from_ref(id), None)
         .await;
-    if loaded.is_ok_and(|loaded| matches!(loaded.items.get(id), Some(ItemReply::Done(order)) if order.hold.is_some())) {
+    if let Ok(loaded) = &loaded
+        && let Some(ItemReply::Done(order)) = loaded.items.get(id)
+        && order.hold.is_some()
+    {
         reasons.push("it was overdue before Overdue started, and waits for `overdue order close-old`".to_owned());
     }
 
@@ -31,13 +34,13 @@ pub(super) async fn open_reasons(client: &Client, id: &OrderId) -> Result<Vec<St
     if reasons.is_empty() {
         let steps = store::order_steps(client, id.as_str(), ROWS_MAX).await?;
         let attempts = [OrderStep::Blocked, OrderStep::GatewayQueried].map(OrderStep::as_str);
+        let last_attempt = steps.iter().rfind(|step| attempts.contains(&step.step.as_str()));
 
-        reasons.push(
-            match steps.iter().rfind(|step| attempts.contains(&step.step.as_str())) {
-                Some(step) => format!("{} ({}, {})", step.detail, step.actor, Deadline::at(step.at)),
-                None => "no attempt is recorded yet; if it stays open for two minutes, run `overdue doctor`".to_owned(),
-            },
-        );
+        reasons.push(match last_attempt {
+            Some(step) => format!("{} ({}, {})", step.detail, step.actor, Deadline::at(step.at)),
+            None => "no attempt is recorded yet; if it stays open for two minutes, run `overdue doctor`".to_owned(),
+        });
     }
+
     Ok(reasons)
 }

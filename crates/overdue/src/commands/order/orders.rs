@@ -22,20 +22,20 @@ impl Orders {
     pub(super) async fn connect(&self) -> Result<SqlxConnection, Failure> {
         let connection = servers::migrated_database(&self.database).await?;
 
-        match self.remote_place().await? {
-            Some(place) => Err(Failure::settings(format!(
-                "orders are in {place}: create and change them there"
+        match self.remote_location().await? {
+            Some(location) => Err(Failure::settings(format!(
+                "orders are in {location}: create and change them there"
             ))),
             None => Ok(connection),
         }
     }
 
-    /// Describes the place of remote orders, according to the settings or to the location that processes have
-    /// registered.
-    pub(super) async fn remote_place(&self) -> Result<Option<String>, Failure> {
+    /// Describes where remote orders are stored, according to the settings or else to the location that processes have
+    /// registered. Returns `None` if the orders are in Overdue's database.
+    pub(super) async fn remote_location(&self) -> Result<Option<String>, Failure> {
         match OrderLocation::of(&self.shop)?.shop() {
             None if are_remote(&self.database).await? => Ok(Some("the shop's service or database".to_owned())),
-            place => Ok(place),
+            location => Ok(location),
         }
     }
 

@@ -25,6 +25,7 @@ struct OrderWithTimeline {
 pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) -> Result<(), Failure> {
     let mut connection = servers::migrated_database(database).await?;
     let id = shop::stored_id(&mut connection, id).await?;
+
     let order = match shop::show(&mut connection, &id).await {
         Err(error @ OrderError::Unknown(_)) if are_remote(database).await? => {
             return Err(error.for_remote_orders().into());
@@ -32,28 +33,28 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
         order => order?,
     };
     let timeline = shop::timeline(&mut connection, &id).await?;
-    let order = OrderWithTimeline { order, timeline };
+
     if json {
-        print_json(&order)?;
-    } else {
-        let client = servers::migrated_client(database).await?;
-        let mut notes = payment_lines(&client, &id).await?;
-        if order.order.overdue {
-            notes.extend(
-                open_reasons(&client, &id)
-                    .await?
-                    .iter()
-                    .map(|reason| format!("open      {reason}")),
-            );
-        }
-        print_lines(&order, &notes);
+        return Ok(print_json(&OrderWithTimeline { order, timeline })?);
     }
+
+    let client = servers::migrated_client(database).await?;
+    let mut notes = payment_lines(&client, &id).await?;
+    if order.overdue {
+        for reason in open_reasons(&client, &id).await? {
+            notes.push(format!("open      {reason}"));
+        }
+    }
+
+    print_lines(&order, &timeline, &notes);
     Ok(())
 }
 
 /// Returns the received payments with their outcomes, and advice for those that need an operator.
 async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<String>, Failure> {
-    let (mut lines, mut reasons) = (Vec::new(), Vec::<OperatorReason>::new());
+    let mut lines = Vec::new();
+    let mut reasons = Vec::new();
+
     for payment in store::payments_of_order(client, id).await? {
         let amount = payment
             .amount()
@@ -80,23 +81,27 @@ async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<String>, Fai
     Ok(lines)
 }
 
-fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline, notes: &[String]) {
-    // IDs, SKUs and reasons come from other programs.
+fn print_lines(order: &OrderView, timeline: &[TimelineEntry], notes: &[String]) {
+    // Every line is escaped, because IDs, SKUs and reasons come from other programs.
     let print = |line: std::fmt::Arguments<'_>| print(escape(&line.to_string()));
+
     print(format_args!("order     {}", order.id));
     let overdue = if order.overdue { " (past its deadline)" } else { "" };
     print(format_args!("status    {}{overdue}", order.status));
+
     let amount = Money {
         minor: order.amount_minor,
         currency: order.currency.clone(),
     };
     print(format_args!("amount    {}", amount.readable()));
+
     let deadline = if order.has_deadline {
         Deadline::at(order.payment_deadline).to_string()
     } else {
         "none".to_owned()
     };
     print(format_args!("deadline  {deadline}"));
+
     if let Some(transaction) = &order.transaction_id {
         print(format_args!("payment   {transaction}"));
     }
@@ -110,12 +115,14 @@ fn print_lines(OrderWithTimeline { order, timeline }: &OrderWithTimeline, notes:
             payment.trade_no, payment.gateway, payment.prepay, payment.state
         ));
     }
+
     for note in notes {
         print(format_args!("{note}"));
     }
     for item in &order.items {
         print(format_args!("item      {} x {}", item.quantity, item.sku));
     }
+
     for entry in timeline {
         let operator = entry
             .operator

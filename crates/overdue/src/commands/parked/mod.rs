@@ -99,32 +99,19 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             dropped,
             json,
         } => {
-            let (table, filter) = (servers.table().await?, selection.filter());
-            // `Held` is the state of a message that is parked and not dropped.
-            let (state, if_empty) = match dropped {
-                true => (ParkedState::Dropped, "nothing was dropped"),
-                false => (ParkedState::Held, "nothing is parked"),
+            let state = if dropped {
+                ParkedState::Dropped
+            } else {
+                ParkedState::Held
             };
-            let all_ids = (0, i64::MAX);
-            view::list(
-                &table.page(&filter, state, all_ids, limit.into()).await?,
-                json,
-                if_empty,
-            )?;
-            let (count, _) = table.count(&filter, state).await?;
-            if count > limit.into() {
-                let advice = "--limit prints more, `overdue parked groups` counts them by reason";
-                print_to_stderr(format_args!("this list has {limit} of {count} messages; {advice}"));
-            }
-            Ok(())
+            list(&servers.table().await?, &selection, state, limit, json).await
         }
         Args::Groups { servers, json } => view::groups(&servers.table().await?.groups().await?, json),
         Args::Show { servers, id, json } => {
-            let row = servers.table().await?.get(id).await?;
-            view::show(
-                &row.ok_or_else(|| Failure::negative(format!("no message {id} is parked")))?,
-                json,
-            )
+            let Some(row) = servers.table().await?.get(id).await? else {
+                return Err(Failure::negative(format!("no message {id} is parked")));
+            };
+            view::show(&row, json)
         }
         Args::Requeue { servers, selection } => {
             selection.check()?;
@@ -143,12 +130,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         }
         Args::Restore { servers, selection } => {
             selection.check()?;
-            let move_back = (ParkedState::Dropped, ParkedState::Held);
-            report(
-                change(&servers.table().await?, &selection, move_back).await?,
-                "restored",
-                "was dropped",
-            )
+            restore(&servers.table().await?, &selection).await
         }
     }
 }
@@ -161,6 +143,7 @@ impl Servers {
         servers::migrated_database(&self.database).await?;
         let client = servers::client(&self.database, 2, Purpose::Shop)?;
         let table = ParkedTable::new(client.clone());
+
         if self.broker.is_set() {
             let broker = servers::unprobed_broker(&self.broker, "parked")?;
             // The queue may belong to another deployment, whose messages must stay there.
@@ -173,20 +156,33 @@ impl Servers {
                 ));
             }
         }
+
         Ok(table)
     }
 }
 
-/// Prints the number of messages that were changed, as in "3 messages dropped". If there were none, fails with a
-/// message that ends in `state_before`, as in "no such message is parked".
-fn report(count: u64, verb: &str, state_before: &str) -> Result<(), Failure> {
-    if count == 0 {
-        return Err(Failure::negative(format!("no such message {state_before}")));
+async fn list(
+    table: &ParkedTable,
+    selection: &Selection,
+    state: ParkedState,
+    limit: u32,
+    json: bool,
+) -> Result<(), Failure> {
+    let filter = selection.filter();
+    let all_ids = (0, i64::MAX);
+    let rows = table.page(&filter, state, all_ids, limit.into()).await?;
+
+    let if_empty = match state {
+        ParkedState::Dropped => "nothing was dropped",
+        _ => "nothing is parked",
+    };
+    view::list(&rows, json, if_empty)?;
+
+    let (count, _) = table.count(&filter, state).await?;
+    if count > limit.into() {
+        let advice = "--limit prints more, `overdue parked groups` counts them by reason";
+        print_to_stderr(format_args!("this list has {limit} of {count} messages; {advice}"));
     }
-    print(format_args!(
-        "{count} message{} {verb}",
-        if count == 1 { "" } else { "s" }
-    ));
     Ok(())
 }
 
@@ -196,16 +192,20 @@ async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Sele
     let RequeueResult { count, unknown, ended } =
         worker::requeue(table, &mut publisher, &selected, &operator(), &BulkProgress::default()).await;
     publisher.close().await;
+
+    // The count is printed even if an error has interrupted the requeue.
     if count > 0 {
-        report(count, "requeued", "")?;
+        print_count(count, "requeued");
     }
     ended?;
+
     if let Some(kind) = unknown {
         let advice = ParkReason::UnknownKind.advice();
         return Err(Failure::negative(format!(
             "some messages stay parked, because {kind}. {advice}"
         )));
     }
+
     if count == 0 {
         Err(Failure::negative("no such message is parked"))
     } else {
@@ -219,21 +219,41 @@ async fn drop_selected(table: &ParkedTable, selection: &Selection, yes: bool) ->
         print("nothing was dropped");
         return Ok(());
     }
-    report(
-        change(table, selection, (ParkedState::Held, ParkedState::Dropped)).await?,
-        "dropped",
-        "is parked",
-    )
+
+    let dropped = change_state(table, selection, ParkedState::Held, ParkedState::Dropped).await?;
+    if dropped == 0 {
+        return Err(Failure::negative("no such message is parked"));
+    }
+
+    print_count(dropped, "dropped");
+    Ok(())
 }
 
-/// Moves the selected messages from the first state to the second.
-async fn change(
+async fn restore(table: &ParkedTable, selection: &Selection) -> Result<(), Failure> {
+    let restored = change_state(table, selection, ParkedState::Dropped, ParkedState::Held).await?;
+    if restored == 0 {
+        return Err(Failure::negative("no such message was dropped"));
+    }
+
+    print_count(restored, "restored");
+    Ok(())
+}
+
+/// Changes the state of the selected messages, and returns their number.
+async fn change_state(
     table: &ParkedTable,
     selection: &Selection,
-    states: (ParkedState, ParkedState),
+    from: ParkedState,
+    to: ParkedState,
 ) -> Result<u64, Failure> {
-    let selected = selection.select(table, states.0).await?;
-    Ok(worker::move_parked(table, &selected, states, &operator(), &BulkProgress::default()).await?)
+    let selected = selection.select(table, from).await?;
+    Ok(worker::move_parked(table, &selected, (from, to), &operator(), &BulkProgress::default()).await?)
+}
+
+/// Prints the number of changed messages, as in "3 messages dropped".
+fn print_count(count: u64, verb: &str) {
+    let noun = if count == 1 { "message" } else { "messages" };
+    print(format_args!("{count} {noun} {verb}"));
 }
 
 /// Returns the name of the user, which is stored with each change.
@@ -247,11 +267,13 @@ fn is_confirmed(count: i64) -> Result<bool, Failure> {
             "{count} messages match: confirm with --yes that they are to be dropped"
         )));
     }
+
     let hours = PARKED_RETENTION.as_secs() / 3600;
     let _ = write!(
         stderr(),
         "{count} messages will be dropped, and deleted in {hours} hours. Drop them? [y/N] "
     );
+
     let mut answer = String::new();
     stdin()
         .read_line(&mut answer)

@@ -37,7 +37,7 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    /// Fails without a condition, so that nobody changes all messages by mistake.
+    /// Requires a condition or `--all`, so that a command cannot change all messages by mistake.
     pub(super) fn check(&self) -> Result<(), Failure> {
         let Self {
             ids,
@@ -49,14 +49,21 @@ impl Selection {
             older_than,
             all,
         } = self;
-        let texts = [reason, order, endpoint, event];
-        let has_age = newer_than.is_some() || older_than.is_some();
-        let has_condition = !ids.is_empty() || texts.iter().any(|text| text.is_some()) || has_age;
+
+        let has_condition = !ids.is_empty()
+            || reason.is_some()
+            || order.is_some()
+            || endpoint.is_some()
+            || event.is_some()
+            || newer_than.is_some()
+            || older_than.is_some();
+
         if !has_condition && !all {
             let advice = "select messages by number, --reason, --order, --endpoint, --event, --newer-than or \
                           --older-than, or all with --all";
             return Err(Failure::settings(advice));
         }
+
         Ok(())
     }
 

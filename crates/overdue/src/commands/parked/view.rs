@@ -1,4 +1,4 @@
-//! Output of the `overdue parked` commands. Texts that come from a message are escaped, because any publisher may have
+//! Output of the `overdue parked` commands. Strings from a message are escaped, because any publisher may have
 //! written them, and control characters would reach the terminal.
 
 use order::ParkReason;
@@ -12,74 +12,53 @@ use crate::output::{escape, print, print_json, print_list, table};
 
 /// Prints the number of parked messages for each reason.
 pub(super) fn groups(groups: &[ParkedGroup], json: bool) -> Result<(), Failure> {
-    let as_json = |ParkedGroup {
-                       reason,
-                       messages,
-                       first_at,
-                       last_at,
-                       detail,
-                       ..
-                   }: &ParkedGroup| {
-        json!({
-            "reason": reason, "messages": messages, "first_at": format_time(*first_at),
-            "last_at": format_time(*last_at), "detail": detail, "advice": advice(reason),
-        })
-    };
-    let cells = |ParkedGroup {
-                     reason,
-                     messages,
-                     first_at,
-                     last_at,
-                     ..
-                 }: &ParkedGroup| {
-        let advice = advice(reason).unwrap_or_default().to_owned();
-        [
-            reason.clone(),
-            messages.to_string(),
-            format_time(*first_at),
-            format_time(*last_at),
-            advice,
-        ]
-    };
-    let table = table(
-        &["reason", "messages", "first", "last", "advice"],
-        groups.iter().map(cells),
-    );
-    Ok(print_list(
-        &groups.iter().map(as_json).collect::<Vec<_>>(),
-        json,
-        "nothing is parked",
-        table,
-    )?)
+    let header = ["reason", "messages", "first", "last", "advice"];
+    let table = table(&header, groups.iter().map(group_cells));
+    let values: Vec<Value> = groups.iter().map(group_as_json).collect();
+
+    Ok(print_list(&values, json, "nothing is parked", table)?)
+}
+
+fn group_cells(group: &ParkedGroup) -> [String; 5] {
+    [
+        group.reason.clone(),
+        group.messages.to_string(),
+        format_time(group.first_at),
+        format_time(group.last_at),
+        advice(&group.reason).unwrap_or_default().to_owned(),
+    ]
+}
+
+fn group_as_json(group: &ParkedGroup) -> Value {
+    json!({
+        "reason": group.reason,
+        "messages": group.messages,
+        "first_at": format_time(group.first_at),
+        "last_at": format_time(group.last_at),
+        "detail": group.detail,
+        "advice": advice(&group.reason),
+    })
 }
 
 /// Prints a list of messages.
 pub(super) fn list(rows: &[ParkedRow], json: bool, if_empty: &str) -> Result<(), Failure> {
-    let cells = |row: &ParkedRow| {
-        let ParkedRow { id, record, times, .. } = row;
-        let reason = record.reason.clone();
-        let detail = record.detail.clone().unwrap_or_default();
-        let attempts = record.attempts.to_string();
-        [
-            id.to_string(),
-            format_time(record.at),
-            times.to_string(),
-            reason,
-            orders(row),
-            attempts,
-            detail,
-        ]
-    };
-    let table = table(
-        &["message", "parked", "times", "reason", "orders", "attempts", "detail"],
-        rows.iter().map(cells),
-    );
-    Ok(print_list(
-        &rows.iter().map(row_as_json).collect::<Vec<_>>(),
-        json,
-        if_empty,
-        table,
-    )?)
+    let header = ["message", "parked", "times", "reason", "orders", "attempts", "detail"];
+    let table = table(&header, rows.iter().map(row_cells));
+    let values: Vec<Value> = rows.iter().map(row_as_json).collect();
+
+    Ok(print_list(&values, json, if_empty, table)?)
+}
+
+fn row_cells(row: &ParkedRow) -> [String; 7] {
+    [
+        row.id.to_string(),
+        format_time(row.record.at),
+        row.times.to_string(),
+        row.record.reason.clone(),
+        orders(row),
+        row.record.attempts.to_string(),
+        row.record.detail.clone().unwrap_or_default(),
+    ]
 }
 
 /// Prints a message with all its data.
@@ -87,6 +66,7 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
     if json {
         return Ok(print_json(&row_as_json(row))?);
     }
+
     let ParkedRow {
         id,
         record,
@@ -96,6 +76,7 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
         note,
         ..
     } = row;
+
     print(format_args!("message      {id}"));
     print(format_args!("state        {state}"));
     print(format_args!("reason       {}", escape(&record.reason)));
@@ -108,6 +89,7 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
     if let Some(note) = note {
         print(format_args!("note         {}", escape(note)));
     }
+
     print(format_args!("parked       {}", format_time(record.at)));
     if *times > 1 {
         print(format_args!(
@@ -115,18 +97,21 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
             format_time(*last_at)
         ));
     }
+
     print(format_args!("routing key  {}", escape(&record.routing_key)));
     print(format_args!("orders       {}", orders(row)));
     print(format_args!("attempts     {}", record.attempts));
     for line in &record.history {
         print(format_args!("attempt      {}", escape(line)));
     }
+
     for (name, value) in &record.properties {
         print(format_args!("property     {name}: {}", escape_value(value)));
     }
     for (name, value) in &record.headers {
         print(format_args!("header       {}: {}", escape(name), escape_value(value)));
     }
+
     match std::str::from_utf8(&record.body) {
         Ok(text) if !text.chars().any(char::is_control) => print(format_args!("body         {}", escape(text))),
         _ => print(format_args!("body         {} (escaped)", record.body.escape_ascii())),
@@ -159,6 +144,7 @@ fn orders(row: &ParkedRow) -> String {
         .map(String::as_str)
         .collect::<Vec<_>>()
         .join(" ");
+
     let more = orders.len().saturating_sub(SHOWN_MAX);
     if more > 0 {
         format!("{shown} and {more} more")
@@ -179,6 +165,7 @@ fn row_as_json(row: &ParkedRow) -> Value {
         changed_at,
         changed_by,
     } = row;
+
     json!({
         "id": id.to_string(),
         "state": state,

@@ -25,10 +25,9 @@ pub(super) async fn run(
 
     let profile = shop.profile();
     print(format_args!("{} at {}", escape(&report.server), profile.address));
-    report
-        .trials
-        .iter()
-        .for_each(|trial| print_trial(&report, trial, &profile.unqueried_gateways));
+    for trial in &report.trials {
+        print_trial(&report, trial, &profile.unqueried_gateways);
+    }
     print_plan(&report.plan);
     print_notes(&report, profile.own_timeout.as_deref());
 
@@ -55,38 +54,36 @@ pub(super) async fn run(
 
 /// Prints a trial: the rows that a close or a payment changed in a transaction that was rolled back. `unqueried` names
 /// the gateways that are not queried before a close.
-fn print_trial(
-    report: &Report,
-    Trial {
-        ids,
-        order,
-        is_payment,
-        changes,
-    }: &Trial,
-    unqueried: &[String],
-) {
-    let ids: Vec<String> = ids.iter().map(|id| escape(id.as_str())).collect();
+fn print_trial(report: &Report, trial: &Trial, unqueried: &[String]) {
+    let order = &trial.order;
+    let ids: Vec<String> = trial.ids.iter().map(|id| escape(id.as_str())).collect();
     let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));
     let due = if is_due { "due since" } else { "not due before" };
-    let (created, amount) = (Deadline::at(order.times.created_at), order.amount.readable());
+    let created = Deadline::at(order.times.created_at);
+    let amount = order.amount.readable();
+
     print(format_args!(
         "\nOrder {}, created {created}, {due} {}, {amount}, {} as follows:",
         ids.join(" and "),
         order.deadline,
-        if *is_payment { "is recorded as paid" } else { "closes" }
+        if trial.is_payment {
+            "is recorded as paid"
+        } else {
+            "closes"
+        }
     ));
-    for trade in order
-        .trades
-        .iter()
-        .filter(|trade| !is_payment && !unqueried.contains(&trade.gateway))
-    {
-        let (trade_no, gateway) = (escape(&trade.trade_no), escape(&trade.gateway));
-        print(format_args!(
-            "   (first, {gateway} is queried for the payment {trade_no})"
-        ));
+
+    if !trial.is_payment {
+        for trade in order.trades.iter().filter(|trade| !unqueried.contains(&trade.gateway)) {
+            let trade_no = escape(&trade.trade_no);
+            let gateway = escape(&trade.gateway);
+            print(format_args!(
+                "   (first, {gateway} is queried for the payment {trade_no})"
+            ));
+        }
     }
 
-    print(row_table(changes));
+    print(row_table(&trial.changes));
     if !report.has_incomplete_rollback {
         print("Nothing was changed: the transaction was rolled back.");
     }
@@ -99,13 +96,9 @@ fn print_plan(plan: &[PlannedStatement]) {
     }
 
     print("\nWhen several orders close together:");
-    for PlannedStatement {
-        line,
-        key,
-        unbatched_because,
-    } in plan
-    {
-        let mode = match unbatched_because {
+    for statement in plan {
+        let PlannedStatement { line, key, .. } = statement;
+        let mode = match &statement.unbatched_because {
             Some(reason) => format!("order by order: {}", escape(reason)),
             None => "batched".to_owned(),
         };
@@ -115,12 +108,10 @@ fn print_plan(plan: &[PlannedStatement]) {
 }
 
 fn print_notes(report: &Report, own_timeout: Option<&str>) {
-    for (_, Finding { problem, advice, .. }) in report
-        .findings
-        .iter()
-        .filter(|(severity, _)| *severity == Severity::Note)
-    {
-        print(format_args!("- note: {}\n  -> {advice}", escape(problem)));
+    for (severity, Finding { problem, advice, .. }) in &report.findings {
+        if *severity == Severity::Note {
+            print(format_args!("- note: {}\n  -> {advice}", escape(problem)));
+        }
     }
 
     if let Some(advice) = own_timeout {

@@ -1,4 +1,4 @@
-//! `overdue shop compare`: prints the differences between the file's close and the shop's own.
+//! `overdue shop compare`: prints the differences between how the shop file and the shop itself close an order.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::output::{escape, print, print_json, print_to_stderr};
 use crate::settings::{HumanDuration, positive};
 
 /// Seconds between two lines of progress.
-const PROGRESS_EVERY_S: u64 = 15;
+const PROGRESS_INTERVAL_S: u64 = 15;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
@@ -39,15 +39,16 @@ pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), F
         json,
     } = options;
 
-    let next_line_s = AtomicU64::new(0);
+    let next_progress_s = AtomicU64::new(0);
     let on_wait = |remaining: &[OrderId], waited: Duration| {
-        if waited.as_secs() >= next_line_s.load(Ordering::Relaxed) {
-            next_line_s.store(waited.as_secs() + PROGRESS_EVERY_S, Ordering::Relaxed);
+        if waited.as_secs() >= next_progress_s.load(Ordering::Relaxed) {
+            next_progress_s.store(waited.as_secs() + PROGRESS_INTERVAL_S, Ordering::Relaxed);
 
             let ids = escape(&remaining.iter().map(OrderId::as_str).collect::<Vec<_>>().join(", "));
             let waited = HumanDuration(Duration::from_secs(waited.as_secs()));
             print_to_stderr(format_args!(
-                "waiting for the shop's own timeout to close {ids}; cancel by hand only if it has none ({waited} of {timeout})"
+                "waiting for the shop's own timeout to close {ids}; cancel by hand only if it has none \
+                 ({waited} of {timeout})"
             ));
         }
     };
@@ -75,14 +76,14 @@ pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), F
     }
 }
 
-fn print_text(
-    CloseComparison {
+fn print_text(comparison: &CloseComparison) {
+    let CloseComparison {
         result,
         orders,
         diff,
         evidence,
-    }: &CloseComparison,
-) {
+    } = comparison;
+
     if !orders.is_empty() {
         print(format_args!("Orders: {}", escape(&orders.join(", "))));
     }
@@ -99,9 +100,9 @@ fn print_text(
 
     if !diff.hints.is_empty() {
         print("\nHints, for these orders only; take keys, quantities and conditions from the shop's code:");
-        diff.hints
-            .iter()
-            .for_each(|hint| print(format_args!("   {}", escape(hint))));
+        for hint in &diff.hints {
+            print(format_args!("   {}", escape(hint)));
+        }
     }
 
     evidence_text::lines(evidence).iter().for_each(print);

@@ -27,7 +27,7 @@ pub(crate) enum Args {
     },
     /// Test a file: close orders and roll back, and look up paid orders at the gateway; exit 1 if a test fails
     Check {
-        /// File of the shop
+        /// Path of the shop file
         file: PathBuf,
         /// Orders to close; default: due orders, or others that are waiting for payment
         ids: Vec<OrderId>,
@@ -36,10 +36,10 @@ pub(crate) enum Args {
         #[command(flatten)]
         gateways: Box<GatewaySettings>,
     },
-    /// Predict the close of waiting orders, wait until the shop's own timeout ends them, and print the differences; exit
-    /// 1 if there are any. Use a copy of the shop without other customers
+    /// Predict the close of waiting orders, wait until the shop's own timeout ends them, and print the differences;
+    /// exit 1 if there are any. Use a copy of the shop without other customers
     Compare {
-        /// File of the shop
+        /// Path of the shop file
         file: PathBuf,
         #[command(flatten)]
         options: compare::Options,

@@ -1,4 +1,4 @@
-//! Changed rows as text.
+//! Formats changed rows of the shop's database as a table.
 
 use connector::{RowChange, RowChangeKind};
 
@@ -15,10 +15,12 @@ pub(super) fn row_table(rows: &[RowChange]) -> String {
             RowChangeKind::Deleted => '-',
         };
 
+        // Only the first line of a row shows its title.
         let mut title = format!("{sign} {} {}", row.table, row.key);
         for change in &row.columns {
             lines.push([std::mem::take(&mut title), change.column.clone(), row.describe(change)]);
         }
     }
+
     plain_table(&[], lines).trim_fmt()
 }

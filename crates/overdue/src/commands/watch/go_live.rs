@@ -16,7 +16,7 @@ use crate::{servers, watch_report};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Judge only the orders of this time up to now, for example since you have corrected a fault; default: all
+    /// Consider only the orders of this recent period, for example since you fixed a problem; default: all
     #[arg(long, value_parser = positive, value_name = "DURATION")]
     since: Option<HumanDuration>,
     /// Go live despite blockers
@@ -42,7 +42,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         return Ok(());
     };
 
-    report.obstacles.extend(processes_with_flag(&client).await?);
+    report.obstacles.extend(processes_with_watch_flag(&client).await?);
     print(text::decision(&report).join("\n").trim_start());
 
     if !report.obstacles.is_empty() && !args.force {
@@ -59,22 +59,25 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Reports processes that would exit instead of following, and start another watch if they restart alone.
-async fn processes_with_flag(client: &Client) -> Result<Vec<Finding>, Failure> {
-    let processes = Processes::new(client.clone()).all().await?.into_iter();
-    let flagged = processes.filter(|process| !process.is_silent() && !process.heartbeat.follows_mode);
+/// Reports the running processes that have `--watch`. They would exit instead of going live, and would start another
+/// watch if they restarted alone.
+async fn processes_with_watch_flag(client: &Client) -> Result<Vec<Finding>, Failure> {
+    let mut findings = Vec::new();
 
-    let findings = flagged.map(|process| {
-        Finding::new(
-            format!("process {} on {}", process.heartbeat.pid, process.heartbeat.host),
-            "has --watch (OVERDUE_WATCH), so it would exit instead of closing orders",
-            "run `overdue watch start`, then restart the process without that setting",
-        )
-    });
-    Ok(findings.collect())
+    for process in Processes::new(client.clone()).all().await? {
+        if !process.is_silent() && !process.heartbeat.follows_mode {
+            findings.push(Finding::new(
+                format!("process {} on {}", process.heartbeat.pid, process.heartbeat.host),
+                "has --watch (OVERDUE_WATCH), so it would exit instead of closing orders",
+                "run `overdue watch start`, then restart the process without that setting",
+            ));
+        }
+    }
+
+    Ok(findings)
 }
 
-/// Asks for confirmation in a terminal. In a script, running the command is the decision.
+/// Asks for confirmation in a terminal. Scripts need no confirmation.
 fn is_confirmed() -> bool {
     if !(stdin().is_terminal() && stdout().is_terminal()) {
         return true;

@@ -18,7 +18,7 @@ pub(crate) struct Args {
     action: Option<Action>,
     #[command(flatten)]
     scope: Scope,
-    /// Compare only the orders of this time up to now, for example since you have corrected a fault; default: all
+    /// Compare only the orders of this recent period, for example since you fixed a problem; default: all
     #[arg(long, value_parser = positive, value_name = "DURATION")]
     since: Option<HumanDuration>,
     /// Maximum number of orders to list per difference
@@ -64,11 +64,10 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     } else {
         text::lines(&report).iter().for_each(print);
     }
+
     match report.obstacles.len() {
         0 => Ok(()),
-        1 => Err(Failure::negative("1 finding speaks against switching over")),
-        count => Err(Failure::negative(format!(
-            "{count} findings speak against switching over"
-        ))),
+        1 => Err(Failure::negative("1 finding blocks going live")),
+        count => Err(Failure::negative(format!("{count} findings block going live"))),
     }
 }

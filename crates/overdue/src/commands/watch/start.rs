@@ -1,4 +1,4 @@
-//! `overdue watch start`.
+//! `overdue watch start`: switches all processes to watch mode, in which they change no orders.
 
 use store::{Mode, StoreError};
 
@@ -7,12 +7,12 @@ use crate::output::print;
 use crate::servers;
 use crate::settings::DatabaseSettings;
 
-/// Attempts to start the watch. The first watch adds triggers, and gives way to checkouts that lock their tables.
+/// Attempts to start the watch. The first watch adds triggers, which times out while checkouts lock the tables.
 const ATTEMPTS_MAX: u32 = 20;
 
 pub(super) async fn run(database: &DatabaseSettings) -> Result<(), Failure> {
     let client = servers::migrated_client(database).await?;
-    let before = Mode::of(&client).await?;
+    let previous_mode = Mode::of(&client).await?;
 
     for attempt in 1.. {
         match store::set_mode(&client, Mode::Watching).await {
@@ -22,7 +22,7 @@ pub(super) async fn run(database: &DatabaseSettings) -> Result<(), Failure> {
         }
     }
 
-    print(match before {
+    print(match previous_mode {
         Mode::Closing => "Overdue only watches until `overdue go-live`. Running processes follow within seconds.",
         Mode::Watching => "The watch continues with its records until `overdue go-live`.",
     });

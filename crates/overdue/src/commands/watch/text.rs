@@ -1,11 +1,11 @@
-//! The report of `overdue watch` as text: a section per question, and then whether anything speaks against the switch.
-//! The switch ends the watch, so that Overdue closes orders in place of the shop's own job.
+//! The report of `overdue watch` as text: one section per question, followed by the blockers for the switch.
+//! The switch (`overdue go-live`) ends the watch, so that Overdue closes orders in place of the shop's own job.
 
 use std::time::Duration;
 
 use console::{duration, number};
 use order::Deadline;
-use store::{Comparison, Delays, KnownTrades, OrderGroup, WatchedOrder};
+use store::{Comparison, Delays, OrderGroup, WatchedOrder};
 use support::finding::Evidence;
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
@@ -21,11 +21,14 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
         comparison,
         ..
     } = report;
+
     let mut lines = vec![match period.ended_at {
         None => format!("Overdue has been watching since {}.", time(period.begun_at)),
         Some(ended_at) => format!("Overdue watched from {} to {}.", time(period.begun_at), time(ended_at)),
     }];
-    lines.extend(since.map(|since| format!("Orders from before {} are left out.", time(since))));
+    if let Some(since) = since {
+        lines.push(format!("Orders from before {} are left out.", time(*since)));
+    }
     if period.number > 1 {
         lines.push(format!(
             "`overdue watch --number {}` reports the watch before this one.",
@@ -33,53 +36,48 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
         ));
     }
 
-    lines.push(section("Does it find all orders?", &search(report)));
+    lines.push(section("Does it find all orders?", &coverage(report)));
     lines.push(section("What would it close, and when?", &closes(comparison)));
     lines.push(section("Where do the two differ?", &differences(comparison)));
-    lines.extend(
-        report
-            .stock
-            .iter()
-            .map(|sample| section("Would the stock be right?", &[stock(sample)])),
-    );
+    if let Some(sample) = &report.stock {
+        lines.push(section("Would the stock be right?", &[stock(sample)]));
+    }
 
     if period.ended_at.is_some() {
-        let (at_once, held) = (
-            period.closed_at_once.unwrap_or_default(),
-            period.held.unwrap_or_default(),
-        );
         let answer = format!(
-            "{} closed at once; {} older ones waited for your decision",
-            orders(at_once),
-            number(held)
+            "{} closed immediately; {} older ones waited for your decision",
+            orders(period.closed_at_once.unwrap_or_default()),
+            number(period.held.unwrap_or_default())
         );
         lines.push(section("What happened at the switch?", &[answer]));
     } else {
-        lines.push(section("What would stop it?", &obstacles(report)));
+        lines.push(section("What would stop it?", &blockers(report)));
         lines.extend(decision(report));
     }
+
     lines
 }
 
 /// Returns the end of a report: the consequences of going live, and the evidence.
 pub(super) fn decision(report: &Report) -> Vec<String> {
     let mut lines = vec![
-        section("What would happen at a switch now?", &switch(report)),
+        section("What would happen at a switch now?", &switch_effects(report)),
         section("Which payments would it refund?", &refunds(&report.comparison)),
     ];
 
-    let (verified, not_verified) = (report.verified.clone(), report.not_verified.clone());
     lines.extend(evidence_text::lines(&Evidence {
-        verified,
-        not_verified,
+        verified: report.verified.clone(),
+        not_verified: report.not_verified.clone(),
         failed: Vec::new(),
     }));
 
-    lines.push(match report.obstacles.is_empty() {
-        true => "\nnothing speaks against switching over".to_owned(),
-        false => "\nFailed; these findings speak against switching over:".to_owned(),
-    });
+    if report.obstacles.is_empty() {
+        lines.push("\nnothing blocks going live".to_owned());
+    } else {
+        lines.push("\nFailed; these findings block going live:".to_owned());
+    }
     lines.extend(evidence_text::items(&report.obstacles));
+
     lines
 }
 
@@ -89,37 +87,31 @@ fn section(question: &str, answers: &[String]) -> String {
         .flat_map(|answer| answer.lines())
         .map(str::trim_end)
         .collect();
+
     format!("\n{question}\n  {}", lines.join("\n  "))
 }
 
 /// Returns the answers to "Does it find all orders?": Overdue's count of pending orders beside the shop's own.
-fn search(
-    Report {
-        pending,
-        comparison,
-        period,
-        ..
-    }: &Report,
-) -> Vec<String> {
+fn coverage(report: &Report) -> Vec<String> {
+    let Report { comparison, period, .. } = report;
     let mut answers = Vec::new();
-    match pending {
-        Some(PendingOrders {
-            seen,
-            in_shop,
-            with_timeout,
-            ..
-        }) => {
-            let in_shop = in_shop.map(|count| format!("{} in the table", number(count)));
-            let in_shop = in_shop.unwrap_or_else(|| "but your service cannot list all".to_owned());
-            answers.push(format!("{} pending orders seen, {in_shop}", number(*seen)));
+
+    match &report.pending {
+        Some(pending) => {
+            let in_shop = match pending.in_shop {
+                Some(count) => format!("{} in the table", number(count)),
+                None => "but your service cannot list all".to_owned(),
+            };
+            answers.push(format!("{} pending orders seen, {in_shop}", number(pending.seen)));
             answers.push(format!(
                 "{} of them have had a row in the outbox or a message",
-                number(*with_timeout)
+                number(pending.with_timeout)
             ));
         }
         None if period.ended_at.is_none() => answers.push("the pending orders cannot be listed".to_owned()),
         None => {}
     }
+
     answers.push(format!("{} seen in all", orders(comparison.seen)));
     answers.extend(group(&comparison.without_timeout, "came due without a message"));
     answers
@@ -135,10 +127,12 @@ fn closes(comparison: &Comparison) -> Vec<String> {
         closed_first,
         ..
     } = comparison;
+
     let delays = close_delays.map(|Delays { p50_s, p99_s, .. }| {
         format!(", p50 {} and p99 {} after the deadline", seconds(p50_s), seconds(p99_s))
     });
     let mut answers = vec![format!("{}{}", orders(would_close.count), delays.unwrap_or_default())];
+
     let delays = job_delays.map(|Delays { p50_s, max_s, .. }| {
         format!(", {} (p50) to {} after the deadline", seconds(p50_s), seconds(max_s))
     });
@@ -147,12 +141,14 @@ fn closes(comparison: &Comparison) -> Vec<String> {
         number(also_closed.count),
         delays.unwrap_or_default()
     ));
+
     if closed_first.count > 0 {
         answers.push(format!(
             "your own job closed {} more before Overdue had decided",
             number(closed_first.count)
         ));
     }
+
     answers
 }
 
@@ -209,8 +205,11 @@ fn differences(comparison: &Comparison) -> Vec<String> {
             "that are paid at the gateway and still pending in your shop",
         ),
     ];
-    let line = |(orders, fate): (&OrderGroup, &str)| group(orders, fate).unwrap_or_else(|| format!("0 {fate}"));
-    groups.map(line).into()
+
+    groups
+        .into_iter()
+        .map(|(orders, description)| group(orders, description).unwrap_or_else(|| format!("0 {description}")))
+        .collect()
 }
 
 fn stock(sample: &StockSample) -> String {
@@ -219,7 +218,7 @@ fn stock(sample: &StockSample) -> String {
         StockSample::Changes(changes) => {
             let rows = changes
                 .iter()
-                .map(|one| [&one.order, &one.row, &one.column, &one.change]);
+                .map(|entry| [&entry.order, &entry.row, &entry.column, &entry.change]);
             format!(
                 "closes would make these changes:\n{}",
                 plain_table(&["order", "row", "column", "change"], rows)
@@ -231,26 +230,22 @@ fn stock(sample: &StockSample) -> String {
     }
 }
 
-/// Returns what a switch now would do with the overdue orders. Held orders stay pending until an operator releases
+/// Returns what a switch now would do with the overdue orders. Orders on hold stay pending until an operator releases
 /// them.
-fn switch(
-    Report {
-        pending, own_timeout, ..
-    }: &Report,
-) -> Vec<String> {
+fn switch_effects(report: &Report) -> Vec<String> {
     let Some(PendingOrders {
         close_at_once,
         closing_ids,
         not_closing,
         held,
         ..
-    }) = pending
+    }) = &report.pending
     else {
         return vec!["unknown, because the pending orders cannot be listed".to_owned()];
     };
 
     let mut answers = vec![format!(
-        "{} that came due in the last hour would close at once",
+        "{} that came due in the last hour would close immediately",
         orders(*close_at_once)
     )];
     if !closing_ids.is_empty() {
@@ -272,21 +267,17 @@ fn switch(
     answers.push(
         "stop your own job; avoid raising its timeout, which shops show to customers and send to gateways".to_owned(),
     );
-    answers.extend(
-        own_timeout
-            .iter()
-            .map(|advice| format!("to turn off your own timeout: {}", escape(advice))),
-    );
+    if let Some(advice) = &report.own_timeout {
+        answers.push(format!("to turn off your own timeout: {}", escape(advice)));
+    }
+
     answers
 }
 
 /// Returns the answers to "What would stop it?": the orders that Overdue could not have settled, and how many trades of
 /// paid orders each gateway has.
-fn obstacles(
-    Report {
-        comparison, obstacles, ..
-    }: &Report,
-) -> Vec<String> {
+fn blockers(report: &Report) -> Vec<String> {
+    let comparison = &report.comparison;
     let groups = [
         (&comparison.would_park, "would be parked, or need an operator"),
         (&comparison.unanswered, "got no usable response from their gateway"),
@@ -294,45 +285,59 @@ fn obstacles(
     ];
     let mut answers: Vec<String> = groups
         .into_iter()
-        .filter_map(|(orders, fate)| group(orders, fate))
+        .filter_map(|(orders, description)| group(orders, description))
         .collect();
-    answers.extend(comparison.gateways.iter().map(
-        |KnownTrades {
-             gateway,
-             paid_orders,
-             known,
-         }| {
-            format!(
-                "{} has the trades of {} of {} that are paid",
-                escape(gateway),
-                number(*known),
-                orders(*paid_orders)
-            )
-        },
-    ));
-    answers.push(match obstacles.is_empty() {
-        true => "no missing right, slow statement, parked order or unreachable gateway was found".to_owned(),
-        false => "see the findings below".to_owned(),
-    });
+
+    for trades in &comparison.gateways {
+        answers.push(format!(
+            "{} has the trades of {} of {} that are paid",
+            escape(&trades.gateway),
+            number(trades.known),
+            orders(trades.paid_orders)
+        ));
+    }
+
+    if report.obstacles.is_empty() {
+        answers.push("no missing privilege, slow statement, parked order or unreachable gateway was found".to_owned());
+    } else {
+        answers.push("see the findings below".to_owned());
+    }
+
     answers
 }
 
-/// Returns a line with the number of orders in the group and `fate`, which is the rest of the sentence, followed by a
-/// table of the orders. Returns `None` for an empty group.
-fn group(group: &OrderGroup, fate: &str) -> Option<String> {
-    let rows = group.orders.iter().map(|order| {
-        let at = |at: Option<OffsetDateTime>| at.map(time).unwrap_or_default();
-        let ended = format!("{} {}", order.status.as_deref().unwrap_or("unread"), at(order.ended_at));
-        [order.id.clone(), at(order.payment_deadline), ended, details(order)]
-    });
-    let mut text = format!("{} {fate}", number(group.count));
+/// Returns the number of orders in the group and their description, followed by a table of the orders. Returns `None`
+/// for an empty group.
+fn group(group: &OrderGroup, description: &str) -> Option<String> {
+    if group.count == 0 {
+        return None;
+    }
+
+    let mut text = format!("{} {description}", number(group.count));
     if !group.orders.is_empty() {
+        let rows = group.orders.iter().map(order_row);
         text += &format!("\n{}", plain_table(&["order", "deadline", "in your shop", ""], rows));
     }
-    if let more @ 1.. = group.count - i64::try_from(group.orders.len()).unwrap_or(i64::MAX) {
-        text += &format!("\n and {} more, which --limit lists", number(more));
+
+    let unlisted = group.count - i64::try_from(group.orders.len()).unwrap_or(i64::MAX);
+    if unlisted > 0 {
+        text += &format!("\n and {} more, which --limit lists", number(unlisted));
     }
-    (group.count > 0).then_some(text)
+
+    Some(text)
+}
+
+fn order_row(order: &WatchedOrder) -> [String; 4] {
+    let deadline = order.payment_deadline.map(time).unwrap_or_default();
+    let status = order.status.as_deref().unwrap_or("unread");
+    let ended_at = order.ended_at.map(time).unwrap_or_default();
+
+    [
+        order.id.clone(),
+        deadline,
+        format!("{status} {ended_at}"),
+        details(order),
+    ]
 }
 
 /// Returns the payment of an order, and its problem.
@@ -348,6 +353,7 @@ fn details(order: &WatchedOrder) -> String {
         .zip(order.trade_no.as_ref())
         .map(|(gateway, no)| format!("{gateway} trade {no}"));
     let transaction = order.transaction_id.as_ref().map(|id| format!("transaction {id}"));
+
     let details = [paid_at, late, amount, trade, transaction, order.problem.clone()];
     details.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
