@@ -16,8 +16,11 @@ const LEVELS: [(&str, &str); 6] = [
 
 /// Aliases of modules, which filters of deployments may contain, and the module that each stands for. They apply in
 /// this order, so that a module is renamed after its parent.
-const MODULES: [(&str, &str); 10] = [
+const MODULES: &[(&str, &str)] = &[
     ("overdue::commands::book", "overdue::commands::shop_service"),
+    ("overdue::gateways", "overdue_payment::config"),
+    ("overdue::ownership", "overdue_doctor::ownership"),
+    ("overdue::renewed_gateway", "overdue_payment::renewed_gateway"),
     ("overdue::run::books", "overdue::run::stores"),
     ("overdue_book", "overdue_store"),
     (
@@ -25,6 +28,7 @@ const MODULES: [(&str, &str); 10] = [
         "overdue_store::orders::order_store",
     ),
     ("overdue_payment::wechat::client", "overdue_payment::wechat::v3::client"),
+    ("overdue_relay::outbox::refused", "overdue_relay::outbox::retry"),
     ("overdue_remote::remote_book", "overdue_remote::remote_store"),
     ("overdue_watch::watching_book", "overdue_watch::watching_store"),
     ("overdue_worker::settle", "overdue_worker::resolve"),
@@ -41,49 +45,75 @@ const MODULES: [(&str, &str); 10] = [
 /// if the text also has a level or the word begins with `overdue`. Otherwise it is ignored, because a filter for one
 /// module alone would silence all others.
 pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
-    let (mut directives, mut words, mut ignored) = (Vec::new(), Vec::new(), Vec::new());
-    let mut has_level = false;
-    for part in text.split([',', ';']).map(str::trim).filter(|part| !part.is_empty()) {
-        let lower_case = part.to_ascii_lowercase();
-        let part = LEVELS
-            .iter()
-            .find(|(other, _)| *other == lower_case)
-            .map_or(part, |(_, level)| level);
-        let is_module = |name: &str| name.replace("::", "").chars().all(|c| c.is_alphanumeric() || c == '_');
-        let is_level = part.parse::<LevelFilter>().is_ok();
-        has_level |= is_level;
-        let is_own_module = part.starts_with("overdue") && is_module(part);
-        let is_unambiguous = is_level || part.contains(['=', '[']) || is_own_module;
-        match with_present_names(part).parse::<Directive>() {
-            Ok(directive) if is_unambiguous => {
-                directives.push(directive);
-            }
-            Ok(directive) if is_module(part) => words.push((part, directive)),
+    let parts: Vec<&str> = text
+        .split([',', ';'])
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+        .map(resolve_level_alias)
+        .collect();
+
+    let mut directives = Vec::new();
+    let mut bare_words = Vec::new();
+    let mut ignored = Vec::new();
+    for &part in &parts {
+        match resolve_module_alias(part).parse::<Directive>() {
+            Ok(directive) if is_unambiguous(part) => directives.push(directive),
+            Ok(directive) if is_module_path(part) => bare_words.push((part, directive)),
             _ => ignored.push(part.to_owned()),
         }
     }
-    if has_level {
-        directives.extend(words.into_iter().map(|(_, directive)| directive));
+
+    if parts.iter().any(|part| is_level(part)) {
+        directives.extend(bare_words.into_iter().map(|(_, directive)| directive));
     } else {
-        ignored.extend(words.into_iter().map(|(word, _)| word.to_owned()));
+        ignored.extend(bare_words.into_iter().map(|(word, _)| word.to_owned()));
     }
+
     if directives.is_empty() {
         directives.push(tracing::Level::INFO.into());
     }
+
     let filter = directives
         .into_iter()
         .fold(EnvFilter::new("off"), EnvFilter::add_directive);
     (filter, ignored)
 }
 
-/// Replaces an alias at the beginning of a directive with the name of its module.
-fn with_present_names(directive: &str) -> String {
-    MODULES.iter().fold(directive.to_owned(), |directive, (alias, name)| {
-        match directive.strip_prefix(alias) {
-            Some(rest) if rest.is_empty() || rest.starts_with([':', '[', '=']) => format!("{name}{rest}"),
-            _ => directive,
+fn resolve_level_alias(part: &str) -> &str {
+    LEVELS
+        .iter()
+        .find(|(alias, _)| alias.eq_ignore_ascii_case(part))
+        .map_or(part, |(_, level)| level)
+}
+
+/// Replaces an alias at the start of a directive with the name of its module.
+fn resolve_module_alias(directive: &str) -> String {
+    let mut directive = directive.to_owned();
+
+    for (alias, module) in MODULES {
+        if let Some(rest) = directive.strip_prefix(alias)
+            && (rest.is_empty() || rest.starts_with([':', '[', '=']))
+        {
+            directive = format!("{module}{rest}");
         }
-    })
+    }
+
+    directive
+}
+
+/// Returns true if a part of the filter cannot be a mistyped level.
+fn is_unambiguous(part: &str) -> bool {
+    let is_own_module = part.starts_with("overdue") && is_module_path(part);
+
+    is_level(part) || part.contains(['=', '[']) || is_own_module
+}
+
+fn is_level(part: &str) -> bool {
+    part.parse::<LevelFilter>().is_ok()
+}
+
+fn is_module_path(part: &str) -> bool {
+    part.replace("::", "").chars().all(|c| c.is_alphanumeric() || c == '_')
 }
 
 #[cfg(test)]
@@ -92,12 +122,13 @@ mod tests {
 
     #[test]
     fn invalid_parts_of_a_filter_silence_nothing() {
-        let shown = |text: &str| {
+        let parse = |text: &str| {
             let (filter, ignored) = log_filter(text);
             let mut parts: Vec<String> = filter.to_string().split(',').map(str::to_owned).collect();
             parts.sort();
             (parts.join(","), ignored.join(" "))
         };
+
         for (text, filter, ignored) in [
             ("info", "info", ""),
             ("WARNING", "warn", ""),
@@ -109,13 +140,13 @@ mod tests {
             ("overdue_worker:debug", "info", "overdue_worker:debug"),
             ("overdue_worker", "off,overdue_worker=trace", ""),
         ] {
-            assert_eq!(shown(text), (filter.to_owned(), ignored.to_owned()), "{text}");
+            assert_eq!(parse(text), (filter.to_owned(), ignored.to_owned()), "{text}");
         }
     }
 
     #[test]
-    fn second_names_of_modules_select_the_same_lines() {
-        for (second, present) in [
+    fn module_aliases_select_the_same_lines() {
+        for (alias, module) in [
             ("overdue_book", "overdue_store"),
             ("warn, overdue_book=debug", "warn,overdue_store=debug"),
             ("overdue_book[call{id=7}]=debug", "overdue_store[call{id=7}]=debug"),
@@ -140,17 +171,21 @@ mod tests {
                 "overdue_watch::watching_book=info",
                 "overdue_watch::watching_store=info",
             ),
+            ("overdue::ownership=off", "overdue_doctor::ownership=off"),
+            ("overdue::renewed_gateway=off", "overdue_payment::renewed_gateway=off"),
+            ("overdue_relay::outbox::refused=off", "overdue_relay::outbox::retry=off"),
             ("overdue::run::books=info", "overdue::run::stores=info"),
         ] {
-            let (filter, ignored) = log_filter(second);
+            let (filter, ignored) = log_filter(alias);
             assert_eq!(
                 (filter.to_string(), ignored),
-                (log_filter(present).0.to_string(), Vec::new()),
-                "{second}"
+                (log_filter(module).0.to_string(), Vec::new()),
+                "{alias}"
             );
         }
+
         for other in ["overdue_bookings=info", "overdue_store::orders::postgres::settle=info"] {
-            assert_eq!(with_present_names(other), other);
+            assert_eq!(resolve_module_alias(other), other);
         }
     }
 }
