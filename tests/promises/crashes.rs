@@ -167,7 +167,7 @@ async fn a_second_signal_exits_immediately_and_loses_nothing() {
     process.terminate().await;
     process.wait_for_log("stopping: the roles finish").await;
     // Signals in quick succession count as one, so repeat the second until the process logs it.
-    while !process.log_text().contains("second signal: exiting at once") {
+    while !process.log_text().contains("second signal: exiting immediately") {
         process.terminate().await;
         tokio::time::sleep(Duration::from_millis(50)).await;
     }

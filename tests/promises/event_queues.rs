@@ -82,7 +82,7 @@ async fn a_full_queue_catches_up_later_and_other_queues_get_few_duplicates() {
     finds(
         &world,
         "queue archive",
-        "is full (3 of 3 messages) and refuses events; 21 events wait in the outbox",
+        "is full (3 of 3 messages) and rejects events; 21 events wait in the outbox",
     )
     .await;
 

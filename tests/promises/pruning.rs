@@ -169,7 +169,7 @@ async fn the_sweep_prunes_all_partitions_and_skips_orders_that_cannot_be_deleted
     let has_ended = async || {
         process
             .log_text()
-            .contains("old orders stay, because the database refuses")
+            .contains("old orders stay, because the database rejects")
     };
     tests::eventually_within(Duration::from_mins(5), "the run has ended", has_ended).await;
     assert_eq!(count_rows(&world, "orders").await, 3);

@@ -176,11 +176,11 @@ async fn the_request_id_appears_in_the_response_and_the_log() {
     };
 
     assert_eq!(request_id_for(Some("shop-7f3a")).await, "shop-7f3a");
-    server.process.wait_for_log("a notification was refused").await;
+    server.process.wait_for_log("a notification was rejected").await;
     let log = server.process.log_text();
     let line = log
         .lines()
-        .find(|line| line.contains("a notification was refused"))
+        .find(|line| line.contains("a notification was rejected"))
         .unwrap();
     assert!(line.contains("shop-7f3a"), "{line}");
 
@@ -196,7 +196,7 @@ async fn the_request_id_appears_in_the_response_and_the_log() {
     for _ in 0..100 {
         request_id_for(None).await;
     }
-    let lines = server.process.log_text().matches("a notification was refused").count();
+    let lines = server.process.log_text().matches("a notification was rejected").count();
     assert!(lines <= 5, "{lines} lines");
 
     server.process.kill().await;

@@ -283,7 +283,7 @@ async fn assert_reports_locked_row(fixture: &Fixture) {
     let _lock = fixture.shop.lock_rows(query).await;
 
     fixture
-        .assert_fails(&["order 101 cannot be closed", "another transaction holds the row"])
+        .assert_fails(&["order 101 cannot be closed", "another transaction has locked the row"])
         .await;
 }
 

@@ -94,7 +94,7 @@ async fn assert_switch_closes_recent_orders(world: &World, shop: &Shop) {
     mall::add_order(shop, 205, 119.9).await;
     let process = shop.start_overdue(world, &[("OVERDUE_SWEEP_GRACE", "1day")]);
     process
-        .wait_for_log("2 orders were due in the last hour and close at once; 2 are older")
+        .wait_for_log("2 orders were due in the last hour and close immediately; 2 are older")
         .await;
 
     let pending_ids = async || {

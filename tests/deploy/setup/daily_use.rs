@@ -163,11 +163,11 @@ async fn problems_are_reported(machine: &Machine) {
     machine
         .assert_prints(
             &documented_commands("Mail").replace("owner@example.com", "owner"),
-            "no faults found",
+            "no problems found",
         )
         .await;
     machine
-        .wait_until("grep 'Subject: Overdue on shop: no faults found' /var/mail/owner")
+        .wait_until("grep 'Subject: Overdue on shop: no problems found' /var/mail/owner")
         .await;
 
     // The timer's schedule is shortened, and the timer itself starts the service.

@@ -29,7 +29,7 @@ pub(crate) async fn five_commands() -> String {
     check_second_run(&machine, setup, "watching").await;
     add_alipay(&machine).await;
     check_permissions(&machine).await;
-    machine.assert_prints(doctor, "no faults found").await;
+    machine.assert_prints(doctor, "no problems found").await;
 
     machine
         .run(r#"curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/trades/trade_1"#)

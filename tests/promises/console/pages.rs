@@ -145,7 +145,7 @@ async fn overview_diagram_links_each_part_to_its_page() {
     for (part, path) in [
         ("Outbox", "/console/processes"),
         ("Lanes", "/console/lanes"),
-        ("Held in memory", "/console/processes"),
+        ("Buffered in memory", "/console/processes"),
         ("Closed", "/console/orders?show=closed"),
         ("Paid", "/console/gateways"),
         ("Parked", "/console/parked"),

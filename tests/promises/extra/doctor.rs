@@ -34,7 +34,7 @@ async fn a_healthy_deployment_has_no_findings() {
 
     let output = world.run_cli(&["doctor"]).await;
     assert!(
-        String::from_utf8_lossy(&output.stdout).contains("no faults found"),
+        String::from_utf8_lossy(&output.stdout).contains("no problems found"),
         "{output:?}"
     );
     assert!(

@@ -108,7 +108,7 @@ async fn circuit_opens_for_an_unavailable_endpoint_and_probes_use_no_attempts() 
     assert_eq!(delivery_count(&base, "retried").await, 10);
 
     receiver.respond_with(|_| Reply::status(204));
-    process.wait_for_log("answers again").await;
+    process.wait_for_log("responds again").await;
     eventually("all events have arrived", async || arrived(&receiver).len() == 200).await;
     let metrics = scrape_metrics(&base).await;
     assert!(metrics.contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 0"));

@@ -54,7 +54,7 @@ async fn only_go_live_ends_a_stored_watch_and_running_processes_then_close() {
     wait_for_heartbeats(&world, 2).await;
     let text = run_ok(&world, &["go-live"]).await;
     assert!(
-        text.contains("1 order that came due in the last hour would close at once\n    due\n"),
+        text.contains("1 order that came due in the last hour would close immediately\n    due\n"),
         "{text}"
     );
     world.wait_for_status(&"due".parse().unwrap(), "closed").await;

@@ -118,7 +118,7 @@ async fn shop_service_is_only_read_until_the_switch() {
     // After the switch, recent orders are settled and the old one is put on hold.
     let process = start("--watch=false");
     process
-        .wait_for_log("1 orders were due in the last hour and close at once; 1 are older")
+        .wait_for_log("1 orders were due in the last hour and close immediately; 1 are older")
         .await;
     eventually("the recent orders are settled", async || {
         shop.status("unpaid-1") == "closed" && shop.status("missed-1") == "paid"

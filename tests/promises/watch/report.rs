@@ -177,9 +177,9 @@ async fn assert_text_report(world: &World, closed_paid: &str, transaction: &str)
         &format!("19.99 CNY, wechat trade {closed_paid}, transaction {transaction}"),
         "min after the deadline",
         "97 -> 98",
-        "1 order that came due in the last hour would close at once",
+        "1 order that came due in the last hour would close immediately",
         "1 more would not: paid at the gateway",
-        "speak against switching over:\n",
+        "block going live:\n",
     ] {
         assert!(text.contains(part), "{part}: {text}");
     }
@@ -194,7 +194,7 @@ async fn assert_console_report(world: &World, transaction: &str) {
         "Never closed by your job: 1",
         transaction,
         "97 -&#62; 98",
-        "speak against",
+        "Fix these blockers",
     ] {
         assert!(page.contains(part), "{part}: {page}");
     }
@@ -221,7 +221,7 @@ async fn report_has_no_blockers_only_after_the_watch_has_seen_a_due_order() {
     wait_for_watched_orders(&world, 1, "decision = 'close'").await;
     let (code, text) = run_watch_command(&world).await;
     assert_eq!(code, Some(0), "{text}");
-    assert!(text.ends_with("\nnothing speaks against switching over\n"), "{text}");
+    assert!(text.ends_with("\nnothing blocks going live\n"), "{text}");
 
     process.stop().await;
     world.close().await;
@@ -256,7 +256,7 @@ async fn missing_timeouts_parked_orders_gateway_outages_and_wrong_stock_are_bloc
     for part in [
         "without a message",
         "would need an operator",
-        "no usable answer",
+        "no usable response",
         "less reserved stock",
     ] {
         assert_blocker(&found, part);
