@@ -6,25 +6,27 @@ use tokio::time::sleep;
 
 use crate::{World, management, run_script, use_servers};
 
-/// Three RabbitMQ nodes on this machine, called 1 to 3. Worlds that are made while they stand have their broker there.
+/// A local RabbitMQ cluster with the nodes `"1"` to `"3"`. While it runs, new worlds use it as their broker.
 pub struct Cluster {
-    /// As `scripts/cluster env` prints them.
+    /// Node names and URLs, as printed by `scripts/cluster env`.
     settings: HashMap<String, String>,
 }
 
 impl Cluster {
-    /// Starts it. Worlds declare their queues over this node, which leads them then.
-    pub async fn start(declares: &str) -> Self {
+    /// Starts the cluster. Worlds connect to the node `leader`, which therefore leads the queues that they declare.
+    pub async fn start(leader: &str) -> Self {
         run_script("cluster", &["up"]).await;
-        let settings = run_script("cluster", &["env"]).await;
-        let settings = settings.lines().filter_map(|line| line.split_once('='));
-        let cluster = Self {
-            settings: settings
-                .map(|(name, value)| (name.to_owned(), value.to_owned()))
-                .collect(),
-        };
+
+        let output = run_script("cluster", &["env"]).await;
+        let settings = output
+            .lines()
+            .filter_map(|line| line.split_once('='))
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect();
+        let cluster = Self { settings };
+
         use_servers(Some(HashMap::from([
-            ("OVERDUE_AMQP_URL".to_owned(), cluster.amqp_url(declares).to_owned()),
+            ("OVERDUE_AMQP_URL".to_owned(), cluster.amqp_url(leader).to_owned()),
             (
                 "OVERDUE_MANAGEMENT_URL".to_owned(),
                 cluster.settings["management_url1"].clone(),
@@ -33,45 +35,49 @@ impl Cluster {
         cluster
     }
 
-    /// The URL of a node.
+    /// Returns the AMQP URL of a node.
     #[must_use]
     pub fn amqp_url(&self, node: &str) -> &str {
         &self.settings[&format!("amqp_url{node}")]
     }
 
-    /// The node that leads the due queue.
+    /// Returns the node that leads the due queue.
     pub async fn leader(&self, world: &World) -> &'static str {
-        self.node_where(async || {
+        self.wait_for_node(async || {
             let queue = management(Method::GET, &["queues", &world.vhost, "overdue.v1.due.payment"], None).await;
             queue["leader"].as_str().map(str::to_owned)
         })
         .await
     }
 
-    /// The node over which a worker consumes the due queue.
+    /// Returns the node that the due queue's consumer is connected to.
     pub async fn worker_node(&self, world: &World) -> &'static str {
-        self.node_where(async || {
+        self.wait_for_node(async || {
             let consumers = management(Method::GET, &["consumers", &world.vhost], None).await;
-            let mut consumers = consumers.as_array().into_iter().flatten();
-            let of_due_queue = consumers.find(|consumer| consumer["queue"]["name"] == "overdue.v1.due.payment")?;
-            of_due_queue["channel_details"]["node"].as_str().map(str::to_owned)
+            let consumer = consumers
+                .as_array()?
+                .iter()
+                .find(|consumer| consumer["queue"]["name"] == "overdue.v1.due.payment")?;
+
+            consumer["channel_details"]["node"].as_str().map(str::to_owned)
         })
         .await
     }
 
-    /// Waits until RabbitMQ returns the name of a node, and returns its number.
-    async fn node_where(&self, name: impl AsyncFn() -> Option<String>) -> &'static str {
+    /// Polls until `query_name` returns the name of a node, and returns that node's number.
+    async fn wait_for_node(&self, query_name: impl AsyncFn() -> Option<String>) -> &'static str {
         loop {
-            let name = name().await;
-            let is_it = |node: &&str| Some(&self.settings[&format!("node{node}")]) == name.as_ref();
-            if let Some(node) = ["1", "2", "3"].into_iter().find(is_it) {
+            let name = query_name().await;
+            let has_name = |node: &&str| Some(&self.settings[&format!("node{node}")]) == name.as_ref();
+            if let Some(node) = ["1", "2", "3"].into_iter().find(has_name) {
                 return node;
             }
+
             sleep(Duration::from_millis(200)).await;
         }
     }
 
-    /// Ends a node as a crash would.
+    /// Kills a node to simulate a crash.
     pub async fn kill(&self, node: &str) {
         run_script("cluster", &["kill", node]).await;
     }
@@ -81,7 +87,7 @@ impl Cluster {
         run_script("cluster", &["start", node]).await;
     }
 
-    /// Ends all nodes and deletes them. New worlds have their broker where it was before.
+    /// Stops and deletes all nodes. New worlds use the default broker again.
     pub async fn stop(self) {
         use_servers(None);
         run_script("cluster", &["down"]).await;

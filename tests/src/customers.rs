@@ -1,5 +1,6 @@
+//! A shop and its customers, for tests in which servers fail. Unlike [`World`]'s helpers, they follow a failover.
+
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use database::{DatabaseUrl, PoolSettings, Purpose, SqlxPool};
@@ -12,28 +13,27 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{World, eventually};
 
-/// How long customers have to pay: a world for them has such a lane.
+/// Payment timeout of the customers' orders. The world needs a lane for it.
 const PAYMENT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The shop's database, behind a URL with one host or several.
+/// A client of the shop's database, whose URL may list several hosts.
 #[derive(Clone)]
 pub struct Shop {
     url: String,
     pool: SqlxPool,
 }
 
-/// Customers who order without a pause, at whichever server takes writes.
+/// A background task that creates orders continuously on the current primary.
 pub struct Customers {
-    orders: Arc<Mutex<Vec<OrderId>>>,
-    leave: CancellationToken,
-    task: JoinHandle<()>,
+    shutdown: CancellationToken,
+    task: JoinHandle<Vec<OrderId>>,
 }
 
 impl Shop {
-    /// The shop's database at this URL.
+    /// Creates a connection pool for this URL.
     ///
     /// # Panics
-    /// If it is none.
+    /// If the URL is invalid.
     #[must_use]
     pub fn connect(url: &str) -> Self {
         let parsed = DatabaseUrl::parse(&url.into()).expect("a URL");
@@ -42,16 +42,17 @@ impl Shop {
             statement_timeout: Duration::from_secs(5),
             purpose: Purpose::Shop,
         };
+
         Self {
             url: url.to_owned(),
             pool: SqlxPool::new(&parsed, &settings).expect("a pool"),
         }
     }
 
-    /// Creates an order; whether that was confirmed.
+    /// Tries to create an order. Returns `None` if the database did not confirm it within five seconds.
     ///
     /// # Panics
-    /// If no server takes writes for a minute, or the shop refuses.
+    /// If the ID is invalid.
     pub async fn try_create_order(
         &self,
         id: &str,
@@ -69,6 +70,7 @@ impl Shop {
             gateway: gateway.map(str::to_owned),
             payment_timeout,
         };
+
         let creating = async {
             let mut connection = self.pool.get().await.ok()?;
             match shop::create(&mut connection, &new).await {
@@ -88,73 +90,74 @@ impl Shop {
     /// Marks an order as paid.
     ///
     /// # Panics
-    /// If no server takes writes for a minute, or the shop refuses.
+    /// If the database is unavailable, or the order cannot be paid.
     pub async fn pay(&self, id: &OrderId) {
-        shop::pay(&mut self.pool.get().await.expect("a connection"), id, None)
-            .await
-            .expect("it is paid");
+        let mut connection = self.pool.get().await.expect("a connection");
+        shop::pay(&mut connection, id, None).await.expect("the order is paid");
     }
 
     /// Cancels an order.
     ///
     /// # Panics
-    /// If no server takes writes for a minute, or the shop refuses.
+    /// If the database is unavailable, or the order cannot be cancelled.
     pub async fn cancel(&self, id: &OrderId) {
-        shop::cancel(&mut self.pool.get().await.expect("a connection"), id)
-            .await
-            .expect("it is cancelled");
+        let mut connection = self.pool.get().await.expect("a connection");
+        shop::cancel(&mut connection, id).await.expect("the order is cancelled");
     }
 
-    /// Runs a command on this database, and fails unless it succeeds; `audit` does if the books are clean.
+    /// Runs an `overdue` command against this database.
     ///
     /// # Panics
-    /// If it does not.
+    /// If the command fails.
     pub async fn run_cli(&self, world: &World, arguments: &[&str]) {
-        let mut command = world.command(arguments);
-        let output = command
+        let output = world
+            .command(arguments)
             .env("OVERDUE_DATABASE_URL", &self.url)
             .output()
             .await
             .expect("the program runs");
-        let [out, err] = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-        assert!(output.status.success(), "{arguments:?}: {out}{err}");
+
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{arguments:?}: {stdout}{stderr}");
     }
 
-    /// A number from the database.
+    /// Runs a query that returns a single `bigint`.
     ///
     /// # Panics
-    /// If no server answers for a minute.
+    /// If no server responds for a minute.
     pub async fn query_i64(&self, query: &str) -> i64 {
         self.rows::<(i64,)>(query).await[0].0
     }
 
-    /// How many orders are closed.
+    /// Returns the number of closed orders.
     pub async fn closed_count(&self) -> i64 {
         self.query_i64("select count(*) from orders where status = 'closed'")
             .await
     }
 
-    /// Waits until so many more orders have closed.
+    /// Waits until `more` additional orders are closed.
     pub async fn wait_for_more_closes(&self, more: i64) {
         let before = self.closed_count().await;
         eventually("orders close", async || self.closed_count().await >= before + more).await;
     }
 
-    /// Waits until every order is settled and all is sent: what a relay had in its hands when a server failed is sent again once
-    /// its lease is over.
+    /// Waits until no order is pending and the outbox is empty. Rows that a relay had claimed when a server failed are
+    /// published only after their lease expires.
     pub async fn wait_until_idle(&self) {
-        let open = "select count(*) from orders where status = 'pending'";
-        eventually("every order is settled", async || self.query_i64(open).await == 0).await;
-        eventually("all is sent", async || {
+        let pending = "select count(*) from orders where status = 'pending'";
+        eventually("every order is settled", async || self.query_i64(pending).await == 0).await;
+
+        eventually("the outbox is empty", async || {
             self.query_i64("select count(*) from outbox").await == 0
         })
         .await;
     }
 
-    /// Orders by their IDs, with their status.
+    /// Returns the status of every order, by ID.
     ///
     /// # Panics
-    /// If no server answers for a minute.
+    /// If no server responds for a minute.
     pub async fn statuses(&self) -> BTreeMap<String, String> {
         self.rows("select id::text, status::text from orders")
             .await
@@ -162,15 +165,16 @@ impl Shop {
             .collect()
     }
 
-    /// What the database answers, as soon as there is one that does.
+    /// Runs a query, retrying until a server responds.
     ///
     /// # Panics
-    /// If none answers for a minute.
+    /// If the query keeps failing for a minute.
     pub async fn rows<R>(&self, query: &str) -> Vec<R>
     where
         R: Send + Unpin + for<'r> sqlx::FromRow<'r, PgRow>,
     {
         let deadline = Instant::now() + Duration::from_secs(60);
+
         loop {
             if let Ok(mut connection) = self.pool.get().await {
                 match sqlx::query_as(AssertSqlSafe(query)).fetch_all(&mut *connection).await {
@@ -179,43 +183,47 @@ impl Shop {
                 }
                 connection.discard();
             }
-            assert!(Instant::now() < deadline, "no server answers");
+
+            assert!(Instant::now() < deadline, "no server responds");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 }
 
 impl Customers {
-    /// Some fifty a second. Their orders are called `name` and a number.
+    /// Starts creating about 50 orders per second, with the IDs `<name>-<number>`.
+    #[must_use]
     pub fn start(shop: &Shop, name: &'static str) -> Self {
-        let (shop, orders, leave) = (
-            shop.clone(),
-            Arc::<Mutex<Vec<OrderId>>>::default(),
-            CancellationToken::new(),
-        );
-        let (noted, left) = (Arc::clone(&orders), leave.clone());
-        let task = tokio::spawn(async move {
-            for number in 0.. {
-                if left.is_cancelled() {
-                    return;
-                }
-                let id = shop
-                    .try_create_order(&format!("{name}-{number}"), None, PAYMENT_TIMEOUT)
-                    .await;
-                noted.lock().unwrap_or_else(PoisonError::into_inner).extend(id);
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        });
-        Self { orders, leave, task }
+        let shutdown = CancellationToken::new();
+        let task = tokio::spawn(create_orders(shop.clone(), name, shutdown.clone()));
+
+        Self { shutdown, task }
     }
 
-    /// Returns the orders whose creation was confirmed.
+    /// Stops the task, and returns the orders whose creation was confirmed.
     ///
     /// # Panics
-    /// If no server takes writes for a minute, or the shop refuses.
+    /// If the task panicked.
     pub async fn stop(self) -> Vec<OrderId> {
-        self.leave.cancel();
-        self.task.await.expect("the customers leave");
-        std::mem::take(&mut *self.orders.lock().unwrap_or_else(PoisonError::into_inner))
+        self.shutdown.cancel();
+        self.task.await.expect("the task stops without a panic")
     }
+}
+
+async fn create_orders(shop: Shop, name: &str, shutdown: CancellationToken) -> Vec<OrderId> {
+    let mut confirmed = Vec::new();
+
+    for number in 0.. {
+        if shutdown.is_cancelled() {
+            break;
+        }
+
+        let id = format!("{name}-{number}");
+        if let Some(id) = shop.try_create_order(&id, None, PAYMENT_TIMEOUT).await {
+            confirmed.push(id);
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+
+    confirmed
 }

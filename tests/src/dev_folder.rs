@@ -44,7 +44,7 @@ impl DevFolder {
         Servers::at(&self.path().join(".overdue"), Profile::Development).expect("an absolute path")
     }
 
-    /// Returns the program with these arguments, and without the settings of the test servers.
+    /// Returns an `overdue` command that runs in the folder, without the settings of the test servers.
     #[must_use]
     pub fn overdue(&self, arguments: &[&str]) -> Command {
         let mut command = self.command(binary());

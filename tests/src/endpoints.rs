@@ -2,14 +2,14 @@ use std::path::PathBuf;
 
 use crate::World;
 
-/// A file of endpoints, for `--webhooks`; deleted in the end.
+/// A temporary configuration file for `--webhooks`. It is deleted on drop.
 pub struct EndpointFile(PathBuf);
 
-/// A key of an endpoint.
+/// The signing key of all test endpoints.
 pub const ENDPOINT_KEY: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
 impl EndpointFile {
-    /// With these endpoints.
+    /// Writes a file with these entries, which [`endpoint`] builds.
     ///
     /// # Panics
     /// If it cannot be written.
@@ -20,7 +20,7 @@ impl EndpointFile {
         Self(path)
     }
 
-    /// Where it is.
+    /// Returns the path of the file.
     ///
     /// # Panics
     /// If the path is not UTF-8.
@@ -36,10 +36,17 @@ impl Drop for EndpointFile {
     }
 }
 
-/// An endpoint for the file, with more settings of its own.
+/// Returns the TOML entry of an endpoint that subscribes to order and timer events.
 #[must_use]
-pub fn endpoint(name: &str, url: &str, more: &str) -> String {
+pub fn endpoint(name: &str, url: &str, extra_settings: &str) -> String {
     format!(
-        "[[endpoint]]\nname = \"{name}\"\nurl = \"{url}\"\ntypes = [\"order.*\", \"timer.#\"]\nkeys = [\"{ENDPOINT_KEY}\"]\nallow_private = true\n{more}\n"
+        r#"[[endpoint]]
+name = "{name}"
+url = "{url}"
+types = ["order.*", "timer.#"]
+keys = ["{ENDPOINT_KEY}"]
+allow_private = true
+{extra_settings}
+"#
     )
 }

@@ -1,3 +1,5 @@
+//! Polling helpers, so that tests wait for conditions instead of sleeping.
+
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -5,52 +7,61 @@ use tokio::time::{Instant, sleep};
 /// How long a test waits for an event, or for the next sign of progress.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// Pause before a test looks again: a tenth of the time that it has waited, within these limits. Most looks are queries, and those of
-/// tests that wait for seconds would keep the machine busy.
+/// The pause between polls is a tenth of the time waited so far, within these bounds. Most polls are queries, and
+/// without this backoff, long waits would keep the machine busy.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 const PAUSE_MAX: Duration = Duration::from_millis(200);
 
-async fn pause(begun: Instant) {
-    sleep((begun.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+async fn pause(started: Instant) {
+    sleep((started.elapsed() / 10).clamp(PAUSE_MIN, PAUSE_MAX)).await;
 }
 
-/// Waits until `condition` holds; fails with `what` after a minute.
+/// Polls until `condition` is true. `description` completes the message "timed out waiting until …".
 ///
 /// # Panics
 /// After a minute.
-pub async fn eventually(what: &str, condition: impl AsyncFnMut() -> bool) {
-    eventually_within(LIMIT, what, condition).await;
+pub async fn eventually(description: &str, condition: impl AsyncFnMut() -> bool) {
+    eventually_within(LIMIT, description, condition).await;
 }
 
-/// Waits until the condition holds, for something that may rest for longer than others.
+/// Like [`eventually`], with a custom time limit.
 ///
 /// # Panics
-/// After this time.
-pub async fn eventually_within(limit: Duration, what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let begun = Instant::now();
+/// After `limit`.
+pub async fn eventually_within(limit: Duration, description: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let started = Instant::now();
+
     while !condition().await {
-        assert!(begun.elapsed() < limit, "waited in vain until {what}");
-        pause(begun).await;
+        assert!(started.elapsed() < limit, "timed out waiting until {description}");
+        pause(started).await;
     }
 }
 
-/// Waits until none is left; fails with `what` when a minute passes in which their number does not shrink. A slow machine
-/// takes longer, and that is no failure.
+/// Polls until a count reaches zero. The time limit restarts whenever the count reaches a new low, so that a slow
+/// machine does not fail the test.
 ///
 /// # Panics
 /// After a minute without progress.
-pub async fn wait_for_zero(what: &str, mut left: impl AsyncFnMut() -> u64) {
-    let begun = Instant::now();
-    let (mut least, mut deadline) = (u64::MAX, begun + LIMIT);
+pub async fn wait_for_zero(description: &str, mut count_remaining: impl AsyncFnMut() -> u64) {
+    let started = Instant::now();
+    let mut deadline = started + LIMIT;
+    let mut lowest = u64::MAX;
+
     loop {
-        let now = left().await;
-        if now == 0 {
+        let remaining = count_remaining().await;
+        if remaining == 0 {
             return;
         }
-        if now < least {
-            (least, deadline) = (now, Instant::now() + LIMIT);
+
+        if remaining < lowest {
+            lowest = remaining;
+            deadline = Instant::now() + LIMIT;
         }
-        assert!(Instant::now() < deadline, "waited in vain until {what}: {now} are left");
-        pause(begun).await;
+
+        assert!(
+            Instant::now() < deadline,
+            "timed out waiting until {description}: {remaining} remaining"
+        );
+        pause(started).await;
     }
 }

@@ -1,3 +1,5 @@
+//! The payment gateway simulator, and the clients and settings that connect Overdue to it.
+
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -21,9 +23,10 @@ use worker::{GatewaySettings, Gateways};
 
 use crate::World;
 
-/// The simulator's keys: made once, kept with the build.
+/// Returns the simulator's keys, which are generated once and cached in the target directory.
 pub async fn keys() -> Keys {
     static KEYS: OnceCell<Keys> = OnceCell::const_new();
+
     KEYS.get_or_init(async || {
         let directory: PathBuf = crate::process::binary().with_file_name("gateway-sim-keys");
         tokio::task::spawn_blocking(move || Keys::in_directory(&directory).expect("openssl makes keys"))
@@ -34,13 +37,13 @@ pub async fn keys() -> Keys {
     .clone()
 }
 
-/// A payment gateway for one test alone.
+/// Starts a gateway simulator on a free port.
 pub async fn simulator() -> Simulator {
     crate::servers::install();
     Simulator::start(0, keys().await).await.expect("the simulator serves")
 }
 
-/// Waits that suit a test.
+/// Returns gateway settings with delays that are short enough for tests.
 #[must_use]
 pub fn fast_gateway_settings() -> GatewaySettings {
     GatewaySettings {
@@ -68,7 +71,7 @@ pub fn fast_gateway_settings() -> GatewaySettings {
     }
 }
 
-/// How WeChat Pay is set up for the simulator.
+/// Returns the WeChat Pay (v3) settings for the simulator.
 #[must_use]
 pub fn wechat_settings(simulator: &Simulator) -> WeChatSettings {
     WeChatSettings {
@@ -86,6 +89,7 @@ pub fn wechat_settings(simulator: &Simulator) -> WeChatSettings {
 #[must_use]
 pub fn v3_credentials(simulator: &Simulator) -> V3Credentials {
     let platform = key_file(&simulator.keys().certificate_file(Signer::Certificate1));
+
     V3Credentials {
         serial_no: MERCHANT_SERIAL.to_owned(),
         private_key: merchant_key(simulator.keys()),
@@ -109,19 +113,19 @@ fn merchant_key(keys: &Keys) -> PrivateKey {
         .clone()
 }
 
-/// The program's own settings for the simulator's WeChat Pay.
+/// Returns the environment variables that point `overdue` to the simulator's WeChat Pay.
 #[must_use]
 pub fn wechat_environment(simulator: &Simulator) -> Vec<(&'static str, String)> {
-    settings_of(simulator, "OVERDUE_WECHAT_")
+    variables_with_prefix(simulator, "OVERDUE_WECHAT_")
 }
 
-/// The program's own settings for the simulator's Alipay.
+/// Returns the environment variables that point `overdue` to the simulator's Alipay.
 #[must_use]
 pub fn alipay_environment(simulator: &Simulator) -> Vec<(&'static str, String)> {
-    settings_of(simulator, "OVERDUE_ALIPAY_")
+    variables_with_prefix(simulator, "OVERDUE_ALIPAY_")
 }
 
-fn settings_of(simulator: &Simulator, prefix: &str) -> Vec<(&'static str, String)> {
+fn variables_with_prefix(simulator: &Simulator, prefix: &str) -> Vec<(&'static str, String)> {
     simulator
         .settings()
         .into_iter()
@@ -129,18 +133,18 @@ fn settings_of(simulator: &Simulator, prefix: &str) -> Vec<(&'static str, String
         .collect()
 }
 
-/// A client of the simulator's WeChat Pay.
+/// Returns a client of the simulator's WeChat Pay.
 #[must_use]
 pub fn wechat(simulator: &Simulator) -> WeChatPay {
-    patient_wechat(simulator, fast_gateway_settings().call_timeout)
+    wechat_with_timeout(simulator, fast_gateway_settings().call_timeout)
 }
 
-fn patient_wechat(simulator: &Simulator, call_timeout: Duration) -> WeChatPay {
+fn wechat_with_timeout(simulator: &Simulator, call_timeout: Duration) -> WeChatPay {
     let environment = Environment::system(call_timeout).expect("an HTTP client");
     WeChatPay::new(wechat_settings(simulator), environment).expect("keys that can be used")
 }
 
-/// How Alipay is set up for the simulator.
+/// Returns the Alipay settings for the simulator.
 #[must_use]
 pub fn alipay_settings(simulator: &Simulator) -> AlipaySettings {
     let keys = simulator.keys();
@@ -173,13 +177,15 @@ fn stripe(simulator: &Simulator, call_timeout: Duration) -> Stripe {
     Stripe::new(settings, Environment::system(call_timeout).expect("an HTTP client"))
 }
 
-/// How a payment service is set up for the simulator.
+/// Returns the settings for the simulator's custom payment service, the `http` gateway.
 #[must_use]
 pub fn service_settings(simulator: &Simulator) -> SignedHttpSettings {
+    let (key_id, secret) = SERVICE_KEY;
+
     SignedHttpSettings {
         base_url: simulator.service_url().parse().expect("a URL"),
-        key_id: SERVICE_KEY.0.to_owned(),
-        secret: SERVICE_KEY.1.into(),
+        key_id: key_id.to_owned(),
+        secret: secret.into(),
         old_secret: None,
         min_close_age: Duration::ZERO,
     }
@@ -190,27 +196,29 @@ fn signed_http(simulator: &Simulator, call_timeout: Duration) -> SignedHttp {
     SignedHttp::new(&service_settings(simulator), environment).expect("a secret that can be used")
 }
 
-/// Both gateways of the simulator, as the worker asks them.
+/// Returns clients of all the simulator's gateways, for a worker.
 #[must_use]
 pub fn gateways(simulator: &Simulator, settings: GatewaySettings) -> Gateways {
     gateways_of(simulator, simulator, settings)
 }
 
-/// WeChat Pay of one simulator and the payment service of another: a number means another trade at each.
+/// Like [`gateways`], but a second simulator serves the `http` gateway, so that one trade number can identify
+/// different trades at two gateways.
 #[must_use]
-pub fn gateways_of(wechat: &Simulator, http: &Simulator, settings: GatewaySettings) -> Gateways {
+pub fn gateways_of(main: &Simulator, http: &Simulator, settings: GatewaySettings) -> Gateways {
     let mut gateways: HashMap<String, Arc<dyn PaymentGateway>> = HashMap::new();
-    gateways.insert("alipay".to_owned(), Arc::new(alipay(wechat, settings.call_timeout)));
+    gateways.insert("alipay".to_owned(), Arc::new(alipay(main, settings.call_timeout)));
     gateways.insert(
         "wechat".to_owned(),
-        Arc::new(patient_wechat(wechat, settings.call_timeout)),
+        Arc::new(wechat_with_timeout(main, settings.call_timeout)),
     );
-    gateways.insert("stripe".to_owned(), Arc::new(stripe(wechat, settings.call_timeout)));
+    gateways.insert("stripe".to_owned(), Arc::new(stripe(main, settings.call_timeout)));
     gateways.insert("http".to_owned(), Arc::new(signed_http(http, settings.call_timeout)));
+
     Gateways::new(gateways, settings)
 }
 
-/// Returns the simulator's WeChat Pay with the APIv2 key alone.
+/// Returns the simulator's WeChat Pay, configured with only the APIv2 key.
 #[must_use]
 pub fn wechat_v2_gateways(simulator: &Simulator, settings: GatewaySettings) -> Gateways {
     let v2 = V2Credentials {
@@ -229,17 +237,20 @@ pub fn wechat_v2_gateways(simulator: &Simulator, settings: GatewaySettings) -> G
     Gateways::new(HashMap::from([("wechat".to_owned(), client)]), settings)
 }
 
-/// The program with these roles, all gateways of the simulator, and waits that suit a test.
+/// Returns an `overdue run` command for the roles in `only`, with the simulator's gateways and short delays.
 #[must_use]
 pub fn fast_gateway_command(world: &World, simulator: &Simulator, only: &str) -> Command {
     let mut command = world.command(&["run", "--only", only]);
     command.envs(wechat_environment(simulator));
     command.envs(alipay_environment(simulator));
     command.env("OVERDUE_WECHAT_APPID", format!("{APPID},{MINI_PROGRAM_APPID}"));
-    command.env("OVERDUE_HTTP_GATEWAY_URL", simulator.service_url());
+
+    let (key_id, secret) = SERVICE_KEY;
     command
-        .env("OVERDUE_HTTP_GATEWAY_KEY_ID", SERVICE_KEY.0)
-        .env("OVERDUE_HTTP_GATEWAY_SECRET", SERVICE_KEY.1);
+        .env("OVERDUE_HTTP_GATEWAY_URL", simulator.service_url())
+        .env("OVERDUE_HTTP_GATEWAY_KEY_ID", key_id)
+        .env("OVERDUE_HTTP_GATEWAY_SECRET", secret);
+
     for (setting, value) in [
         ("--sweep-every", "100ms"),
         ("--sweep-grace", "100ms"),
@@ -255,29 +266,34 @@ pub fn fast_gateway_command(world: &World, simulator: &Simulator, only: &str) ->
     ] {
         command.args([setting, value]);
     }
+
     command
 }
 
 impl World {
-    /// An order of one `tea` that is due already and whose trade waits at the gateway, which has confirmed it.
+    /// Calls [`Self::order_at`] for WeChat Pay.
     pub async fn order_at_gateway(&self, simulator: &Simulator, plan: &[(Call, Mishap)]) -> Order {
         self.order_at("wechat", simulator, plan).await
     }
 
-    /// The same at the gateway of this name.
+    /// Creates an overdue order for one `tea`, with an open trade at this gateway. `plan` lists the faults to inject
+    /// into calls about the trade.
     pub async fn order_at(&self, gateway: &str, simulator: &Simulator, plan: &[(Call, Mishap)]) -> Order {
         let order = self.order_without_trade(gateway).await;
+
         simulator.ledger().open(order.id.as_str(), 1999, "CNY");
         for (call, mishap) in plan {
             simulator.ledger().plan(order.id.as_str(), *call, mishap.clone());
         }
+
         let mut connection = self.connection().await;
-        let created = shop::prepay_created(&mut connection, &order.id, gateway, None);
-        created.await.expect("the payment is on record");
+        shop::prepay_created(&mut connection, &order.id, gateway, None)
+            .await
+            .expect("the payment is recorded");
         order
     }
 
-    /// An order of one `tea` that is due already and is to be paid at this gateway, which was not told of it.
+    /// Creates an overdue order for one `tea` that is assigned to this gateway, but has no trade there.
     pub async fn order_without_trade(&self, gateway: &str) -> Order {
         let new = self.new_order(&[("tea", 1)], Duration::from_secs(3600));
         let id = OrderId::new(&format!("trade-{}", new.id)).expect("an order ID");
@@ -286,6 +302,7 @@ impl World {
             gateway: Some(gateway.to_owned()),
             ..new
         };
+
         self.create_overdue(&new).await
     }
 }

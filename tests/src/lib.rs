@@ -1,8 +1,9 @@
-//! What the promises stand on: a world of its own for each test (a virtual host and a database), programs to
-//! run and kill in it, and a network that can be cut.
+//! The harness of the integration tests and benchmarks. Start with [`World`], which gives each test an isolated
+//! database and virtual host. [`Process`] runs and kills programs, [`Proxy`] injects network faults, and
+//! [`eventually`](eventually()) waits for results.
 //!
-//! The servers are those that `make up` starts, or your own; their URLs come from the environment. Without
-//! servers the tests fail, they do not skip.
+//! The URLs of the servers come from the environment: use those of `make up`, or your own. Without servers, the tests
+//! fail rather than skip.
 
 mod amqp_client;
 mod cluster;

@@ -1,9 +1,12 @@
+//! A temporary MariaDB or MySQL server, for tests with a shop's own database.
+
 use std::collections::BTreeSet;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::{LazyLock, Mutex};
+use std::sync::LazyLock;
 
+use parking_lot::Mutex;
 use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, MySqlConnection};
 use tokio::net::TcpStream;
@@ -15,7 +18,7 @@ use crate::{Process, World, eventually};
 /// Returns a port on which nothing listens. No port is returned twice, because its server may still be starting.
 ///
 /// # Panics
-/// If there is none.
+/// If no port is free.
 #[must_use]
 pub fn free_port() -> u16 {
     static RETURNED: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
@@ -25,13 +28,14 @@ pub fn free_port() -> u16 {
             .and_then(|listener| listener.local_addr())
             .expect("a port")
             .port();
-        if RETURNED.lock().expect("no panic with the lock").insert(port) {
+
+        if RETURNED.lock().insert(port) {
             return port;
         }
     }
 }
 
-/// Program of a server.
+/// The server implementation to test against.
 #[derive(Debug, Clone)]
 pub enum MySqlKind {
     /// The installed MariaDB.
@@ -44,14 +48,14 @@ impl MySqlKind {
     /// Returns the kind that `OVERDUE_TEST_MYSQLD` selects: MySQL if it names a `mysqld`, otherwise MariaDB.
     #[must_use]
     pub fn selected() -> Self {
-        let mysqld = std::env::var("OVERDUE_TEST_MYSQLD")
-            .ok()
-            .filter(|path| !path.is_empty());
-        mysqld.map_or(Self::MariaDb, Self::MySql)
+        match std::env::var("OVERDUE_TEST_MYSQLD") {
+            Ok(path) if !path.is_empty() => Self::MySql(path),
+            _ => Self::MariaDb,
+        }
     }
 
-    /// Returns the program that creates the data of a new server, with its options. The user `root` gets no password.
-    fn installation(&self) -> (&str, &[&str]) {
+    /// Returns the program that initializes a data directory, and its options. The user `root` gets no password.
+    fn initializer(&self) -> (&str, &[&str]) {
         match self {
             Self::MariaDb => (
                 "mariadb-install-db",
@@ -65,51 +69,69 @@ impl MySqlKind {
         }
     }
 
-    /// Returns the folder with the data of a new server. Creating them takes seconds, so they are kept with the build.
-    async fn new_data(&self) -> PathBuf {
-        static NEW_DATA: OnceCell<PathBuf> = OnceCell::const_new();
-        let make = async || {
-            let version = Command::new(self.server().0).arg("--version").output().await;
-            let version = version.unwrap_or_else(|error| panic!("{self:?}: {error}: `make test-all` installs it"));
-            let version = String::from_utf8_lossy(&version.stdout).into_owned();
-            let (_, version) = version.split_once("Ver ").expect("a version");
-            let version = version.trim().replace([' ', '/'], "-");
-            let kept = crate::process::binary().with_file_name(format!("new-data-{version}"));
-            if !kept.exists() {
-                let new = std::env::temp_dir().join(format!("overdue-mysql-{}", std::process::id()));
-                std::fs::create_dir_all(&new).expect("a folder");
-                let made = command(self.installation(), &new)
-                    .stdin(Stdio::null())
-                    .output()
-                    .await
-                    .expect("it runs");
-                assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
-                let copied = kept.with_file_name(format!("new-data-{}", std::process::id()));
-                copy(&new.join("data"), &copied).await;
-                std::fs::remove_dir_all(&new).expect("the folder is there");
-                // Another process may have been faster.
-                let _ = std::fs::rename(copied, &kept);
+    /// Returns an initialized data directory to copy. It takes seconds to create, so it is cached with the build.
+    async fn template_data(&self) -> PathBuf {
+        static TEMPLATE: OnceCell<PathBuf> = OnceCell::const_new();
+
+        let find_or_create = async || {
+            let version = self.version().await;
+            let template = crate::process::binary().with_file_name(format!("new-data-{version}"));
+            if !template.exists() {
+                self.create_template(&template).await;
             }
-            kept
+            template
         };
-        NEW_DATA.get_or_init(make).await.clone()
+        TEMPLATE.get_or_init(find_or_create).await.clone()
     }
 
-    /// Returns the program of the server, with its options.
+    /// Returns the server's version, in a form that suits a file name.
+    async fn version(&self) -> String {
+        let (program, _) = self.server();
+        let output = Command::new(program)
+            .arg("--version")
+            .output()
+            .await
+            .unwrap_or_else(|error| panic!("{self:?}: {error}: `make test-all` installs it"));
+
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        let (_, version) = stdout.split_once("Ver ").expect("a version");
+        version.trim().replace([' ', '/'], "-")
+    }
+
+    async fn create_template(&self, template: &Path) {
+        let scratch = std::env::temp_dir().join(format!("overdue-mysql-{}", std::process::id()));
+        std::fs::create_dir_all(&scratch).expect("a folder");
+
+        let output = command(self.initializer(), &scratch)
+            .stdin(Stdio::null())
+            .output()
+            .await
+            .expect("the initializer runs");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+
+        let draft = template.with_file_name(format!("new-data-{}", std::process::id()));
+        copy(&scratch.join("data"), &draft).await;
+        std::fs::remove_dir_all(&scratch).expect("the folder can be deleted");
+
+        // This fails if another process created the template first.
+        let _ = std::fs::rename(draft, template);
+    }
+
+    /// Returns the server's program and its options.
     fn server(&self) -> (&str, &[&str]) {
         match self {
             Self::MariaDb => ("mariadbd", &["--innodb-log-file-size=8M"]),
-            // It would listen for a second protocol, on a port that others have as well.
+            // The X Protocol listens on a fixed port, on which concurrent servers would collide.
             Self::MySql(mysqld) => (mysqld, &["--mysqlx=OFF", "--innodb-redo-log-capacity=8M"]),
         }
     }
 }
 
-/// A MariaDB or MySQL of its own.
+/// A running server. On drop, it is killed and its data is deleted.
 pub struct MySqlServer {
     kind: MySqlKind,
     directory: PathBuf,
-    /// Its port on 127.0.0.1. The user `root` has no password.
+    /// The port on 127.0.0.1. The user `root` has no password.
     pub port: u16,
     options: Vec<String>,
     process: Option<Process>,
@@ -130,13 +152,15 @@ impl MySqlServer {
             options,
             process: None,
         };
+
         std::fs::create_dir_all(&server.directory).expect("a folder");
-        copy(&server.kind.new_data().await, &server.directory.join("data")).await;
+        copy(&server.kind.template_data().await, &server.directory.join("data")).await;
+
         server.run(world).await;
         server
     }
 
-    /// Starts the server, on the data that are there.
+    /// Starts the server on its existing data, e.g. after [`Self::kill`].
     ///
     /// # Panics
     /// If it does not respond.
@@ -151,8 +175,9 @@ impl MySqlServer {
             ])
             .args(&self.options);
         self.process = Some(world.start_command(command));
+
         let port = self.port;
-        eventually("the server answers", async || {
+        eventually("the server accepts connections", async || {
             TcpStream::connect(("127.0.0.1", port)).await.is_ok()
         })
         .await;
@@ -161,41 +186,43 @@ impl MySqlServer {
     /// Connects as `root`.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the connection fails.
     pub async fn connect(&self, database: &str) -> MySqlConnection {
-        let options = MySqlConnectOptions::new()
+        MySqlConnectOptions::new()
             .host("127.0.0.1")
             .port(self.port)
             .username("root")
-            .database(database);
-        // Some tests give the server ciphers that the driver lacks.
-        let options = options.ssl_mode(MySqlSslMode::Disabled);
-        // Filling a table takes seconds, and its statement is long.
-        options
+            .database(database)
+            // Some tests give the server ciphers that the driver lacks.
+            .ssl_mode(MySqlSslMode::Disabled)
+            // The long statements that fill tables would be logged as slow.
             .disable_statement_logging()
             .connect()
             .await
             .expect("a connection")
     }
 
-    /// A transaction of somebody else in this database that locks the rows of a query until it is dropped.
+    /// Runs a locking query in a new transaction. The rows stay locked until the returned connection is dropped.
     ///
     /// # Panics
-    /// If it does not get a row.
+    /// If the query returns no rows.
     pub async fn lock_rows(&self, database: &str, query: &str) -> MySqlConnection {
         let mut connection = self.connect(database).await;
-        let lock = sqlx::raw_sql(AssertSqlSafe(format!("begin; {query}")));
-        let held = lock.fetch_all(&mut connection).await.expect("the query is valid");
-        assert!(!held.is_empty(), "{query} has no rows");
+        let rows = sqlx::raw_sql(AssertSqlSafe(format!("begin; {query}")))
+            .fetch_all(&mut connection)
+            .await
+            .expect("the query is valid");
+
+        assert!(!rows.is_empty(), "{query} has no rows");
         connection
     }
 
-    /// Ends it as a crash would.
+    /// Kills the server to simulate a crash.
     ///
     /// # Panics
-    /// If it does not run.
+    /// If the server is not running.
     pub async fn kill(&mut self) {
-        self.process.take().expect("it runs").kill().await;
+        self.process.take().expect("the server is running").kill().await;
     }
 }
 
@@ -215,22 +242,24 @@ async fn copy(from: &Path, to: &Path) {
     );
 }
 
-/// Returns the command for a program of a server that has this folder.
+/// Returns a command that runs a server or initializer with its files in `directory`.
 fn command((program, options): (&str, &[&str]), directory: &Path) -> Command {
-    // Neither server runs as root unless it is told to.
+    // Both servers need an explicit option to run as root.
     static IS_ROOT: LazyLock<bool> = LazyLock::new(|| {
         std::process::Command::new("id")
             .arg("-u")
             .output()
             .is_ok_and(|output| output.stdout.trim_ascii() == b"0")
     });
+
     let directory = directory.display();
     let mut command = Command::new(program);
-    command
-        .arg("--no-defaults")
-        .args(options)
-        .args(IS_ROOT.then_some("--user=root"));
-    // A server that starts deletes temporary files of others in the same folder.
+    command.arg("--no-defaults").args(options);
+    if *IS_ROOT {
+        command.arg("--user=root");
+    }
+
+    // A starting server deletes the temporary files of others, so each needs a separate `tmpdir`.
     command.args([format!("--datadir={directory}/data"), format!("--tmpdir={directory}")]);
     command
 }

@@ -9,7 +9,8 @@ use tokio::time::timeout;
 
 use crate::{eventually, repository};
 
-/// The program itself, running as its users run it. Ends with the test.
+/// A child process, usually `overdue`, whose output goes to a log file. It is killed on drop, and its log is printed if
+/// the test fails.
 pub struct Process {
     child: Child,
     log: PathBuf,
@@ -23,35 +24,40 @@ pub const ISOLATION: [(&str, &str); 4] = [
     ("OVERDUE_ALIPAY_BASE_URL", "http://127.0.0.1:9"),
 ];
 
-/// The program that was built together with the tests, which are in `target/<profile>/deps`, or with the bench, which is in
-/// `target/<profile>`.
+/// Returns the path of the `overdue` binary that was built together with the running tests or benchmark.
 #[must_use]
 pub fn binary() -> PathBuf {
-    static FOUND: LazyLock<PathBuf> = LazyLock::new(|| {
-        let ours = std::env::current_exe().expect("the path of the tests");
-        let beside = |path: &Path| {
-            path.ancestors()
-                .skip(1)
-                .take(2)
-                .map(|directory| directory.join("overdue"))
-                .find(|path| path.is_file())
-        };
-        let found = beside(&ours).or_else(|| beside(&in_target_directory(&ours)?));
-        found.unwrap_or_else(|| panic!("overdue is missing beside {}: `make test` builds it", ours.display()))
+    static BINARY: LazyLock<PathBuf> = LazyLock::new(|| {
+        let current = std::env::current_exe().expect("the path of the tests");
+
+        find_binary_near(&current)
+            .or_else(|| find_binary_near(&in_target_directory(&current)?))
+            .unwrap_or_else(|| panic!("overdue not found near {}: `make test` builds it", current.display()))
     });
-    FOUND.clone()
+
+    BINARY.clone()
 }
 
-/// Maps a path in Cargo's build directory to its target directory. With `build.build-dir`, tests are in the first, and
-/// programs in the second.
+/// Searches two levels, because the benchmark is in `target/<profile>` and tests are in `target/<profile>/deps`.
+fn find_binary_near(executable: &Path) -> Option<PathBuf> {
+    executable
+        .ancestors()
+        .skip(1)
+        .take(2)
+        .map(|directory| directory.join("overdue"))
+        .find(|path| path.is_file())
+}
+
+/// Maps a path in Cargo's build directory to its target directory. If `build.build-dir` is set, tests are in the former
+/// and binaries in the latter.
 fn in_target_directory(path: &Path) -> Option<PathBuf> {
-    let mut cargo = std::process::Command::new(env!("CARGO"));
-    let output = cargo
+    let output = std::process::Command::new(env!("CARGO"))
         .args(["metadata", "--format-version=1", "--no-deps"])
         .current_dir(repository(""))
         .output()
         .ok()?;
     let metadata: serde_json::Value = serde_json::from_slice(&output.stdout).ok()?;
+
     let relative = path.strip_prefix(metadata["build_directory"].as_str()?).ok()?;
     Some(Path::new(metadata["target_directory"].as_str()?).join(relative))
 }
@@ -65,6 +71,7 @@ impl Process {
     pub fn spawn(mut command: Command, name: &str) -> Self {
         let log = std::env::temp_dir().join(format!("overdue-test-{}-{name}.log", uuid::Uuid::now_v7().simple()));
         let file = File::create(&log).expect("a log file");
+
         let child = command
             .stdin(Stdio::null())
             .stdout(file.try_clone().expect("a log file"))
@@ -72,33 +79,34 @@ impl Process {
             .kill_on_drop(true)
             .spawn()
             .expect("the program starts");
+
         Self { child, log }
     }
 
-    /// Waits until the log says `text`.
+    /// Waits until the log contains `text`.
     pub async fn wait_for_log(&self, text: &str) {
-        eventually(&format!("the log says {text:?}"), async || {
+        eventually(&format!("the log contains {text:?}"), async || {
             self.log_text().contains(text)
         })
         .await;
     }
 
-    /// What it has logged so far.
+    /// Returns the standard output and standard error so far.
     #[must_use]
     pub fn log_text(&self) -> String {
         std::fs::read_to_string(&self.log).unwrap_or_default()
     }
 
-    /// Its process ID.
+    /// Returns the process ID.
     ///
     /// # Panics
-    /// If it has ended.
+    /// If the process has exited.
     #[must_use]
     pub fn id(&self) -> u32 {
-        self.child.id().expect("it is running")
+        self.child.id().expect("the process is running")
     }
 
-    /// Whether it has ended by itself.
+    /// Returns true if the process has exited.
     pub fn has_exited(&mut self) -> bool {
         !matches!(self.child.try_wait(), Ok(None))
     }
@@ -112,13 +120,14 @@ impl Process {
         self.http_base_before_roles().await
     }
 
-    /// Returns the same URL as soon as the port responds. During a start that takes longer than a second, every response
-    /// says that the process is not ready.
+    /// Like [`Self::http_base`], but returns as soon as the port responds. If startup takes longer than a second, every
+    /// response reports "not ready" until the roles run.
     ///
     /// # Panics
     /// If the port does not respond within a minute.
     pub async fn http_base_before_roles(&self) -> String {
         self.wait_for_log("address=").await;
+
         let log = self.log_text();
         let address = log
             .split("address=")
@@ -127,7 +136,7 @@ impl Process {
         format!("http://{}", address.expect("an address"))
     }
 
-    /// Ends it as a crash would: SIGKILL.
+    /// Sends SIGKILL to simulate a crash.
     pub async fn kill(mut self) {
         self.child.kill().await.expect("the process can be killed");
     }
@@ -135,31 +144,27 @@ impl Process {
     /// Sends SIGTERM.
     pub async fn terminate(&self) {
         let id = self.id().to_string();
-        assert!(
-            Command::new("kill")
-                .args(["-TERM", &id])
-                .status()
-                .await
-                .expect("kill")
-                .success()
-        );
+        let status = Command::new("kill").args(["-TERM", &id]).status().await.expect("kill");
+
+        assert!(status.success());
     }
 
-    /// Ends it as a supervisor does.
+    /// Sends SIGTERM and waits for a graceful exit.
     ///
     /// # Panics
     /// Unless it exits with 0.
     pub async fn stop(mut self) {
         self.terminate().await;
         let status = self.wait_for_exit().await;
+
         assert!(status.success(), "{status}: {}", self.log_text());
     }
 
-    /// Waits until it has ended by itself.
+    /// Waits up to a minute for the process to exit.
     pub async fn wait_for_exit(&mut self) -> ExitStatus {
-        let ended = timeout(Duration::from_secs(60), self.child.wait()).await;
-        ended
-            .unwrap_or_else(|_| panic!("it did not end; its log:\n{}", self.log_text()))
+        timeout(Duration::from_secs(60), self.child.wait())
+            .await
+            .unwrap_or_else(|_| panic!("the process did not exit; its log:\n{}", self.log_text()))
             .expect("a status")
     }
 }
@@ -173,10 +178,10 @@ impl Drop for Process {
     }
 }
 
-/// Runs a script of this repository; what it printed.
+/// Runs a script in `scripts/` and returns its standard output.
 ///
 /// # Panics
-/// If it fails, with what it said.
+/// If the script fails.
 pub async fn run_script(name: &str, arguments: &[&str]) -> String {
     let path = repository("scripts").join(name);
     let output = Command::new(&path)
@@ -184,7 +189,8 @@ pub async fn run_script(name: &str, arguments: &[&str]) -> String {
         .output()
         .await
         .expect("the script runs");
-    let said = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "{name} {arguments:?}: {said}");
+
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(output.status.success(), "{name} {arguments:?}: {stderr}");
     String::from_utf8_lossy(&output.stdout).into_owned()
 }

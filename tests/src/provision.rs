@@ -1,8 +1,10 @@
 //! Creates and deletes the databases and virtual hosts of worlds.
 //!
-//! A world is named after the process that made it: `t<process>_<count>`. `make guards` starts a process for each test,
-//! one after another in each of its slots. There the names begin with the slot, all processes share one template, and
-//! each takes over the virtual hosts of its predecessor.
+//! A world is named `t<process ID>_<count>`, so that a later run can recognize and delete leftovers.
+//!
+//! Mutation testing (`make guards`) is different: it has several parallel *slots*, each of which runs one process per
+//! test. There, names start with the slot, all processes share one template database, and each process reuses the
+//! virtual hosts of its predecessor.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -35,6 +37,7 @@ fn template() -> String {
 /// Returns a name that no other world has.
 pub(crate) fn new_name() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(1);
+
     let prefix = slot().map_or("t".to_owned(), |slot| slot + "_");
     format!(
         "{prefix}{}_{}",
@@ -43,12 +46,13 @@ pub(crate) fn new_name() -> String {
     )
 }
 
-/// Returns true if the process that made a world has ended. Must be called before this process makes one, because an
-/// earlier process may have had its number.
+/// Returns true if the process that created a world has exited. Must be called before this process creates one, because
+/// an earlier process may have had the same ID.
 fn is_left_over(name: &str) -> bool {
     if let Some(slot) = slot() {
         return name.starts_with(&format!("{slot}_"));
     }
+
     let Some((process, _)) = name.strip_prefix('t').and_then(|rest| rest.split_once('_')) else {
         return false;
     };
@@ -61,25 +65,34 @@ fn is_left_over(name: &str) -> bool {
 pub(crate) async fn prepare_servers() {
     static PREPARED: OnceCell<()> = OnceCell::const_new();
     install();
+
     let prepare = async || {
         let mut admin = admin_connection().await;
         for name in databases(&mut admin).await.iter().filter(|name| is_left_over(name)) {
             delete_database(name).await;
         }
-        // The lock ends with the connection. The template gets its name last, because this process may be killed.
+
+        // One process at a time checks for the template. The lock is released when the connection closes.
         execute(&mut admin, "select pg_advisory_lock(4712)").await;
         if !databases(&mut admin).await.contains(&template()) {
-            let draft = new_name();
-            execute(&mut admin, &format!("create database {draft}")).await;
-            let url = with_path(&env("OVERDUE_DATABASE_URL"), &draft);
-            let mut connection = PgConnection::connect(&url).await.expect("the template");
-            database::migrate(&mut connection).await.expect("the migrations apply");
-            compact_catalogue(&mut connection).await;
-            connection.close().await.expect("the template is free to be copied");
-            execute(&mut admin, &format!("alter database {draft} rename to {}", template())).await;
+            create_template(&mut admin).await;
         }
     };
     PREPARED.get_or_init(prepare).await;
+}
+
+/// Migrates a new database and then renames it, so that a killed process never leaves an incomplete template.
+async fn create_template(admin: &mut PgConnection) {
+    let draft = new_name();
+    execute(admin, &format!("create database {draft}")).await;
+
+    let url = with_path(&env("OVERDUE_DATABASE_URL"), &draft);
+    let mut connection = PgConnection::connect(&url).await.expect("the template");
+    database::migrate(&mut connection).await.expect("the migrations apply");
+    compact_catalogue(&mut connection).await;
+    connection.close().await.expect("the template is free to be copied");
+
+    execute(admin, &format!("alter database {draft} rename to {}", template())).await;
 }
 
 /// Rewrites the catalogue without the dead rows of the migrations, because every test copies it.
@@ -98,11 +111,13 @@ async fn compact_catalogue(template: &mut PgConnection) {
 /// Deletes the virtual hosts of earlier runs, once for the process. A slot takes over those that have this topology.
 pub(crate) async fn prepare_broker(topology: &Topology) {
     static PREPARED: OnceCell<()> = OnceCell::const_new();
+
     let prepare = async || {
         for name in vhost_names().await.iter().filter(|name| is_left_over(name)) {
             // If an earlier process had the ID of this one, a new world could get the same name.
             let can_reuse = slot().is_some_and(|slot| !name.starts_with(&format!("{slot}_{}_", std::process::id())));
-            if !(can_reuse && vhosts::take_over(name, topology).await) {
+            let is_reused = can_reuse && vhosts::take_over(name, topology).await;
+            if !is_reused {
                 delete_vhost(name).await;
             }
         }
@@ -110,17 +125,19 @@ pub(crate) async fn prepare_broker(topology: &Topology) {
     PREPARED.get_or_init(prepare).await;
 }
 
-/// Makes an empty virtual host; its name is also that of the world's database.
+/// Creates an empty virtual host and returns its name.
 pub(crate) async fn new_vhost() -> String {
     let name = new_name();
     management(Method::PUT, &["vhosts", &name], Some(json!({}))).await;
+
     let user = env("OVERDUE_AMQP_URL")
         .parse::<Url>()
         .expect("a URL")
         .username()
         .to_owned();
-    let all = json!({ "configure": ".*", "write": ".*", "read": ".*" });
-    management(Method::PUT, &["permissions", &name, &user], Some(all)).await;
+    let permissions = json!({ "configure": ".*", "write": ".*", "read": ".*" });
+    management(Method::PUT, &["permissions", &name, &user], Some(permissions)).await;
+
     name
 }
 
@@ -165,7 +182,7 @@ async fn databases(admin: &mut PgConnection) -> Vec<String> {
 async fn admin_connection() -> PgConnection {
     PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
         .await
-        .expect("the database server answers")
+        .expect("the database server is reachable")
 }
 
 pub(crate) async fn execute(connection: &mut PgConnection, statements: &str) {

@@ -1,15 +1,16 @@
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 use url::Url;
 
-/// A network between a program and a server that can be held up, frozen or cut.
+/// A TCP proxy that injects network faults between a client and a server.
 pub struct Proxy {
     address: SocketAddr,
     shared: Arc<Shared>,
@@ -17,54 +18,74 @@ pub struct Proxy {
 
 #[derive(Default)]
 struct Shared {
-    /// The server.
+    /// The server's `host:port`.
     target: Mutex<String>,
-    /// How long everything takes to get through, either way.
+    /// Latency that is added in each direction.
     delay_ms: AtomicU64,
-    /// New connections are refused.
-    refusing: Mutex<bool>,
+    /// Whether new connections are closed immediately.
+    is_refusing: Mutex<bool>,
+    /// Controls the mode of each connection.
     connections: Mutex<Vec<watch::Sender<Mode>>>,
 }
 
-/// What happens to one connection.
+/// The state of one connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Mode {
     Pass,
-    /// What the program sends goes no further; what the server sends arrives.
-    HoldRequests,
-    /// Nothing arrives any more on either side.
+    /// Only data from the server is forwarded.
+    BlockRequests,
+    /// Nothing is forwarded, but the connection stays open.
     Frozen,
-    /// It breaks.
+    /// The connection is closed.
     Cut,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    ToServer,
+    ToClient,
+}
+
+impl Mode {
+    fn blocks(self, direction: Direction) -> bool {
+        match self {
+            Self::Frozen => true,
+            Self::BlockRequests => direction == Direction::ToServer,
+            Self::Pass | Self::Cut => false,
+        }
+    }
+}
+
 impl Proxy {
-    /// A proxy to the server at `target`.
+    /// Starts a proxy on 127.0.0.1 for the server at `target`.
     pub async fn to(target: &str) -> Self {
         Self::bind("127.0.0.1", target).await
     }
 
-    /// A proxy before the server that this URL names. The URL leads to the proxy from now on.
+    /// Starts a proxy for the server in `url`, and rewrites `url` to point to the proxy.
     ///
     /// # Panics
     /// If the URL names no host and port.
     pub async fn intercept(url: &mut String) -> Self {
         let mut parsed: Url = url.parse().expect("a URL");
-        let (host, port) = (parsed.host_str().expect("a host"), parsed.port().expect("a port"));
+        let host = parsed.host_str().expect("a host");
+        let port = parsed.port().expect("a port");
         let proxy = Self::to(&format!("{host}:{port}")).await;
+
         parsed.set_host(Some("127.0.0.1")).expect("a host");
         parsed.set_port(Some(proxy.port())).expect("a port");
         *url = parsed.to_string();
         proxy
     }
 
-    /// A proxy at this address of the machine, on a free port, to the server at `target`.
+    /// Starts a proxy on a free port of this local address, for the server at `target`.
     ///
     /// # Panics
     /// If the machine does not have the address.
     pub async fn bind(address: &str, target: &str) -> Self {
         let listener = TcpListener::bind((address, 0)).await.expect("a free port");
         let address = listener.local_addr().expect("an address");
+
         let shared = Arc::new(Shared {
             target: Mutex::new(target.to_owned()),
             ..Shared::default()
@@ -73,92 +94,104 @@ impl Proxy {
         Self { address, shared }
     }
 
-    /// The port to connect to.
+    /// Returns the port that the proxy listens on.
     #[must_use]
     pub fn port(&self) -> u16 {
         self.address.port()
     }
 
-    /// New connections lead to another server.
+    /// Sends new connections to another server.
     pub fn set_target(&self, target: &str) {
-        target.clone_into(&mut self.shared.target.lock().unwrap_or_else(PoisonError::into_inner));
+        target.clone_into(&mut self.shared.target.lock());
     }
 
-    /// New connections flow again.
+    /// Accepts new connections again after [`Self::cut`].
     pub fn restore(&self) {
-        self.shared.refuse(false);
+        self.shared.set_refusing(false);
     }
 
-    /// Everything takes so long to get through, either way.
+    /// Adds this latency in each direction.
     pub fn delay(&self, delay: Duration) {
         self.shared
             .delay_ms
             .store(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    /// What the program sends from now on, over the connections that it has, does not arrive.
+    /// Stops forwarding from client to server on the existing connections.
     pub fn block_requests(&self) {
-        self.shared.set_all(Mode::HoldRequests);
+        self.shared.set_all(Mode::BlockRequests);
     }
 
-    /// The connections that there are carry nothing any more, and do not break either. New ones flow.
+    /// Stops all forwarding on the existing connections, without closing them. New connections work.
     pub fn freeze(&self) {
         self.shared.set_all(Mode::Frozen);
     }
 
-    /// Breaks all connections and refuses new ones.
+    /// Closes all connections and refuses new ones.
     pub fn cut(&self) {
-        self.shared.refuse(true);
+        self.shared.set_refusing(true);
         self.shared.set_all(Mode::Cut);
     }
 }
 
 impl Shared {
-    fn refuse(&self, refuse: bool) {
-        *self.refusing.lock().unwrap_or_else(PoisonError::into_inner) = refuse;
+    fn set_refusing(&self, is_refusing: bool) {
+        *self.is_refusing.lock() = is_refusing;
     }
 
     fn set_all(&self, mode: Mode) {
-        for connection in self.connections.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for connection in self.connections.lock().iter() {
             connection.send_replace(mode);
         }
     }
 
-    /// The sign that a new connection looks at; `None` if it is refused.
+    /// Registers a new connection and returns the receiver of its mode, or `None` if it is refused.
     fn admit(&self) -> Option<watch::Receiver<Mode>> {
-        // Held while the connection is entered, so that a cut comes either before or after it.
-        let refusing = self.refusing.lock().unwrap_or_else(PoisonError::into_inner);
-        if *refusing {
+        // The lock is held until the connection is registered, so that a concurrent cut cannot miss it.
+        let is_refusing = self.is_refusing.lock();
+        if *is_refusing {
             return None;
         }
-        let (mode, watcher) = watch::channel(Mode::Pass);
-        self.connections
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .push(mode);
-        Some(watcher)
+
+        let (mode, receiver) = watch::channel(Mode::Pass);
+        self.connections.lock().push(mode);
+        Some(receiver)
     }
 }
 
 async fn accept(listener: TcpListener, shared: Arc<Shared>) {
     while let Ok((client, _)) = listener.accept().await {
         let Some(mode) = shared.admit() else { continue };
-        let target = shared.target.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let target = shared.target.lock().clone();
         let Ok(server) = TcpStream::connect(target).await else {
             continue;
         };
+
         let (client_read, client_write) = client.into_split();
         let (server_read, server_write) = server.into_split();
-        tokio::spawn(pump(client_read, server_write, mode.clone(), true, Arc::clone(&shared)));
-        tokio::spawn(pump(server_read, client_write, mode, false, Arc::clone(&shared)));
+        tokio::spawn(forward(
+            client_read,
+            server_write,
+            mode.clone(),
+            Direction::ToServer,
+            Arc::clone(&shared),
+        ));
+        tokio::spawn(forward(
+            server_read,
+            client_write,
+            mode,
+            Direction::ToClient,
+            Arc::clone(&shared),
+        ));
     }
 }
 
-async fn pump(
+/// Copies one direction of a connection, as far as its mode allows.
+async fn forward(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
     mut mode: watch::Receiver<Mode>,
-    requests: bool,
+    direction: Direction,
     shared: Arc<Shared>,
 ) {
     let mut cut = mode.clone();
@@ -169,16 +202,21 @@ async fn pump(
             if delay_ms > 0 {
                 tokio::time::sleep(Duration::from_millis(delay_ms)).await;
             }
-            let held = |mode: &Mode| *mode == Mode::Frozen || (requests && *mode == Mode::HoldRequests);
-            let released = mode.wait_for(|mode| !held(mode)).await.map(|mode| *mode);
-            // What was held up when the line was cut is lost.
-            if matches!(released, Err(_) | Ok(Mode::Cut)) || to.write_all(&buffer[..read]).await.is_err() {
+
+            let unblocked = mode.wait_for(|mode| !mode.blocks(direction)).await.map(|mode| *mode);
+            // Blocked data is lost when the connection is cut.
+            if matches!(unblocked, Err(_) | Ok(Mode::Cut)) {
+                break;
+            }
+            if to.write_all(&buffer[..read]).await.is_err() {
                 break;
             }
         }
-        // A frozen line does not tell that the other side has hung up.
+
+        // A frozen connection does not propagate a close either.
         let _ = mode.wait_for(|mode| *mode != Mode::Frozen).await;
     };
+
     tokio::select! {
         () = copy => {}
         _ = cut.wait_for(|mode| *mode == Mode::Cut) => {}

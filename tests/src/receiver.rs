@@ -1,80 +1,85 @@
+use std::fmt::Display;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
 
-/// A service that webhooks are delivered to. It knows nothing of this project.
+/// A minimal HTTP server that records requests, such as webhook deliveries. It works on raw TCP so that it can
+/// misbehave.
 pub struct Receiver {
     address: SocketAddr,
     state: Arc<Mutex<State>>,
     task: JoinHandle<()>,
 }
 
-/// What it was sent.
+/// A recorded request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Received {
     /// Path and query.
     pub target: String,
-    /// By their names in small letters.
+    /// Names, in lower case, and values.
     pub headers: Vec<(String, String)>,
-    /// The bytes.
+    /// The raw body.
     pub body: Vec<u8>,
 }
 
-/// How it answers.
+/// The response to a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reply {
-    /// With a status, some headers, and after a while.
+    /// A status and headers with an empty body, sent after a delay.
     Status(u16, Vec<(&'static str, String)>, Duration),
-    /// With a status, some headers and a body.
+    /// A status, headers and a body.
     Body(u16, Vec<(String, String)>, Vec<u8>),
-    /// It hangs up without a word.
+    /// The connection is closed without a response.
     Disconnect,
-    /// With 200 and a body that has no end.
+    /// Status 200 with a body that never ends.
     EndlessBody,
 }
 
-type Script = Box<dyn Fn(&Received) -> Reply + Send>;
+type Handler = Box<dyn Fn(&Received) -> Reply + Send>;
 
 struct State {
     received: Vec<Received>,
     connections: usize,
-    under_way: usize,
-    under_way_max: usize,
-    script: Script,
+    in_flight: usize,
+    in_flight_max: usize,
+    handler: Handler,
 }
 
 impl Receiver {
-    /// Listens, and answers everything with 204.
+    /// Starts a server that responds to every request with 204.
     ///
     /// # Panics
-    /// If there is no port.
+    /// If no port is free.
     pub async fn start() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let script: Script = Box::new(|_| Reply::status(204));
+        let handler: Handler = Box::new(|_| Reply::status(204));
         let state = State {
             received: Vec::new(),
             connections: 0,
-            under_way: 0,
-            under_way_max: 0,
-            script,
+            in_flight: 0,
+            in_flight_max: 0,
+            handler,
         };
         let state = Arc::new(Mutex::new(state));
+
         let shared = Arc::clone(&state);
         let task = tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                lock(&shared).connections += 1;
+                shared.lock().connections += 1;
                 tokio::spawn(serve(stream, Arc::clone(&shared)));
             }
         });
+
         Self { address, state, task }
     }
 
-    /// Where it listens.
+    /// Returns a webhook URL on this server, which includes a query string.
     #[must_use]
     pub fn url(&self) -> String {
         self.url_of("/hooks?key=of-the-shop")
@@ -86,27 +91,27 @@ impl Receiver {
         format!("http://{}{path}", self.address)
     }
 
-    /// From now on it answers like this.
-    pub fn respond_with(&self, script: impl Fn(&Received) -> Reply + Send + 'static) {
-        lock(&self.state).script = Box::new(script);
+    /// Sets the handler for all further requests.
+    pub fn respond_with(&self, handler: impl Fn(&Received) -> Reply + Send + 'static) {
+        self.state.lock().handler = Box::new(handler);
     }
 
-    /// All that it was sent so far.
+    /// Returns all requests so far.
     #[must_use]
     pub fn received(&self) -> Vec<Received> {
-        lock(&self.state).received.clone()
+        self.state.lock().received.clone()
     }
 
     /// Returns the number of connections that were accepted.
     #[must_use]
     pub fn connection_count(&self) -> usize {
-        lock(&self.state).connections
+        self.state.lock().connections
     }
 
     /// Returns the highest number of concurrent requests.
     #[must_use]
     pub fn concurrent_requests_max(&self) -> usize {
-        lock(&self.state).under_way_max
+        self.state.lock().in_flight_max
     }
 }
 
@@ -117,7 +122,7 @@ impl Drop for Receiver {
 }
 
 impl Reply {
-    /// With this status, at once.
+    /// Returns an immediate, empty response with this status.
     #[must_use]
     pub fn status(status: u16) -> Self {
         Self::Status(status, Vec::new(), Duration::ZERO)
@@ -125,19 +130,19 @@ impl Reply {
 }
 
 impl Received {
-    /// A header.
+    /// Returns the value of a header, or an empty string if it is missing.
     #[must_use]
     pub fn header(&self, name: &str) -> &str {
         self.headers
             .iter()
-            .find(|(known, _)| known == name)
+            .find(|(key, _)| key == name)
             .map_or("", |(_, value)| value)
     }
 
-    /// The event.
+    /// Parses the body as a JSON event.
     ///
     /// # Panics
-    /// If it is no JSON.
+    /// If the body is not JSON.
     #[must_use]
     pub fn event(&self) -> serde_json::Value {
         serde_json::from_slice(&self.body).expect("an event")
@@ -145,43 +150,36 @@ impl Received {
 }
 
 async fn serve(mut stream: TcpStream, state: Arc<Mutex<State>>) {
-    let mut bytes = Vec::new();
-    while let Some(received) = request(&mut stream, &mut bytes).await {
+    let mut buffer = Vec::new();
+    while let Some(received) = read_request(&mut stream, &mut buffer).await {
         let reply = {
-            let mut state = lock(&state);
-            state.under_way += 1;
-            state.under_way_max = state.under_way_max.max(state.under_way);
-            let reply = (state.script)(&received);
+            let mut state = state.lock();
+            state.in_flight += 1;
+            state.in_flight_max = state.in_flight_max.max(state.in_flight);
+            let reply = (state.handler)(&received);
             state.received.push(received);
             reply
         };
-        let goes_on = answer(&mut stream, reply).await;
-        lock(&state).under_way -= 1;
-        if !goes_on {
+
+        let keep_alive = write_reply(&mut stream, reply).await;
+        state.lock().in_flight -= 1;
+        if !keep_alive {
             return;
         }
     }
 }
 
-/// Whether the connection may serve again.
-async fn answer(stream: &mut TcpStream, reply: Reply) -> bool {
+/// Returns true if the connection can serve another request.
+async fn write_reply(stream: &mut TcpStream, reply: Reply) -> bool {
     match reply {
         Reply::Disconnect => false,
         Reply::Status(status, headers, delay) => {
             tokio::time::sleep(delay).await;
-            let headers: String = headers
-                .iter()
-                .map(|(name, value)| format!("{name}: {value}\r\n"))
-                .collect();
-            let text = format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\n{headers}\r\n");
-            stream.write_all(text.as_bytes()).await.is_ok()
+            let head = response_head(status, &headers, 0);
+            stream.write_all(head.as_bytes()).await.is_ok()
         }
         Reply::Body(status, headers, body) => {
-            let headers: String = headers
-                .iter()
-                .map(|(name, value)| format!("{name}: {value}\r\n"))
-                .collect();
-            let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n{headers}\r\n", body.len());
+            let head = response_head(status, &headers, body.len());
             stream.write_all(&[head.into_bytes(), body].concat()).await.is_ok()
         }
         Reply::EndlessBody => {
@@ -189,45 +187,57 @@ async fn answer(stream: &mut TcpStream, reply: Reply) -> bool {
             if stream.write_all(head.as_bytes()).await.is_err() {
                 return false;
             }
+
             while stream.write_all(&[b'x'; 64 * 1024]).await.is_ok() {}
             false
         }
     }
 }
 
-/// The next request of a connection; `bytes` is what was read beyond the one before.
-async fn request(stream: &mut TcpStream, bytes: &mut Vec<u8>) -> Option<Received> {
-    let end = loop {
-        if let Some(end) = bytes.windows(4).position(|window| window == b"\r\n\r\n") {
-            break end + 4;
+fn response_head(status: u16, headers: &[(impl Display, String)], content_length: usize) -> String {
+    let headers: String = headers
+        .iter()
+        .map(|(name, value)| format!("{name}: {value}\r\n"))
+        .collect();
+
+    format!("HTTP/1.1 {status} X\r\ncontent-length: {content_length}\r\n{headers}\r\n")
+}
+
+/// Reads the next request, or `None` if the connection closes. `buffer` carries surplus bytes over to the next call.
+async fn read_request(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> Option<Received> {
+    let body_start = loop {
+        if let Some(position) = buffer.windows(4).position(|window| window == b"\r\n\r\n") {
+            break position + 4;
         }
-        if stream.read_buf(bytes).await.ok()? == 0 {
+        if stream.read_buf(buffer).await.ok()? == 0 {
             return None;
         }
     };
-    let head = String::from_utf8_lossy(&bytes[..end]).into_owned();
+
+    let head = String::from_utf8_lossy(&buffer[..body_start]).into_owned();
     let headers: Vec<(String, String)> = head
         .lines()
         .skip(1)
         .filter_map(|line| line.split_once(':'))
         .map(|(name, value)| (name.to_ascii_lowercase(), value.trim().to_owned()))
         .collect();
-    let length = headers.iter().find(|(name, _)| name == "content-length");
-    let length: usize = length.and_then(|(_, value)| value.parse().ok()).unwrap_or(0);
-    while bytes.len() < end + length {
-        if stream.read_buf(bytes).await.ok()? == 0 {
+
+    let length: usize = headers
+        .iter()
+        .find(|(name, _)| name == "content-length")
+        .and_then(|(_, value)| value.parse().ok())
+        .unwrap_or(0);
+    while buffer.len() < body_start + length {
+        if stream.read_buf(buffer).await.ok()? == 0 {
             return None;
         }
     }
-    let body = bytes[end..end + length].to_vec();
-    bytes.drain(..end + length);
+
+    let body = buffer[body_start..body_start + length].to_vec();
+    buffer.drain(..body_start + length);
     Some(Received {
         target: head.split(' ').nth(1)?.to_owned(),
         headers,
         body,
     })
-}
-
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

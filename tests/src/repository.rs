@@ -3,7 +3,7 @@ use std::path::{Path, PathBuf};
 /// Returns the path of a file or folder in the repository.
 ///
 /// # Panics
-/// Never: the tests have a folder of their own in it.
+/// Never, because this crate is in a subfolder of the repository.
 #[must_use]
 pub fn repository(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -21,14 +21,15 @@ pub fn read(path: &str) -> String {
     std::fs::read_to_string(repository(path)).unwrap_or_else(|error| panic!("{path}: {error}"))
 }
 
-/// Returns the SQL that creates the tables of a known shop, with sample rows. `insert` begins the first of them.
+/// Returns the SQL that creates the tables of a known shop. Sample rows follow, from the first `insert` on.
 ///
 /// # Panics
 /// If it cannot be read.
 #[must_use]
 pub fn shop_tables(name: &str) -> String {
     let sql = read(&format!("tests/shops/tables/{name}.sql"));
-    // The demo plays this shop.
+
+    // The tables of mall are defined in its simulator, which the demo uses.
     if name == "mall" {
         read("crates/mall-sim/src/tables.sql") + &sql
     } else {
@@ -46,7 +47,7 @@ pub fn shop_file_text(name: &str) -> String {
     read(&format!("{folder}/{name}.toml"))
 }
 
-/// Returns the texts of the SQL files in a folder of the repository, by ascending name.
+/// Returns the contents of the SQL files in a folder of the repository, sorted by file name.
 ///
 /// # Panics
 /// If the folder cannot be read.
@@ -58,6 +59,7 @@ pub fn sql_files(folder: &str) -> Vec<String> {
         .filter(|path| path.is_file())
         .collect();
     paths.sort();
+
     paths
         .iter()
         .map(|path| std::fs::read_to_string(path).expect(folder))

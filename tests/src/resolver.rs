@@ -4,8 +4,8 @@ use tokio::process::Command;
 
 use crate::repository;
 
-/// Makes a program resolve names by `resolver/hosts` alone. They look like names of other machines and lead to this one,
-/// so that a program never contacts another machine, even if the check breaks that a test is about.
+/// Makes a command resolve host names with `resolver/hosts` only. The names there look remote but resolve to this
+/// machine, so that the process never contacts another machine, even if the check under test is broken.
 ///
 /// # Panics
 /// If `libnss-wrapper` is not installed.
@@ -15,6 +15,7 @@ pub fn use_own_resolver(command: &mut Command) -> &mut Command {
         Path::new(&library).is_file(),
         "libnss-wrapper is missing: `make test-all` installs it"
     );
+
     command
         .env("LD_PRELOAD", library)
         .env("NSS_WRAPPER_HOSTS", repository("tests/src/resolver/hosts"))

@@ -1,13 +1,16 @@
-//! The seed of tests that draw their cases at random.
+//! The seed of randomized tests.
 
-/// Returns `OVERDUE_TEST_SEED`, or a fixed seed, so that every run draws the same cases. Prints it.
+/// Prints and returns `OVERDUE_TEST_SEED`. The default is fixed, so that every run generates the same cases.
 ///
 /// # Panics
-/// If the variable is no whole number.
+/// If the variable is not an integer.
 #[must_use]
 pub fn seed() -> u64 {
-    let given = std::env::var("OVERDUE_TEST_SEED").ok();
-    let seed = given.map_or(1, |text| text.parse().expect("OVERDUE_TEST_SEED is a whole number"));
+    let seed = match std::env::var("OVERDUE_TEST_SEED") {
+        Ok(value) => value.parse().expect("OVERDUE_TEST_SEED is an integer"),
+        Err(_) => 1,
+    };
+
     println!("OVERDUE_TEST_SEED={seed}");
     seed
 }

@@ -1,9 +1,12 @@
+//! Locates and administers the PostgreSQL and RabbitMQ servers that the tests share.
+
 use std::collections::HashMap;
 use std::panic::{AssertUnwindSafe, resume_unwind};
-use std::sync::{LazyLock, Mutex, PoisonError};
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Client, Method, StatusCode};
 use serde_json::Value;
@@ -12,35 +15,41 @@ use url::Url;
 
 use crate::run_script;
 
-/// A setting that tells where a server is.
+/// RabbitMQ's defaults for [`set_consumer_timeout`].
+const DEFAULT_CONSUMER_TIMEOUT_MS: u32 = 1_800_000;
+const DEFAULT_CHECK_INTERVAL_MS: u32 = 60_000;
+
+const PUT_ATTEMPTS_MAX: u32 = 5;
+
+/// Returns an environment variable, such as a server's URL, or its override from [`use_servers`].
 ///
 /// # Panics
-/// Without it, with a sentence that says how to get it.
+/// If the variable is not set.
 #[must_use]
 pub fn env(name: &str) -> String {
-    if let Some(value) = OTHERS.lock().unwrap_or_else(PoisonError::into_inner).get(name) {
+    if let Some(value) = OVERRIDES.lock().get(name) {
         return value.clone();
     }
-    std::env::var(name).unwrap_or_else(|_| {
-        panic!("{name} is not set: run the tests with `make test`, or set it as CONTRIBUTING.md says")
-    })
+
+    std::env::var(name)
+        .unwrap_or_else(|_| panic!("{name} is not set: run the tests with `make test`, or see CONTRIBUTING.md"))
 }
 
-/// Settings that lead elsewhere than the environment says.
-static OTHERS: LazyLock<Mutex<HashMap<String, String>>> = LazyLock::new(Mutex::default);
+/// Values that take precedence over the environment.
+static OVERRIDES: LazyLock<Mutex<HashMap<String, String>>> = LazyLock::new(Mutex::default);
 
-/// From now on all worlds of this process are made on other servers (`None`: those of the environment again).
-pub fn use_servers(others: Option<HashMap<String, String>>) {
-    *OTHERS.lock().unwrap_or_else(PoisonError::into_inner) = others.unwrap_or_default();
+/// Overrides the server URLs for all new worlds of this process. `None` removes the overrides.
+pub fn use_servers(overrides: Option<HashMap<String, String>>) {
+    *OVERRIDES.lock() = overrides.unwrap_or_default();
 }
 
-/// Does what breaks servers. Should it fail in the middle, the private servers are put back first, for the tests that come after.
+/// Runs a test that breaks servers. If it panics, the local servers are restored for later tests.
 ///
 /// # Panics
-/// As `breaking` does.
-pub async fn restore_servers_on_panic<T>(breaking: impl Future<Output = T>) -> T {
-    match AssertUnwindSafe(breaking).catch_unwind().await {
-        Ok(done) => done,
+/// If `test` panics.
+pub async fn restore_servers_on_panic<T>(test: impl Future<Output = T>) -> T {
+    match AssertUnwindSafe(test).catch_unwind().await {
+        Ok(output) => output,
         Err(panic) => {
             restore_servers().await;
             resume_unwind(panic)
@@ -48,7 +57,7 @@ pub async fn restore_servers_on_panic<T>(breaking: impl Future<Output = T>) -> T
     }
 }
 
-/// Leaves the private servers as `make up` starts them, without a standby and without a cluster.
+/// Restores the local servers to their state after `make up`: running, with no standby and no cluster.
 ///
 /// # Panics
 /// If they do not start.
@@ -57,10 +66,11 @@ pub async fn restore_servers() {
     run_script("cluster", &["down"]).await;
     run_script("local", &["standby-down"]).await;
     run_script("local", &["up"]).await;
-    set_consumer_timeout(1_800_000, 60_000).await;
+    set_consumer_timeout(DEFAULT_CONSUMER_TIMEOUT_MS, DEFAULT_CHECK_INTERVAL_MS).await;
+
     let mut connection = PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
         .await
-        .expect("PostgreSQL answers");
+        .expect("PostgreSQL is reachable");
     for statement in [
         "alter system reset synchronous_standby_names",
         "select pg_reload_conf()",
@@ -72,28 +82,31 @@ pub async fn restore_servers() {
     }
 }
 
-/// After how long the private broker takes a message in hand for lost, and how often it looks, both in milliseconds. From 4.3 on it does as
-/// consumers ask.
-pub async fn set_consumer_timeout(timeout_ms: u32, look_every_ms: u32) {
+/// Sets how long the local broker waits for an acknowledgement, and how often it checks. From RabbitMQ 4.3 on, the
+/// timeout that a consumer requests takes precedence.
+pub async fn set_consumer_timeout(timeout_ms: u32, check_interval_ms: u32) {
     let settings = format!(
-        "application:set_env(rabbit, consumer_timeout, {timeout_ms}), application:set_env(rabbit, channel_tick_interval, {look_every_ms})."
+        "application:set_env(rabbit, consumer_timeout, {timeout_ms}), \
+         application:set_env(rabbit, channel_tick_interval, {check_interval_ms})."
     );
     run_script("local", &["rabbitmqctl", "--quiet", "eval", &settings]).await;
 }
 
-/// Calls RabbitMQ's management API as the administrator. Returns the answer, or null where there is none.
+/// Calls RabbitMQ's management API as the administrator. Returns the response body, or null if it is empty.
 ///
 /// # Panics
-/// If the API does not answer with success.
+/// If the request fails. Deleting a missing object is not a failure.
 pub async fn management(method: Method, path: &[&str], body: Option<Value>) -> Value {
     install();
-    // A client belongs to the runtime that uses it, and each test has one of its own.
-    // Reading the system's authorities takes longer than most requests.
+
+    // The client is not shared, because it is tied to a runtime, and each test has a separate one.
+    // It skips the system's CA certificates, which take longer to load than most requests take.
     let client = Client::builder()
         .tls_certs_only([])
         .timeout(Duration::from_secs(60))
         .build()
         .expect("an HTTP client");
+
     let base: Url = env("OVERDUE_MANAGEMENT_URL")
         .parse()
         .expect("OVERDUE_MANAGEMENT_URL is a URL");
@@ -108,6 +121,7 @@ pub async fn management(method: Method, path: &[&str], body: Option<Value>) -> V
         .map(|segment| utf8_percent_encode(segment, NON_ALPHANUMERIC).to_string())
         .collect();
     let url = format!("{host}/api/{}", path.join("/"));
+
     for attempt in 1.. {
         let mut request = client
             .request(method.clone(), &url)
@@ -115,33 +129,37 @@ pub async fn management(method: Method, path: &[&str], body: Option<Value>) -> V
         if let Some(body) = &body {
             request = request.json(body);
         }
-        let response = request.send().await.expect("the management API answers");
-        // A cluster on a busy machine may need longer for a virtual host than the API waits; it is there the next time.
-        let busy = method == Method::PUT && response.status().is_server_error() && attempt < 5;
-        if !busy {
-            let is_gone = method == Method::DELETE && response.status() == StatusCode::NOT_FOUND;
-            assert!(
-                response.status().is_success() || is_gone,
-                "{method} {} answered {}",
-                path.join("/"),
-                response.status()
-            );
-            return response.json().await.unwrap_or(Value::Null);
+        let response = request.send().await.expect("the management API responds");
+        let status = response.status();
+
+        // On a busy machine, a cluster can take longer to create a virtual host than the API waits.
+        if method == Method::PUT && status.is_server_error() && attempt < PUT_ATTEMPTS_MAX {
+            continue;
         }
+
+        let is_gone = method == Method::DELETE && status == StatusCode::NOT_FOUND;
+        assert!(
+            status.is_success() || is_gone,
+            "{method} {} returned {status}",
+            path.join("/")
+        );
+        return response.json().await.unwrap_or(Value::Null);
     }
+
     unreachable!("the last attempt returns or panics")
 }
 
-/// A server's URL with the path that names a database or a virtual host.
+/// Replaces the path of a server's URL, which names the database or virtual host.
 pub(crate) fn with_path(url: &str, path: &str) -> String {
     let mut url: Url = url.parse().expect("a URL");
     url.set_path(path);
     url.to_string()
 }
 
-/// What a program's `main` does first: the TLS provider, and logs (shown for tests that fail).
+/// Installs the TLS provider and a logger, whose output is shown for failed tests. Repeated calls have no effect.
 pub(crate) fn install() {
     let _ = rustls::crypto::ring::default_provider().install_default();
+
     let filter =
         tracing_subscriber::EnvFilter::new("info,overdue_worker=debug,overdue_relay=debug,lapin=off,sqlx=warn");
     let _ = tracing_subscriber::fmt()

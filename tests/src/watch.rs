@@ -1,4 +1,4 @@
-//! Helpers for tests of the watch.
+//! Helpers for tests of watch mode, in which Overdue records what it would do and changes no order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,8 +8,8 @@ use tokio::process::Command;
 
 use crate::World;
 
-/// Tables about Overdue's own work, which a watch writes.
-const OPERATIONAL: &str =
+/// The tables that Overdue may write in watch mode, as an SQL array.
+const BOOKKEEPING_TABLES: &str =
     "{checks, gateways, minute_totals, operator_actions, order_book, order_trail, outbox, overdue_migrations,
     parked, process_minutes, processes, registered_services, shop_sightings, timers, watch_mode, watched_orders,
     watched_trades, watch_history}";
@@ -19,19 +19,20 @@ const OPERATIONAL: &str =
 pub struct WatchReport(pub Value);
 
 impl WatchReport {
-    /// Runs `overdue watch`, which `command` is, and checks that its exit code agrees with its obstacles.
+    /// Runs an `overdue watch` command, and asserts that it succeeds exactly if it reports no blockers.
     pub async fn of(mut command: Command) -> Self {
         let output = command
             .args(["--json", "--limit", "100000"])
             .output()
             .await
             .expect("the program runs");
-        let errors = String::from_utf8_lossy(&output.stderr);
-        let report = Self(serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("no report: {errors}")));
+
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let report = Self(serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("no report: {stderr}")));
         assert_eq!(
             output.status.success(),
             report.0["obstacles"] == Value::Array(Vec::new()),
-            "{errors}"
+            "{stderr}"
         );
         report
     }
@@ -43,6 +44,7 @@ impl WatchReport {
             .as_array()
             .unwrap_or_else(|| panic!("there is no group {group}"));
         assert_eq!(self.0[group]["count"], orders.len(), "{group}");
+
         orders
             .iter()
             .map(|order| order["id"].as_str().expect("an ID").to_owned())
@@ -55,40 +57,43 @@ impl WatchReport {
         self.ids(group) == ids.iter().map(|id| (*id).to_owned()).collect()
     }
 
-    /// Returns the obstacles as text, but for slow closes, which depend on the load of the machine.
+    /// Returns the blockers, one per line. Slow closes are left out, because they depend on the machine's load.
     #[must_use]
     pub fn blockers(&self) -> String {
-        let all = self.0["obstacles"].as_array().expect("obstacles").iter();
-        all.filter(|obstacle| obstacle["object"] != "closes")
-            .map(|obstacle| format!("{obstacle}\n"))
+        self.0["obstacles"]
+            .as_array()
+            .expect("a list of blockers")
+            .iter()
+            .filter(|blocker| blocker["object"] != "closes")
+            .map(|blocker| format!("{blocker}\n"))
             .collect()
     }
 }
 
 impl World {
-    /// Returns the number and a digest of the rows of every table in every schema, but for those about Overdue's own
-    /// work.
+    /// Returns the row count and digest of every table that watch mode must leave unchanged, in all schemas.
     pub async fn table_digests(&self) -> BTreeMap<String, String> {
         let tables = "select format('%I.%I', schemaname, tablename) from pg_tables
-                      where schemaname not in ('pg_catalog', 'information_schema') and tablename <> all($1::text::name[])";
+                      where schemaname not in ('pg_catalog', 'information_schema')
+                        and tablename <> all($1::text::name[])";
         let tables: Vec<String> = sqlx::query_scalar(tables)
-            .bind(OPERATIONAL)
+            .bind(BOOKKEEPING_TABLES)
             .fetch_all(&self.pool)
             .await
             .unwrap();
+
         let mut digests = BTreeMap::new();
         for table in tables {
-            let digest = format!(
+            let query = format!(
                 "select count(*) || ' ' || md5(coalesce(string_agg(t::text, '' order by t::text), '')) from {table} t"
             );
-            digests.insert(
-                table,
-                sqlx::query_scalar(AssertSqlSafe(digest))
-                    .fetch_one(&self.pool)
-                    .await
-                    .unwrap(),
-            );
+            let digest = sqlx::query_scalar(AssertSqlSafe(query))
+                .fetch_one(&self.pool)
+                .await
+                .unwrap();
+            digests.insert(table, digest);
         }
+
         digests
     }
 

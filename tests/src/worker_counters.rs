@@ -1,6 +1,6 @@
 use worker::{OutcomeKind, WorkerMetrics};
 
-/// What worker, sweep or passive close have counted so far.
+/// A snapshot of the metrics of a worker, a sweep or passive closes, as plain numbers for assertions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the names are those of the metrics")]
 pub struct WorkerCounters {
@@ -17,10 +17,10 @@ pub struct WorkerCounters {
     pub messages: u64,
     pub parked: u64,
     pub early: u64,
-    /// In memory until they are due.
+    /// Orders that wait in the worker's memory until they are due.
     pub buffered_orders: i64,
     pub forwarded: u64,
-    /// Times that a server was waited for.
+    /// How often the worker waited for an unavailable server.
     pub server_waits: u64,
     pub consumers_open: i64,
     pub gateway_calls: u64,
@@ -36,20 +36,21 @@ pub struct WorkerCounters {
 }
 
 impl WorkerCounters {
-    /// By these metrics.
+    /// Reads the current values.
     #[must_use]
     pub fn from_metrics(metrics: &WorkerMetrics) -> Self {
-        let of = |kind| metrics.orders(kind);
+        let orders_with = |kind| metrics.orders(kind);
+
         Self {
             orders: metrics.orders_seen(),
-            closed: of(OutcomeKind::Closed),
-            unchanged: of(OutcomeKind::Unchanged),
-            waiting: of(OutcomeKind::Waiting),
-            retried: of(OutcomeKind::Retried),
-            gateway_deferred: of(OutcomeKind::Held),
-            reloaded_later: of(OutcomeKind::ReloadLater),
-            late: of(OutcomeKind::LatePayment),
-            paid: of(OutcomeKind::Paid),
+            closed: orders_with(OutcomeKind::Closed),
+            unchanged: orders_with(OutcomeKind::Unchanged),
+            waiting: orders_with(OutcomeKind::Waiting),
+            retried: orders_with(OutcomeKind::Retried),
+            gateway_deferred: orders_with(OutcomeKind::Held),
+            reloaded_later: orders_with(OutcomeKind::ReloadLater),
+            late: orders_with(OutcomeKind::LatePayment),
+            paid: orders_with(OutcomeKind::Paid),
             batches: metrics.batches.get(),
             messages: metrics.messages.get(),
             parked: metrics.parked.get(),
