@@ -3,7 +3,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-/// Processes that get only the CPU time that others leave, as if they had a machine of their own.
+/// A cgroup whose processes get only idle CPU time. To all other processes, they seem to run on a separate machine.
 pub(crate) struct Background {
     group: PathBuf,
 }
@@ -11,36 +11,39 @@ pub(crate) struct Background {
 /// Error code for a process that does not exist.
 const ESRCH: i32 = 3;
 
-/// Places of the control groups for CPU time, in their first and second version.
+/// Mount points of the CPU controller in cgroup v1 and v2.
 const PARENTS: [&str; 2] = ["/sys/fs/cgroup/cpu", "/sys/fs/cgroup"];
 
 impl Background {
-    /// Puts these processes into the background. Their children follow.
+    /// Moves these processes into the group. Their future children inherit it.
     pub(crate) fn of(processes: &[u32]) -> Result<Self> {
         let parent = PARENTS
             .into_iter()
-            .find(|parent| Path::new(parent).join("cgroup.procs").exists());
-        let parent = Path::new(parent.context("there are no control groups")?);
-        // In the second version, groups have only the controllers that their parent names. Without this one, `cpu.idle`
-        // is missing.
+            .map(Path::new)
+            .find(|parent| parent.join("cgroup.procs").exists())
+            .context("cgroups are not available")?;
+
+        // In cgroup v2, `cpu.idle` exists only if the parent enables the CPU controller.
         let _ = fs::write(parent.join("cgroup.subtree_control"), "+cpu");
         let group = parent.join(format!("overdue-bench-{}", std::process::id()));
         fs::create_dir_all(&group).with_context(|| group.display().to_string())?;
+
         let background = Self { group };
-        background.set(true)?;
+        background.set_idle_priority(true)?;
+
         for process in processes {
             match fs::write(background.group.join("cgroup.procs"), process.to_string()) {
-                // A connection to the database has ended.
+                // The process has exited, e.g. the backend of a closed database connection.
                 Err(error) if error.raw_os_error() == Some(ESRCH) => {}
-                written => written.context("cgroup.procs")?,
+                result => result.context("cgroup.procs")?,
             }
         }
         Ok(background)
     }
 
-    /// Lets the processes stay in the background, or share the cores equally with all others.
-    pub(crate) fn set(&self, is_background: bool) -> Result<()> {
-        let value = if is_background { "1" } else { "0" };
+    /// Switches between idle priority and an equal share of the cores.
+    pub(crate) fn set_idle_priority(&self, is_idle: bool) -> Result<()> {
+        let value = if is_idle { "1" } else { "0" };
         fs::write(self.group.join("cpu.idle"), value).context("cpu.idle")
     }
 }
@@ -48,15 +51,18 @@ impl Background {
 impl Drop for Background {
     fn drop(&mut self) {
         let parent = self.group.parent().unwrap_or(Path::new("/")).join("cgroup.procs");
-        // A server may start a process meanwhile.
+
+        // Only an empty group can be removed, and a server may fork while its processes are moved out.
         while fs::remove_dir(&self.group).is_err() {
             let processes = fs::read_to_string(self.group.join("cgroup.procs")).unwrap_or_default();
-            if processes
-                .lines()
-                .filter(|process| fs::write(&parent, process).is_ok())
-                .count()
-                == 0
-            {
+            let mut moved_any = false;
+            for process in processes.lines() {
+                if fs::write(&parent, process).is_ok() {
+                    moved_any = true;
+                }
+            }
+
+            if !moved_any {
                 break;
             }
         }

@@ -1,97 +1,110 @@
-//! Millions of orders that wait while others fall due.
+//! The effect of millions of pending orders on a burst, and on the broker's memory and disk.
 
 use std::time::Duration;
 
 use anyhow::Result;
 
 use crate::bursts::lead_s;
-use crate::limits;
+use crate::limits::{self, Expiry};
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
 
-/// What the queues' processes hold in memory for each order that waits.
+/// Key in [`Run::extra`]: memory of the queues per pending order.
 pub(crate) const MEMORY: &str = "broker memory B/order";
-/// What names of measurements begin with; how many are pending follows.
-pub(crate) const NAME: &str = "backlog_";
 
-/// Bursts of so many orders with more and more others pending: in the table, and a message each in the lane.
+/// Prefix of the measurements' names. The number of pending orders follows.
+pub(crate) const NAME_PREFIX: &str = "backlog_";
+
+/// Time until the backlog is due, which is long after the measurement.
+const BACKLOG_DUE_IN_S: f64 = 6.0 * 3600.0;
+
+/// Measures a burst of `orders` at each backlog size in `pending`. Every order of the backlog has a row and a message.
 pub(crate) async fn measure(servers: &Servers, orders: u32, pending: &[u32]) -> Result<Vec<Measurement>> {
-    let stage = Stage::set(servers).await;
+    let stage = Stage::new(servers).await;
     let mut measurements = Vec::new();
-    let (empty, _) = servers.broker_memory(&stage.world.vhost).await?;
+    let empty = servers.broker_memory(&stage.world.vhost).await?;
     let empty_disk = servers.broker_disk()?;
+
     let mut waiting = 0;
     for (level, &count) in pending.iter().enumerate() {
         let prefix = format!("w{level}-");
         if count > waiting {
-            let deadline = stage.after(6.0 * 3600.0).await?;
-            let more = Orders {
+            let deadline = stage.seconds_from_now(BACKLOG_DUE_IN_S).await?;
+            let backlog = Orders {
                 prefix: &prefix,
                 armed: false,
                 ..Orders::due_at(deadline, count - waiting)
             };
-            futures_util::future::try_join(stage.seed(more), limits::publish(&stage, more, "12h", false, 2)).await?;
+            let publishing = limits::publish(&stage, backlog, "12h", Expiry::LaneTtl, limits::CONNECTIONS);
+            futures_util::future::try_join(stage.seed(backlog), publishing).await?;
             waiting = count;
         }
+
         let mut run = Run::default();
         if waiting > 0 {
-            let (memory, node) = servers.broker_memory(&stage.world.vhost).await?;
+            let memory = servers.broker_memory(&stage.world.vhost).await?;
             let disk = servers.broker_disk()?;
-            run.more.insert(MEMORY, (memory - empty) / f64::from(waiting));
-            run.more
+            run.extra
+                .insert(MEMORY, (memory.queues - empty.queues) / f64::from(waiting));
+            run.extra
                 .insert("broker disk B/order", (disk - empty_disk) / f64::from(waiting));
-            run.more.insert("broker's node MB", node / 1e6);
+            run.extra.insert("broker's node MB", memory.node / 1e6);
         }
-        // Twice, so that the second time, which the deadline waits for, has little to do.
-        stage.settle_down().await?;
+
+        // Vacuum the backlog first, so that the second vacuum finishes before the deadline.
+        stage.vacuum_and_checkpoint().await?;
         let prefix = format!("b{level}-");
-        let deadline = stage.after(lead_s(orders) * 2.0).await?;
+        let deadline = stage.seconds_from_now(lead_s(orders) * 2.0).await?;
         stage
             .seed(Orders {
                 prefix: &prefix,
                 ..Orders::due_at(deadline, orders)
             })
             .await?;
-        stage.arm().await?;
-        stage.settle_down().await?;
-        let mut watched = stage.start(&["--only", "worker"], 1, "consuming").await?;
-        stage.warm_up(&mut watched).await?;
-        stage.is_before(deadline).await?;
-        let done = stage.settled(&watched, orders.into()).await?;
-        run.rate = Some(f64::from(orders) / (done - deadline).as_seconds_f64());
-        run.cpu = Some(stage.used(&watched)?);
+        stage.publish_timeouts().await;
+        stage.vacuum_and_checkpoint().await?;
+
+        let mut running = stage.start(&["--only", "worker"], 1, "consuming").await?;
+        stage.warm_up(&mut running).await?;
+        stage.ensure_before(deadline).await?;
+
+        let finished_at = stage.wait_for_settled(&running, orders.into()).await?;
+        run.rate = Some(f64::from(orders) / (finished_at - deadline).as_seconds_f64());
+        run.cpu = Some(stage.cpu_used(&running)?);
         run.lateness = Some(stage.lateness(&prefix).await?);
-        stage.stop(watched).await?;
+
+        stage.stop(running).await?;
         stage.world.execute("delete from outbox").await;
-        measurements.push(Measurement {
-            name: format!("{NAME}{count}"),
-            what: format!("backlog: {orders} due at one instant, {count} more pending"),
-            beside: "",
-            runs: vec![run],
-        });
+        let description = format!("backlog: {orders} due at one instant, {count} more pending");
+        measurements.push(Measurement::new(
+            format!("{NAME_PREFIX}{count}"),
+            description,
+            vec![run],
+        ));
     }
+
     stage.close(None).await?;
-    // A million messages take the broker a while to forget.
+    // The broker needs a while to delete a million messages.
     tokio::time::sleep(Duration::from_secs(2)).await;
     Ok(measurements)
 }
 
-/// What an order that waits costs the broker when 256 share a message.
+/// Measures the broker's memory per pending order when 256 orders share a message.
 pub(crate) async fn coalesced_memory(servers: &Servers, orders: u32) -> Result<Measurement> {
-    let stage = Stage::set(servers).await;
-    let (empty, _) = servers.broker_memory(&stage.world.vhost).await?;
-    let deadline = stage.after(6.0 * 3600.0).await?;
+    let stage = Stage::new(servers).await;
+    let empty = servers.broker_memory(&stage.world.vhost).await?;
+
+    let deadline = stage.seconds_from_now(BACKLOG_DUE_IN_S).await?;
     stage.seed(Orders::due_at(deadline, orders)).await?;
-    stage.arm().await?;
-    let (memory, _) = servers.broker_memory(&stage.world.vhost).await?;
+    stage.publish_timeouts().await;
+
+    let memory = servers.broker_memory(&stage.world.vhost).await?;
     let mut run = Run::default();
-    run.more.insert(MEMORY, (memory - empty) / f64::from(orders));
+    run.extra
+        .insert(MEMORY, (memory.queues - empty.queues) / f64::from(orders));
+
     stage.close(None).await?;
-    Ok(Measurement {
-        name: "coalesced_memory".to_owned(),
-        what: format!("{orders} orders wait, 256 a message"),
-        beside: "",
-        runs: vec![run],
-    })
+    let description = format!("{orders} orders wait, 256 per message");
+    Ok(Measurement::new("coalesced_memory", description, vec![run]))
 }

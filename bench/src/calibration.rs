@@ -1,4 +1,4 @@
-//! Whether the machine was quiet while something was measured. Virtual machines share their cores with others.
+//! Detects and repeats runs that were disturbed by other load, which is common on virtual machines.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -7,21 +7,20 @@ use anyhow::Result;
 
 use crate::results::Run;
 
-/// A fixed piece of work, and how long it takes on this machine when nothing disturbs it.
+/// The time that a fixed workload takes on this machine when it is undisturbed.
 pub(crate) struct Calibration {
     best: Duration,
 }
 
-/// Slower than this, the machine is not quiet.
+/// A run counts as disturbed if the fixed workload is slower than its best time by more than this factor.
 const SLOWDOWN_MAX: f64 = 1.15;
 
-/// If others had more than this share of our cores meanwhile, neither.
+/// A run also counts as disturbed if the hypervisor stole more than this share of the CPU time.
 const STOLEN_MAX: f64 = 0.03;
 
-/// How often a disturbed run is made at most.
-const TRIES: usize = 3;
+const ATTEMPTS_MAX: usize = 3;
 
-/// In [`Run::more`]: by how much the fixed work was slower than at best, before or after, whichever is worse.
+/// Key in [`Run::extra`]: the slowdown of the fixed workload before or after the run, whichever is worse.
 pub(crate) const SLOWDOWN: &str = "calibration %";
 
 impl Calibration {
@@ -30,46 +29,53 @@ impl Calibration {
         Self { best }
     }
 
-    /// Runs between two calibrations, once more if it was disturbed. After some tries the last one counts.
-    pub(crate) async fn quiet(&self, mut run: impl AsyncFnMut() -> Result<Run>) -> Result<Run> {
-        for try_number in 1.. {
-            let (before, stolen) = (self.slowdown().await, stolen_and_total());
+    /// Calibrates before and after `run`, and retries it if it was disturbed. The last attempt always counts.
+    pub(crate) async fn run_undisturbed(&self, mut run: impl AsyncFnMut() -> Result<Run>) -> Result<Run> {
+        for attempt in 1.. {
+            let slowdown_before = self.slowdown().await;
+            let ticks_before = CpuTicks::read();
             let mut measured = run().await?;
-            let stolen = stolen_share(stolen, stolen_and_total());
-            let slowdown = before.max(self.slowdown().await);
-            measured.more.insert(SLOWDOWN, (slowdown - 1.0) * 100.0);
-            if slowdown <= SLOWDOWN_MAX && stolen <= STOLEN_MAX || try_number == TRIES {
+
+            let stolen = CpuTicks::read().stolen_share_since(&ticks_before);
+            let slowdown = slowdown_before.max(self.slowdown().await);
+            measured.extra.insert(SLOWDOWN, (slowdown - 1.0) * 100.0);
+
+            let is_undisturbed = slowdown <= SLOWDOWN_MAX && stolen <= STOLEN_MAX;
+            if is_undisturbed || attempt == ATTEMPTS_MAX {
                 return Ok(measured);
             }
             eprintln!(
-                "        disturbed: the fixed work took {slowdown:.2} times as long as at best, {:.1} % of the cores were elsewhere; once more",
+                "        disturbed: calibration took {slowdown:.2} times its best, CPU steal was {:.1} %; retrying",
                 stolen * 100.0
             );
         }
-        unreachable!("the last try returns")
+
+        unreachable!("the last attempt returns")
     }
 
-    /// So many runs.
+    /// Collects the results of `runs` runs, retrying the disturbed ones.
     pub(crate) async fn repeat(&self, runs: usize, mut run: impl AsyncFnMut() -> Result<Run>) -> Result<Vec<Run>> {
-        let mut all = Vec::with_capacity(runs);
+        let mut results = Vec::with_capacity(runs);
         for _ in 0..runs {
-            all.push(self.quiet(&mut run).await?);
+            results.push(self.run_undisturbed(&mut run).await?);
         }
-        Ok(all)
+        Ok(results)
     }
 
     async fn slowdown(&self) -> f64 {
-        // What the servers still have to do after a run is not the machine's noise.
+        // Let the servers finish the work of the previous run, which is not noise.
         tokio::time::sleep(Duration::from_millis(500)).await;
+
         let now = (0..5).map(|_| fixed_work()).min().unwrap_or_default();
         now.as_secs_f64() / self.best.as_secs_f64()
     }
 }
 
-/// The same arithmetic on every core; how long the last of them takes.
+/// Runs a xorshift loop on every core, and returns the time until the slowest one finishes.
 fn fixed_work() -> Duration {
-    let begun = Instant::now();
+    let started = Instant::now();
     let cores = thread::available_parallelism().map_or(1, usize::from);
+
     thread::scope(|scope| {
         for seed in 1..=cores as u64 {
             scope.spawn(move || {
@@ -83,23 +89,41 @@ fn fixed_work() -> Duration {
             });
         }
     });
-    begun.elapsed()
+
+    started.elapsed()
 }
 
-/// From proc(5), `/proc/stat`: time that the hypervisor gave to others, and all time.
-fn stolen_and_total() -> (f64, f64) {
-    let stat = std::fs::read_to_string("/proc/stat").unwrap_or_default();
-    let fields: Vec<f64> = stat
-        .lines()
-        .next()
-        .unwrap_or_default()
-        .split_whitespace()
-        .filter_map(|word| word.parse().ok())
-        .collect();
-    (fields.get(7).copied().unwrap_or_default(), fields.iter().take(8).sum())
+/// CPU time of the whole machine since boot.
+struct CpuTicks {
+    /// Time that the hypervisor gave to other machines.
+    stolen: f64,
+    total: f64,
 }
 
-fn stolen_share(before: (f64, f64), after: (f64, f64)) -> f64 {
-    let total = after.1 - before.1;
-    if total > 0.0 { (after.0 - before.0) / total } else { 0.0 }
+impl CpuTicks {
+    /// Position of `steal` in `/proc/stat`. The fields after it are included in earlier ones; see proc(5).
+    const STEAL_FIELD: usize = 7;
+
+    fn read() -> Self {
+        let stat = std::fs::read_to_string("/proc/stat").unwrap_or_default();
+        let fields: Vec<f64> = stat
+            .lines()
+            .next()
+            .unwrap_or_default()
+            .split_whitespace()
+            .filter_map(|word| word.parse().ok())
+            .collect();
+
+        Self {
+            stolen: fields.get(Self::STEAL_FIELD).copied().unwrap_or_default(),
+            total: fields.iter().take(Self::STEAL_FIELD + 1).sum(),
+        }
+    }
+
+    fn stolen_share_since(&self, before: &Self) -> f64 {
+        let stolen = self.stolen - before.stolen;
+        let total = self.total - before.total;
+
+        if total > 0.0 { stolen / total } else { 0.0 }
+    }
 }

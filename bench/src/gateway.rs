@@ -1,4 +1,4 @@
-//! Orders whose payment gateway must be asked.
+//! Throughput when every close needs calls to a payment gateway.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,11 +16,12 @@ use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
 
 /// How long the simulator takes for a call.
-const CALL: Duration = Duration::from_millis(20);
-/// How many calls may be under way at a time.
+const CALL_LATENCY: Duration = Duration::from_millis(20);
+
+/// Maximum number of concurrent calls.
 const IN_FLIGHT: usize = 128;
 
-/// So many orders with an open trade, due at once; beside it, the same three calls for each trade and nothing else.
+/// Measures a burst of orders with open trades. The limit is the rate of the bare gateway calls.
 pub(crate) async fn measure(
     servers: &Servers,
     calibration: &Calibration,
@@ -28,30 +29,25 @@ pub(crate) async fn measure(
     runs: usize,
 ) -> Result<Measurement> {
     let run = async || {
-        let mut run = product(servers, orders).await?;
-        run.limit = Some(calls(orders).await?);
+        let mut run = run_overdue(servers, orders).await?;
+        run.limit = Some(bare_call_rate(orders).await?);
         Ok(run)
     };
-    let all = calibration.repeat(runs, run).await?;
-    Ok(Measurement {
-        name: "gateway".to_owned(),
-        what: format!(
-            "{orders} orders at a gateway that takes {} ms a call, {IN_FLIGHT} calls at a time",
-            CALL.as_millis()
-        ),
-        beside: "the calls alone",
-        runs: all,
-    })
+    let runs = calibration.repeat(runs, run).await?;
+
+    let description = format!(
+        "{orders} orders at a gateway that takes {} ms per call, {IN_FLIGHT} calls at a time",
+        CALL_LATENCY.as_millis()
+    );
+    Ok(Measurement::new("gateway", description, runs).compared_with("the calls alone"))
 }
 
-async fn product(servers: &Servers, orders: u32) -> Result<Run> {
-    let stage = Stage::set(servers).await;
+async fn run_overdue(servers: &Servers, orders: u32) -> Result<Run> {
+    let stage = Stage::new(servers).await;
     let simulator = simulator().await;
-    simulator.delay(CALL);
-    let due = Orders {
-        armed: true,
-        ..Orders::due_at(stage.after(-1.0).await?, orders)
-    };
+    simulator.delay(CALL_LATENCY);
+
+    let due = Orders::due_at(stage.seconds_from_now(-1.0).await?, orders);
     stage.seed(due).await?;
     stage
         .world
@@ -60,13 +56,15 @@ async fn product(servers: &Servers, orders: u32) -> Result<Run> {
     for number in 1..=orders {
         simulator.ledger().open(&due.id(number), 1999, "CNY");
     }
-    stage.settle_down().await?;
+    stage.vacuum_and_checkpoint().await?;
+
     let in_flight = IN_FLIGHT.to_string();
     let mut environment = wechat_environment(&simulator);
     environment.push(("OVERDUE_GATEWAY_CALLS_IN_FLIGHT_MAX", in_flight));
     environment.push(("OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX", "100000".to_owned()));
-    let begun = OffsetDateTime::now_utc();
-    let watched = stage
+
+    let started = OffsetDateTime::now_utc();
+    let running = stage
         .start_with(
             &["--report-every", "20ms", "--only", "relay,worker"],
             1,
@@ -74,40 +72,39 @@ async fn product(servers: &Servers, orders: u32) -> Result<Run> {
             &environment,
         )
         .await?;
-    stage
-        .until(
-            "all are closed",
-            "select count(*) from orders where status = 'pending'",
-            0,
-        )
-        .await;
-    let took = (OffsetDateTime::now_utc() - begun).as_seconds_f64();
-    let cpu = stage.used(&watched)?;
+    stage.wait_until_all_closed().await;
+
+    let elapsed_s = (OffsetDateTime::now_utc() - started).as_seconds_f64();
+    let cpu = stage.cpu_used(&running)?;
     let mut run = Run {
-        rate: Some(f64::from(orders) / took),
+        rate: Some(f64::from(orders) / elapsed_s),
         cpu: Some(cpu),
         ..Run::default()
     };
+
     let calls = simulator.statistics().calls;
     ensure!(calls >= 3 * u64::from(orders), "only {calls} calls");
-    run.more.insert("calls an order", calls as f64 / f64::from(orders));
-    stage.close(Some(watched)).await?;
+    run.extra.insert("calls an order", calls as f64 / f64::from(orders));
+
+    stage.close(Some(running)).await?;
     Ok(run)
 }
 
-/// Query, close, query, with a client that does nothing else.
-async fn calls(orders: u32) -> Result<f64> {
+/// Makes the three calls of a close (query, close, query) for each trade. Returns trades per second.
+async fn bare_call_rate(orders: u32) -> Result<f64> {
     let simulator = simulator().await;
-    simulator.delay(CALL);
+    simulator.delay(CALL_LATENCY);
     let due = Orders::due_at(OffsetDateTime::now_utc(), orders);
     for number in 1..=orders {
         simulator.ledger().open(&due.id(number), 1999, "CNY");
     }
+
     let client = Arc::new(wechat(&simulator));
-    let begun = Instant::now();
-    let asked = stream::iter(1..=orders)
+    let started = Instant::now();
+    let trades = stream::iter(1..=orders)
         .map(|number| {
-            let (client, trade) = (Arc::clone(&client), due.id(number));
+            let client = Arc::clone(&client);
+            let trade = due.id(number);
             async move {
                 client.query(&trade).await.ok().context("query")?;
                 client.close(&trade).await.ok().context("close")?;
@@ -116,6 +113,7 @@ async fn calls(orders: u32) -> Result<f64> {
             }
         })
         .buffer_unordered(IN_FLIGHT);
-    asked.for_each(async |_| {}).await;
-    Ok(f64::from(orders) / begun.elapsed().as_secs_f64())
+    trades.for_each(async |_| {}).await;
+
+    Ok(f64::from(orders) / started.elapsed().as_secs_f64())
 }

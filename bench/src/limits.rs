@@ -1,4 +1,5 @@
-//! What the servers can do at best: each beside which a figure of the product stands.
+//! Baselines for Overdue's results: the rates that the database and the broker reach with a client that does nothing
+//! but the bare operation.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -16,23 +17,24 @@ use sqlx::{Connection as _, PgConnection};
 use store::{Actor, CloseRequest, ItemReply};
 use time::OffsetDateTime;
 
-use crate::amqp::channel;
+use crate::amqp::{PERSISTENT, REPLY_SUCCESS, channel};
 use crate::stage::{Orders, Stage};
 
-/// As many connections as the product's default pipelines, and batches of the same size.
+/// The same number of connections (one per pipeline) and batch size as Overdue's defaults.
 pub(crate) const CONNECTIONS: usize = 2;
 pub(crate) const BATCH: u32 = 4096;
 
-/// Closes all orders by the product's own settle statement and nothing else; orders a second.
+/// Closes all orders with Overdue's settle statement. Returns orders per second.
 pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let next = AtomicU32::new(0);
     let store = stage.world.store();
     let actor = Actor::on_timeout("worker");
-    let begun = Instant::now();
+
+    let started = Instant::now();
     let connection = async || {
         while let Some(batch) = next_batch(&next, &orders) {
             let deadline = Deadline::at(orders.deadline);
-            let closing = |number| {
+            let request = |number| {
                 let id = OrderId::new(&orders.id(number))?;
                 Ok(CloseRequest {
                     id,
@@ -42,29 +44,32 @@ pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
                     recheck: None,
                 })
             };
-            let closings: Vec<CloseRequest> = batch.map(closing).collect::<Result<_, order::BadOrderId>>()?;
-            let replies = store.settle(&closings, &actor, None).await?.items;
+            let requests: Vec<CloseRequest> = batch.map(request).collect::<Result<_, order::BadOrderId>>()?;
+
+            let replies = store.settle(&requests, &actor, None).await?.items;
             let closed = replies
                 .values()
                 .filter(|item| matches!(item, ItemReply::Done(_)))
                 .count();
             ensure!(
-                closed == closings.len(),
+                closed == requests.len(),
                 "only {closed} of {} were closed",
-                closings.len()
+                requests.len()
             );
         }
         Ok(())
     };
+
     try_join_all((0..CONNECTIONS).map(|_| connection())).await?;
-    Ok(f64::from(orders.count) / begun.elapsed().as_secs_f64())
+    Ok(f64::from(orders.count) / started.elapsed().as_secs_f64())
 }
 
-/// Loads all orders by the product's own query and nothing else; orders a second.
+/// Loads all orders with Overdue's load query. Returns orders per second.
 pub(crate) async fn load(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let next = AtomicU32::new(0);
     let store = stage.world.store();
-    let begun = Instant::now();
+
+    let started = Instant::now();
     let connection = async || {
         while let Some(batch) = next_batch(&next, &orders) {
             let ids = batch
@@ -77,19 +82,27 @@ pub(crate) async fn load(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
         }
         Ok(())
     };
+
     try_join_all((0..CONNECTIONS).map(|_| connection())).await?;
-    Ok(f64::from(orders.count) / begun.elapsed().as_secs_f64())
+    Ok(f64::from(orders.count) / started.elapsed().as_secs_f64())
 }
 
+/// Claims the next batch of order numbers from a counter that the connections share.
 pub(crate) fn next_batch(next: &AtomicU32, orders: &Orders<'_>) -> Option<std::ops::RangeInclusive<u32>> {
-    let begin = next.fetch_add(BATCH, Ordering::Relaxed) + 1;
-    (begin <= orders.count).then(|| begin..=(begin + BATCH - 1).min(orders.count))
+    let first = next.fetch_add(BATCH, Ordering::Relaxed) + 1;
+    if first > orders.count {
+        return None;
+    }
+
+    let last = (first + BATCH - 1).min(orders.count);
+    Some(first..=last)
 }
 
-/// As most write it: a transaction for each order, with the same rows; orders a second.
+/// Closes all orders in the usual way, with one transaction per order. Returns orders per second.
 pub(crate) async fn one_by_one(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let next = AtomicU32::new(1);
-    let begun = Instant::now();
+
+    let started = Instant::now();
     let connection = async || {
         let mut connection = PgConnection::connect(&stage.world.database_url).await?;
         loop {
@@ -100,20 +113,23 @@ pub(crate) async fn one_by_one(stage: &Stage, orders: Orders<'_>) -> Result<f64>
             close_one(&mut connection, &orders.id(number)).await?;
         }
     };
+
     try_join_all((0..CONNECTIONS).map(|_| connection())).await?;
-    Ok(f64::from(orders.count) / begun.elapsed().as_secs_f64())
+    Ok(f64::from(orders.count) / started.elapsed().as_secs_f64())
 }
 
-/// Closes an order in a transaction of its own, if it is pending still.
+/// Closes an order if it is still pending, in one transaction that writes the same rows as Overdue.
 pub(crate) async fn close_one(connection: &mut PgConnection, id: &str) -> Result<()> {
     let mut transaction = connection.begin().await?;
     let status: String = sqlx::query_scalar("select status from orders where id = $1 for update")
         .bind(id)
         .fetch_one(&mut *transaction)
         .await?;
+
     if status == "pending" {
         let close = "update orders set status = 'closed', closed_at = clock_timestamp() where id = $1";
         sqlx::query(close).bind(id).execute(&mut *transaction).await?;
+
         let items: Vec<(String, i64)> =
             sqlx::query_as("select sku_id, quantity from order_items where order_id = $1 order by sku_id")
                 .bind(id)
@@ -127,32 +143,46 @@ pub(crate) async fn close_one(connection: &mut PgConnection, id: &str) -> Result
                 .execute(&mut *transaction)
                 .await?;
         }
-        let log = "insert into order_log (order_id, from_status, to_status, reason, actor) values ($1, 'pending', 'closed', 'payment timeout', 'loop')";
+
+        let log = "insert into order_log (order_id, from_status, to_status, reason, actor)
+                   values ($1, 'pending', 'closed', 'payment timeout', 'loop')";
         sqlx::query(log).bind(id).execute(&mut *transaction).await?;
-        let key = "insert into idempotency_keys (key, order_id, outcome) values ('loop:' || $1, $1, 'closed') on conflict do nothing";
+
+        let key = "insert into idempotency_keys (key, order_id, outcome)
+                   values ('loop:' || $1, $1, 'closed') on conflict do nothing";
         sqlx::query(key).bind(id).execute(&mut *transaction).await?;
-        let event = "insert into outbox (order_id, due_at, event, event_id, data) values ($1, now(), 'order.closed', 'loop:' || $1, json_build_object('order_id', $1))";
+
+        let event = "insert into outbox (order_id, due_at, event, event_id, data)
+                     values ($1, now(), 'order.closed', 'loop:' || $1, json_build_object('order_id', $1))";
         sqlx::query(event).bind(id).execute(&mut *transaction).await?;
     }
+
     transaction.commit().await?;
     Ok(())
 }
 
-/// How many messages may be on the way, not yet confirmed: as in the product.
+/// Maximum number of unconfirmed messages per connection, as in Overdue.
 const IN_FLIGHT_MAX: usize = 1024;
 
-/// Publishes bare order IDs into a lane, confirmed, a message each, over so many connections; messages a second. With a
-/// deadline, they come out at it.
+/// When a message leaves its lane.
+#[derive(PartialEq)]
+pub(crate) enum Expiry {
+    LaneTtl,
+    OrderDeadline,
+}
+
+/// Publishes one confirmed message per order to a lane, with the bare ID as its body. Returns messages per second.
 pub(crate) async fn publish(
     stage: &Stage,
     orders: Orders<'_>,
     lane: &str,
-    expiring: bool,
+    expiry: Expiry,
     connections: usize,
 ) -> Result<f64> {
     let next = AtomicU32::new(1);
-    let begun = Instant::now();
+    let started = Instant::now();
     let shards = stage.world.lanes.shards();
+
     let connection = async || {
         let (connection, channel) = channel(&stage.world.amqp_url).await?;
         let mut confirms = std::collections::VecDeque::new();
@@ -161,69 +191,78 @@ pub(crate) async fn publish(
             if number > orders.count {
                 break;
             }
-            if confirms.len() >= IN_FLIGHT_MAX {
-                confirmed(confirms.pop_front()).await?;
+
+            if confirms.len() >= IN_FLIGHT_MAX
+                && let Some(oldest) = confirms.pop_front()
+            {
+                ensure_confirmed(oldest).await?;
             }
-            let mut properties = BasicProperties::default().with_delivery_mode(2);
-            if expiring {
+
+            let mut properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
+            if expiry == Expiry::OrderDeadline {
                 let remaining = (orders.deadline - OffsetDateTime::now_utc())
                     .whole_milliseconds()
                     .max(0);
                 properties = properties.with_expiration((remaining + 1).to_string().into());
             }
+
             let body = orders.id(number);
             let key = format!("{lane}.payment{}", shards.of(&body));
             let options = BasicPublishOptions {
                 mandatory: true,
                 ..BasicPublishOptions::default()
             };
-            confirms.push_back(
-                channel
-                    .basic_publish(
-                        "overdue.delay".into(),
-                        key.as_str().into(),
-                        options,
-                        body.as_bytes(),
-                        properties,
-                    )
-                    .await?,
-            );
+            let confirm = channel
+                .basic_publish(
+                    "overdue.delay".into(),
+                    key.as_str().into(),
+                    options,
+                    body.as_bytes(),
+                    properties,
+                )
+                .await?;
+            confirms.push_back(confirm);
         }
+
         for confirm in confirms {
-            confirmed(Some(confirm)).await?;
+            ensure_confirmed(confirm).await?;
         }
-        connection.close(200, "".into()).await?;
+        connection.close(REPLY_SUCCESS, "".into()).await?;
         Ok::<_, anyhow::Error>(())
     };
+
     try_join_all((0..connections).map(|_| connection())).await?;
-    Ok(f64::from(orders.count) / begun.elapsed().as_secs_f64())
+    Ok(f64::from(orders.count) / started.elapsed().as_secs_f64())
 }
 
-async fn confirmed(confirm: Option<lapin::PublisherConfirm>) -> Result<()> {
-    if let Some(confirm) = confirm {
-        ensure!(
-            matches!(confirm.await?, Confirmation::Ack(None)),
-            "the broker did not take a message"
-        );
-    }
+async fn ensure_confirmed(confirm: lapin::PublisherConfirm) -> Result<()> {
+    ensure!(
+        matches!(confirm.await?, Confirmation::Ack(None)),
+        "the broker did not accept a message"
+    );
     Ok(())
 }
 
 /// Maximum time without a message. It is longer than the lane of 30 s in which messages wait first.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// Consumes this many messages, with as many connections and as much sent ahead as the product, acks in multiples, and does
-/// nothing with them; calls `each` for the body of each as it arrives. Fails if none arrives for [`SILENCE_MAX`].
+/// The same prefetch as Overdue's consumers.
+const PREFETCH: u16 = 4096;
+const MESSAGES_PER_ACK: u32 = 256;
+
+/// Consumes this many messages, and passes each body to `on_message`. Fails if none arrives for [`SILENCE_MAX`].
 pub(crate) async fn consume(
     stage: &Stage,
     queues: &[String],
     messages: u32,
-    each: impl Fn(&[u8]) + Send + Sync + 'static,
+    on_message: impl Fn(&[u8]) + Send + Sync + 'static,
 ) -> Result<()> {
-    let (each, taken) = (Arc::new(each), Arc::new(AtomicU32::new(0)));
+    let on_message = Arc::new(on_message);
+    let received = Arc::new(AtomicU32::new(0));
+
     let consumer = async |queue: String| {
         let (connection, channel) = channel(&stage.world.amqp_url).await?;
-        channel.basic_qos(4096, BasicQosOptions::default()).await?;
+        channel.basic_qos(PREFETCH, BasicQosOptions::default()).await?;
         let mut consumer = channel
             .basic_consume(
                 queue.into(),
@@ -232,14 +271,17 @@ pub(crate) async fn consume(
                 FieldTable::default(),
             )
             .await?;
+
         let mut unacked = 0;
-        let (mut counted, mut changed_at) = (0, Instant::now());
-        while taken.load(Ordering::Relaxed) < messages {
+        let mut counted = 0;
+        let mut changed_at = Instant::now();
+        while received.load(Ordering::Relaxed) < messages {
             // Another consumer may have received the last message.
             let Ok(delivery) = tokio::time::timeout(Duration::from_millis(200), consumer.next()).await else {
-                let now_taken = taken.load(Ordering::Relaxed);
-                if now_taken != counted {
-                    (counted, changed_at) = (now_taken, Instant::now());
+                let current = received.load(Ordering::Relaxed);
+                if current != counted {
+                    counted = current;
+                    changed_at = Instant::now();
                 }
                 ensure!(
                     changed_at.elapsed() < SILENCE_MAX,
@@ -247,26 +289,30 @@ pub(crate) async fn consume(
                 );
                 continue;
             };
+
             let Some(delivery) = delivery.transpose()? else { break };
-            each(&delivery.data);
+            on_message(&delivery.data);
+
             unacked += 1;
-            let all = taken.fetch_add(1, Ordering::Relaxed) + 1;
-            if unacked == 256 || all == messages {
+            let total = received.fetch_add(1, Ordering::Relaxed) + 1;
+            if unacked == MESSAGES_PER_ACK || total == messages {
                 channel
                     .basic_ack(delivery.delivery_tag, BasicAckOptions { multiple: true })
                     .await?;
                 unacked = 0;
             }
         }
-        connection.close(200, "".into()).await?;
+
+        connection.close(REPLY_SUCCESS, "".into()).await?;
         Ok::<_, anyhow::Error>(())
     };
+
     let consumers = queues.iter().cycle().take(CONNECTIONS.max(queues.len()));
     try_join_all(consumers.map(|queue| consumer(queue.clone()))).await?;
     Ok(())
 }
 
-/// A pool with room for whoever makes orders while others work.
+/// Returns a separate connection pool for a load generator.
 pub(crate) fn pool(url: &str) -> Result<sqlx::PgPool> {
     Ok(PgPoolOptions::new().max_connections(4).connect_lazy(url)?)
 }

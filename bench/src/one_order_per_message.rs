@@ -1,4 +1,4 @@
-//! One order a message, as services send them that publish themselves.
+//! Throughput with one order per message, as sent by services that publish their own timeouts.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -9,13 +9,12 @@ use order::{Shards, TimeoutKind};
 use time::OffsetDateTime;
 
 use crate::calibration::Calibration;
-use crate::limits;
+use crate::limits::{self, Expiry};
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
 
-/// So many orders due at one instant in as many messages; beside it, consuming as many messages through the same lane and
-/// doing nothing with them.
+/// Measures a burst with one message per order. The limit is a consumer that discards the same messages.
 pub(crate) async fn measure(
     servers: &Servers,
     calibration: &Calibration,
@@ -24,24 +23,22 @@ pub(crate) async fn measure(
     shards: u16,
 ) -> Result<Measurement> {
     let run = async || {
-        let mut run = product(servers, orders, shards).await?;
-        run.limit = Some(bare(servers, orders, shards).await?);
+        let mut run = run_overdue(servers, orders, shards).await?;
+        run.limit = Some(bare_consume_rate(servers, orders, shards).await?);
         Ok(run)
     };
-    let all = calibration.repeat(runs, run).await?;
-    Ok(Measurement {
-        name: if shards == 1 {
-            "single".to_owned()
-        } else {
-            format!("single_{shards}_shards")
-        },
-        what: format!("one order a message: {orders} orders due at one instant, {shards} shards"),
-        beside: "bare consume through the same lane",
-        runs: all,
-    })
+    let runs = calibration.repeat(runs, run).await?;
+
+    let name = if shards == 1 {
+        "single".to_owned()
+    } else {
+        format!("single_{shards}_shards")
+    };
+    let description = format!("one order per message: {orders} orders due at one instant, {shards} shards");
+    Ok(Measurement::new(name, description, runs).compared_with("bare consume through the same lane"))
 }
 
-/// The due queues of other publishers' messages, one for each shard.
+/// Returns the due queues for messages of foreign publishers, one per shard.
 fn queues(shards: Shards) -> Vec<String> {
     shards
         .iter()
@@ -49,63 +46,56 @@ fn queues(shards: Shards) -> Vec<String> {
         .collect()
 }
 
-/// How long publishing takes, reckoned generously.
+/// Returns a generous estimate of the seconds needed to publish this many messages.
 fn lead_s(orders: u32) -> f64 {
     3.0 + f64::from(orders) / 9_000.0
 }
 
-/// The lane that lasts longer than that.
+/// A lane whose TTL exceeds the lead time.
 const LANE: &str = "30s";
 
-async fn product(servers: &Servers, orders: u32, shards: u16) -> Result<Run> {
-    let stage = Stage::spread(servers, shards).await;
-    let deadline = stage.after(lead_s(orders) + 6.0).await?;
-    let due = Orders {
-        armed: false,
-        ..Orders::due_at(deadline, orders)
-    };
+async fn run_overdue(servers: &Servers, orders: u32, shards: u16) -> Result<Run> {
+    let stage = Stage::sharded(servers, shards).await;
+    let deadline = stage.seconds_from_now(lead_s(orders) + 6.0).await?;
+    let due = Orders::due_at(deadline, orders).unarmed();
     stage.seed(due).await?;
-    stage.settle_down().await?;
-    limits::publish(&stage, due, LANE, true, 2).await?;
-    let mut watched = stage.start(&["--only", "worker"], 1, "consuming").await?;
-    stage.warm_up(&mut watched).await?;
-    stage.is_before(deadline).await?;
-    let done = stage.settled(&watched, orders.into()).await?;
-    let cpu = stage.used(&watched)?;
-    let rate = f64::from(orders) / (done - deadline).as_seconds_f64();
+    stage.vacuum_and_checkpoint().await?;
+    limits::publish(&stage, due, LANE, Expiry::OrderDeadline, limits::CONNECTIONS).await?;
+
+    let mut running = stage.start(&["--only", "worker"], 1, "consuming").await?;
+    stage.warm_up(&mut running).await?;
+    stage.ensure_before(deadline).await?;
+
+    let finished_at = stage.wait_for_settled(&running, orders.into()).await?;
+    let cpu = stage.cpu_used(&running)?;
+    let rate = f64::from(orders) / (finished_at - deadline).as_seconds_f64();
     let run = Run {
         rate: Some(rate),
         cpu: Some(cpu),
         lateness: Some(stage.lateness("o").await?),
         ..Run::default()
     };
-    stage.close(Some(watched)).await?;
+
+    stage.close(Some(running)).await?;
     Ok(run)
 }
 
-async fn bare(servers: &Servers, orders: u32, shards: u16) -> Result<f64> {
-    let stage = Stage::spread(servers, shards).await;
-    let deadline = stage.after(lead_s(orders)).await?;
-    limits::publish(
-        &stage,
-        Orders {
-            armed: false,
-            ..Orders::due_at(deadline, orders)
-        },
-        LANE,
-        true,
-        2,
-    )
-    .await?;
-    stage.is_before(deadline).await?;
-    let last = Arc::new(AtomicI64::new(0));
-    let seen = Arc::clone(&last);
+async fn bare_consume_rate(servers: &Servers, orders: u32, shards: u16) -> Result<f64> {
+    let stage = Stage::sharded(servers, shards).await;
+    let deadline = stage.seconds_from_now(lead_s(orders)).await?;
+    let due = Orders::due_at(deadline, orders).unarmed();
+    limits::publish(&stage, due, LANE, Expiry::OrderDeadline, limits::CONNECTIONS).await?;
+    stage.ensure_before(deadline).await?;
+
+    let last_arrival_us = Arc::new(AtomicI64::new(0));
+    let arrival_us = Arc::clone(&last_arrival_us);
     let now_us = || (OffsetDateTime::now_utc().unix_timestamp_nanos() / 1000) as i64;
     limits::consume(&stage, &queues(stage.world.lanes.shards()), orders, move |_| {
-        seen.fetch_max(now_us(), Ordering::Relaxed);
+        arrival_us.fetch_max(now_us(), Ordering::Relaxed);
     })
     .await?;
-    let took_us = last.load(Ordering::Relaxed) - (deadline.unix_timestamp_nanos() / 1000) as i64;
+
+    let elapsed_us = last_arrival_us.load(Ordering::Relaxed) - (deadline.unix_timestamp_nanos() / 1000) as i64;
     stage.world.close().await;
-    Ok(f64::from(orders) / (took_us as f64 / 1e6))
+    Ok(f64::from(orders) / (elapsed_us as f64 / 1e6))
 }

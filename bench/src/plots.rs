@@ -1,4 +1,4 @@
-//! The same as pictures.
+//! Bar charts of the measured rates.
 
 use std::path::Path;
 
@@ -9,54 +9,63 @@ use crate::backlog;
 use crate::results::Measurement;
 
 const SIZE: (u32, u32) = (900, 480);
-const OURS: RGBColor = RGBColor(37, 99, 175);
-const LIMIT: RGBColor = RGBColor(190, 190, 190);
+const RATE_COLOR: RGBColor = RGBColor(37, 99, 175);
+const LIMIT_COLOR: RGBColor = RGBColor(190, 190, 190);
 
-/// Writes what there is to be seen.
+/// Writes an SVG file for each chart that has measurements.
 pub(crate) fn write(directory: &Path, measurements: &[Measurement]) -> Result<()> {
-    let rated: Vec<&Measurement> = measurements
+    // Names with an underscore are variants, and the rate of `steady` is an input rather than a result.
+    let headline: Vec<&Measurement> = measurements
         .iter()
         .filter(|measurement| {
             !measurement.rate().is_nan() && !measurement.name.contains('_') && measurement.name != "steady"
         })
         .collect();
-    bars(
+    write_chart(
         &directory.join("rates.svg"),
-        "orders a second (grey: the limit beside it)",
-        &rated,
+        "orders per second (grey: the limit)",
+        &headline,
     )?;
-    let scale: Vec<&Measurement> = measurements.iter().filter(|m| m.name.starts_with("scale_")).collect();
-    bars(
+
+    let scale: Vec<&Measurement> = measurements
+        .iter()
+        .filter(|measurement| measurement.name.starts_with("scale_"))
+        .collect();
+    write_chart(
         &directory.join("scale.svg"),
-        "orders a second, by workers and pipelines",
+        "orders per second, by workers and pipelines",
         &scale,
     )?;
+
     let backlog: Vec<&Measurement> = measurements
         .iter()
-        .filter(|m| m.name.starts_with(backlog::NAME))
+        .filter(|measurement| measurement.name.starts_with(backlog::NAME_PREFIX))
         .collect();
-    bars(
+    write_chart(
         &directory.join("backlog.svg"),
-        "orders a second, by orders pending besides",
+        "orders per second, by backlog size",
         &backlog,
     )
 }
 
-fn bars(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<()> {
+fn write_chart(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<()> {
     if measurements.is_empty() {
         return Ok(());
     }
+
     draw(path, title, measurements).map_err(|error| anyhow!("drawing {}: {error}", path.display()))
 }
 
 fn draw(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<(), Box<dyn std::error::Error>> {
     let highest = measurements
         .iter()
-        .flat_map(|m| [m.rate(), m.limit()])
+        .flat_map(|measurement| [measurement.rate(), measurement.limit()])
         .filter(|value| !value.is_nan())
         .fold(0.0, f64::max);
+
     let area = SVGBackend::new(path, SIZE).into_drawing_area();
     area.fill(&WHITE)?;
+
     let count = measurements.len() as f64;
     let mut chart = ChartBuilder::on(&area)
         .caption(title, ("sans-serif", 18))
@@ -70,26 +79,30 @@ fn draw(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<(), B
         .x_labels(0)
         .y_label_formatter(&|value| format!("{value:.0}"))
         .draw()?;
+
+    // Each measurement gets one unit of the x axis, in which the bar of its rate overlaps that of its limit.
     for (index, measurement) in measurements.iter().enumerate() {
         let left = index as f64;
         if !measurement.limit().is_nan() {
             chart.draw_series([Rectangle::new(
                 [(left + 0.1, 0.0), (left + 0.5, measurement.limit())],
-                LIMIT.filled(),
+                LIMIT_COLOR.filled(),
             )])?;
         }
         chart.draw_series([Rectangle::new(
             [(left + 0.3, 0.0), (left + 0.8, measurement.rate())],
-            OURS.filled(),
+            RATE_COLOR.filled(),
         )])?;
+
         let name = measurement
             .name
             .trim_start_matches("scale_")
-            .trim_start_matches(backlog::NAME)
+            .trim_start_matches(backlog::NAME_PREFIX)
             .to_owned();
         let style = ("sans-serif", 13).into_font();
         chart.draw_series([Text::new(name, (left + 0.1, highest * 1.07), style)])?;
     }
+
     area.present()?;
     Ok(())
 }

@@ -1,12 +1,12 @@
-//! What a look at an order costs, and what a cache would save and get wrong.
+//! CPU cost of looking up an order's status, and how much a cache would save at the price of stale results.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use futures_util::future::{join, try_join_all};
 use moka::sync::Cache;
+use parking_lot::Mutex;
 use reqwest::StatusCode;
 use reqwest::header::{ETAG, IF_NONE_MATCH};
 use serde_json::Value;
@@ -20,70 +20,86 @@ use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
 
-/// So many looks a second each, of so many clients.
+/// Number of clients, and lookups per second of each.
 const CLIENTS: u32 = 4;
 const PER_SECOND: u32 = 500;
 
-/// Four looks of five are at so many orders, the fifth at any.
-const HOT: u32 = 1_000;
+/// Four of five lookups go to this many orders, and the rest to any order.
+const HOT_ORDERS: u32 = 1_000;
 
-/// Of the hot orders, so many are paid a second meanwhile.
+/// Rate at which hot orders are paid, which makes their cached status stale.
 const PAID_PER_SECOND: u32 = 20;
 
-/// How long a cache keeps an order.
-const KEPT_FOR: Duration = Duration::from_secs(10);
+const CACHE_TTL: Duration = Duration::from_secs(10);
 
-/// In [`Run::more`]: of whoever answers, and of the database.
+/// Key in [`Run::extra`]: CPU time per lookup, of the database and the processes that serve the lookup.
 pub(crate) const CPU: &str = "CPU µs a look";
 const STALE: &str = "stale of 1,000 looks";
 const HITS: &str = "hits %";
 
+/// How a client looks up an order.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum Method {
     Sql,
     Get,
-    GetTagged,
+    ConditionalGet,
     Redis,
     InProcess,
-    /// No order at all: what HTTP alone costs.
-    Http,
+    /// No lookup at all, to measure the cost of HTTP alone.
+    HealthCheck,
 }
 
-const WAYS: [(Way, &str, &str); 6] = [
-    (Way::Sql, "sql", "SQL by key"),
-    (Way::Get, "get", "GET /orders/{id}, end to end"),
-    (
-        Way::GetTagged,
-        "get_tagged",
-        "the same with If-None-Match: 304 where nothing has changed",
-    ),
-    (Way::Redis, "redis", "a Redis read through, each order kept for 10 s"),
-    (
-        Way::InProcess,
-        "in_process",
-        "a cache in the process read through, each order kept for 10 s",
-    ),
-    (Way::Http, "http", "GET /healthz: what HTTP costs without any order"),
-];
+impl Method {
+    const ALL: [Self; 6] = [
+        Self::Sql,
+        Self::Get,
+        Self::ConditionalGet,
+        Self::Redis,
+        Self::InProcess,
+        Self::HealthCheck,
+    ];
 
-/// What the looks are made at.
-struct Library<'a> {
+    fn name_and_description(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Sql => ("sql", "SQL by key"),
+            Self::Get => ("get", "GET /orders/{id}, end to end"),
+            Self::ConditionalGet => (
+                "get_tagged",
+                "the same with If-None-Match: 304 where nothing has changed",
+            ),
+            Self::Redis => ("redis", "a read-through cache in Redis, TTL 10 s"),
+            Self::InProcess => ("in_process", "a read-through cache in the process, TTL 10 s"),
+            Self::HealthCheck => ("http", "GET /healthz: what HTTP costs without any order"),
+        }
+    }
+}
+
+/// The state that all clients of a run share.
+struct Workload<'a> {
     stage: &'a Stage,
     redis: &'a RedisServer,
     base: &'a str,
     cache: Cache<String, String>,
     orders: u32,
-    /// When which order's payment was committed.
+    /// Commit time of each payment, by order ID.
     paid: Mutex<HashMap<String, Instant>>,
 }
 
-/// One client's own.
+/// The parts of a response to `GET /orders/{id}` that a client uses.
+#[derive(Clone)]
+struct OrderResponse {
+    etag: Option<String>,
+    status: String,
+}
+
+/// The connections and counters of one client.
 struct Client {
     connection: PgConnection,
     redis: redis::aio::MultiplexedConnection,
     http: reqwest::Client,
-    tags: HashMap<String, (String, String)>,
-    chance: fastrand::Rng,
+    /// The latest response per order, for conditional requests.
+    responses: HashMap<String, OrderResponse>,
+    rng: fastrand::Rng,
     hits: u32,
     stale: u32,
 }
@@ -96,156 +112,161 @@ pub(crate) async fn measure(
     seconds: u32,
 ) -> Result<Vec<Measurement>> {
     let redis = RedisServer::start().await?;
-    let stage = Stage::set(servers).await;
+    let stage = Stage::new(servers).await;
     let deadline = OffsetDateTime::now_utc() + Duration::from_secs(24 * 3600);
-    stage
-        .seed(Orders {
-            armed: false,
-            ..Orders::due_at(deadline, orders)
-        })
-        .await?;
-    stage.settle_down().await?;
+    stage.seed(Orders::due_at(deadline, orders).unarmed()).await?;
+    stage.vacuum_and_checkpoint().await?;
+
     let api = stage
         .start_quietly(&["--only", "api", "--listen", "127.0.0.1:0"], "listening")
         .await?;
     let base = api.processes[0].http_base().await;
+
     let mut measurements = Vec::new();
-    for (way, name, what) in WAYS {
+    for method in Method::ALL {
         let run = async || {
-            redis.empty().await?;
-            // Payments of the run before are taken back.
+            redis.flush_all().await?;
+            // Undo the payments of the previous run.
             stage
                 .world
                 .execute("update orders set status = 'pending', paid_at = null where status = 'paid'")
                 .await;
-            let cache = Cache::builder().time_to_live(KEPT_FOR).max_capacity(100_000).build();
-            let (stage, redis, base) = (&stage, &redis, base.as_str());
-            let library = Library {
-                stage,
-                redis,
-                base,
+
+            let cache = Cache::builder().time_to_live(CACHE_TTL).max_capacity(100_000).build();
+            let workload = Workload {
+                stage: &stage,
+                redis: &redis,
+                base: &base,
                 cache,
                 orders,
                 paid: Mutex::default(),
             };
-            let ids = match way {
-                Way::Get | Way::GetTagged | Way::Http => vec![api.processes[0].id()],
-                Way::Sql | Way::InProcess => vec![std::process::id()],
-                Way::Redis => vec![std::process::id(), redis.id()],
+
+            let process_ids = match method {
+                Method::Get | Method::ConditionalGet | Method::HealthCheck => vec![api.processes[0].id()],
+                Method::Sql | Method::InProcess => vec![std::process::id()],
+                Method::Redis => vec![std::process::id(), redis.id()],
             };
-            library.run(way, seconds, &ids).await
+            workload.run(method, seconds, &process_ids).await
         };
         let runs = calibration.repeat(runs, run).await?;
-        measurements.push(Measurement {
-            name: format!("reads_{name}"),
-            what: what.to_owned(),
-            beside: "",
-            runs,
-        });
+
+        let (name, description) = method.name_and_description();
+        measurements.push(Measurement::new(format!("reads_{name}"), description, runs));
     }
+
     stage.stop(api).await?;
     stage.world.close().await;
     Ok(measurements)
 }
 
-impl Library<'_> {
-    async fn run(&self, way: Way, seconds: u32, ids: &[u32]) -> Result<Run> {
-        let before = self.stage.servers.cpu(ids)?;
-        let looking = try_join_all((0..CLIENTS).map(|seed| self.looks(way, seconds, seed.into())));
-        let (clients, paid) = join(looking, self.pays(seconds)).await;
-        let (clients, ()) = (clients?, paid?);
-        let used = self.stage.servers.cpu(ids)?.since(before);
-        let looks = f64::from(CLIENTS * PER_SECOND * seconds);
-        let sum = |of: fn(&Client) -> u32| f64::from(clients.iter().map(of).sum::<u32>());
+impl Workload<'_> {
+    async fn run(&self, method: Method, seconds: u32, process_ids: &[u32]) -> Result<Run> {
+        let before = self.stage.servers.cpu(process_ids)?;
+        let clients = try_join_all((0..CLIENTS).map(|seed| self.run_client(method, seconds, seed.into())));
+        let (clients, paid) = join(clients, self.pay_hot_orders(seconds)).await;
+        let clients = clients?;
+        paid?;
+        let used = self.stage.servers.cpu(process_ids)?.since(before);
+
+        let lookups = f64::from(CLIENTS * PER_SECOND * seconds);
+        let sum = |counter: fn(&Client) -> u32| f64::from(clients.iter().map(counter).sum::<u32>());
         let mut run = Run::default();
-        run.more.insert(CPU, (used.overdue + used.database) / looks * 1e6);
-        if way != Way::Http {
-            run.more.insert(STALE, sum(|client| client.stale) / looks * 1e3);
+        run.extra.insert(CPU, (used.overdue + used.database) / lookups * 1e6);
+        if method != Method::HealthCheck {
+            run.extra.insert(STALE, sum(|client| client.stale) / lookups * 1e3);
         }
-        if matches!(way, Way::GetTagged | Way::Redis | Way::InProcess) {
-            run.more.insert(HITS, sum(|client| client.hits) / looks * 100.0);
+        if matches!(method, Method::ConditionalGet | Method::Redis | Method::InProcess) {
+            run.extra.insert(HITS, sum(|client| client.hits) / lookups * 100.0);
         }
+
         Ok(run)
     }
 
-    async fn looks(&self, way: Way, seconds: u32, seed: u64) -> Result<Client> {
+    async fn run_client(&self, method: Method, seconds: u32, seed: u64) -> Result<Client> {
         let mut client = Client {
             connection: PgConnection::connect(&self.stage.world.database_url).await?,
             redis: self.redis.connection().await?,
             http: reqwest::Client::new(),
-            tags: HashMap::new(),
-            chance: fastrand::Rng::with_seed(seed),
+            responses: HashMap::new(),
+            rng: fastrand::Rng::with_seed(seed),
             hits: 0,
             stale: 0,
         };
-        let name = Orders::due_at(OffsetDateTime::UNIX_EPOCH, self.orders);
+
+        let orders = Orders::due_at(OffsetDateTime::UNIX_EPOCH, self.orders);
         paced(PER_SECOND, seconds, async |numbers| {
             for _ in numbers {
-                let among = if client.chance.u32(0..5) < 4 { HOT } else { self.orders };
-                let id = name.id(client.chance.u32(1..=among));
-                let begun = Instant::now();
-                let status = self.look(way, &mut client, &id).await?;
-                let paid = self
-                    .paid
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .get(&id)
-                    .copied();
-                client.stale += u32::from(status == "pending" && paid.is_some_and(|at| at < begun));
+                let highest = if client.rng.u32(0..5) < 4 {
+                    HOT_ORDERS
+                } else {
+                    self.orders
+                };
+                let id = orders.id(client.rng.u32(1..=highest));
+                let started = Instant::now();
+                let status = self.look_up(method, &mut client, &id).await?;
+
+                let was_paid = self.paid.lock().get(&id).is_some_and(|paid_at| *paid_at < started);
+                if was_paid && status == "pending" {
+                    client.stale += 1;
+                }
             }
             Ok(())
         })
         .await?;
+
         Ok(client)
     }
 
-    /// The status of an order.
-    async fn look(&self, way: Way, client: &mut Client, id: &str) -> Result<String> {
-        match way {
-            Way::Sql => sql(client, id).await,
-            Way::Get => Ok(self.get(client, id, None).await?.1),
-            Way::GetTagged => {
-                let known = client.tags.get(id).cloned();
-                let tag = known.as_ref().map(|(tag, _)| tag.as_str());
-                match (self.get(client, id, tag).await?, known) {
-                    ((None, _), Some((_, status))) => {
-                        client.hits += 1;
-                        Ok(status)
-                    }
-                    ((tag, status), _) => {
-                        client
-                            .tags
-                            .insert(id.to_owned(), (tag.context("an ETag")?, status.clone()));
-                        Ok(status)
-                    }
-                }
+    /// Returns the status of an order.
+    async fn look_up(&self, method: Method, client: &mut Client, id: &str) -> Result<String> {
+        match method {
+            Method::Sql => query_status(client, id).await,
+            Method::Get => {
+                let response = self.get(client, id, None).await?.context("unexpected 304")?;
+                Ok(response.status)
             }
-            Way::Redis => {
-                let known: Option<String> = redis::cmd("GET").arg(id).query_async(&mut client.redis).await?;
-                if let Some(status) = known {
+            Method::ConditionalGet => {
+                let cached = client.responses.get(id).cloned();
+                let etag = cached.as_ref().and_then(|cached| cached.etag.as_deref());
+                let Some(response) = self.get(client, id, etag).await? else {
+                    client.hits += 1;
+                    return Ok(cached.context("unexpected 304")?.status);
+                };
+
+                anyhow::ensure!(response.etag.is_some(), "the response has no ETag");
+                let status = response.status.clone();
+                client.responses.insert(id.to_owned(), response);
+                Ok(status)
+            }
+            Method::Redis => {
+                let cached: Option<String> = redis::cmd("GET").arg(id).query_async(&mut client.redis).await?;
+                if let Some(status) = cached {
                     client.hits += 1;
                     return Ok(status);
                 }
-                let status = sql(client, id).await?;
-                let (mut set, kept) = (redis::cmd("SET"), KEPT_FOR.as_secs());
-                set.arg(id)
+
+                let status = query_status(client, id).await?;
+                redis::cmd("SET")
+                    .arg(id)
                     .arg(&status)
                     .arg("EX")
-                    .arg(kept)
+                    .arg(CACHE_TTL.as_secs())
                     .query_async::<()>(&mut client.redis)
                     .await?;
                 Ok(status)
             }
-            Way::InProcess => {
+            Method::InProcess => {
                 if let Some(status) = self.cache.get(id) {
                     client.hits += 1;
                     return Ok(status);
                 }
-                let status = sql(client, id).await?;
+
+                let status = query_status(client, id).await?;
                 self.cache.insert(id.to_owned(), status.clone());
                 Ok(status)
             }
-            Way::Http => {
+            Method::HealthCheck => {
                 client
                     .http
                     .get(format!("{}/healthz", self.base))
@@ -258,35 +279,41 @@ impl Library<'_> {
         }
     }
 
-    /// Its ETag and status; neither, where the one that is known holds still.
-    async fn get(&self, client: &Client, id: &str, known: Option<&str>) -> Result<(Option<String>, String)> {
+    /// Requests an order from the API. Returns `None` if it still has the `cached` ETag.
+    async fn get(&self, client: &Client, id: &str, cached: Option<&str>) -> Result<Option<OrderResponse>> {
         let mut request = client.http.get(format!("{}/orders/{id}", self.base));
-        if let Some(tag) = known {
+        if let Some(tag) = cached {
             request = request.header(IF_NONE_MATCH, tag);
         }
-        let answer = request.send().await?.error_for_status()?;
-        if answer.status() == StatusCode::NOT_MODIFIED {
-            return Ok((None, String::new()));
+
+        let response = request.send().await?.error_for_status()?;
+        if response.status() == StatusCode::NOT_MODIFIED {
+            return Ok(None);
         }
-        let tag = answer
+
+        let etag = response
             .headers()
             .get(ETAG)
             .and_then(|tag| tag.to_str().ok())
             .map(str::to_owned);
-        let order: Value = answer.json().await?;
-        Ok((tag, order["status"].as_str().context("a status")?.to_owned()))
+        let order: Value = response.json().await?;
+        let status = order["status"].as_str().context("a status")?.to_owned();
+        Ok(Some(OrderResponse { etag, status }))
     }
 
-    /// Pays hot orders, and notes down when.
-    async fn pays(&self, seconds: u32) -> Result<()> {
+    /// Pays hot orders at a steady rate, and records the time of each payment.
+    async fn pay_hot_orders(&self, seconds: u32) -> Result<()> {
         let mut connection = PgConnection::connect(&self.stage.world.database_url).await?;
-        let name = Orders::due_at(OffsetDateTime::UNIX_EPOCH, self.orders);
+        let orders = Orders::due_at(OffsetDateTime::UNIX_EPOCH, self.orders);
+
         paced(PAID_PER_SECOND, seconds, async |numbers| {
             for number in numbers {
                 let pay = "update orders set status = 'paid', paid_at = clock_timestamp() where id = $1";
-                sqlx::query(pay).bind(name.id(number)).execute(&mut connection).await?;
-                let mut paid = self.paid.lock().unwrap_or_else(PoisonError::into_inner);
-                paid.insert(name.id(number), Instant::now());
+                sqlx::query(pay)
+                    .bind(orders.id(number))
+                    .execute(&mut connection)
+                    .await?;
+                self.paid.lock().insert(orders.id(number), Instant::now());
             }
             Ok(())
         })
@@ -294,8 +321,8 @@ impl Library<'_> {
     }
 }
 
-async fn sql(client: &mut Client, id: &str) -> Result<String> {
-    let look = "select status, amount_minor, currency, payment_deadline, paid_at, closed_at from orders where id = $1";
-    let row = sqlx::query(look).bind(id).fetch_one(&mut client.connection).await?;
+async fn query_status(client: &mut Client, id: &str) -> Result<String> {
+    let query = "select status, amount_minor, currency, payment_deadline, paid_at, closed_at from orders where id = $1";
+    let row = sqlx::query(query).bind(id).fetch_one(&mut client.connection).await?;
     Ok(sqlx::Row::try_get(&row, "status")?)
 }

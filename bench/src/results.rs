@@ -1,4 +1,4 @@
-//! What was measured: medians and spreads, ratios and goals.
+//! The results of the benchmark, their statistics, and their formatting as tables and JSON.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::servers::Cpu;
 
-/// From deadline to close.
+/// Percentiles of a delay, usually from an order's deadline to its close.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub(crate) struct Lateness {
     pub(crate) p50_ms: f64,
@@ -18,60 +18,77 @@ pub(crate) struct Lateness {
 }
 
 impl Lateness {
-    /// Of these times in milliseconds.
+    /// Computes the percentiles of samples in milliseconds. Without samples, they are NaN.
     pub(crate) fn of(mut late_ms: Vec<f64>) -> Self {
         late_ms.sort_unstable_by(f64::total_cmp);
-        let at = |share: f64| {
-            late_ms
-                .get((late_ms.len().saturating_sub(1) as f64 * share) as usize)
-                .copied()
+        let last_index = late_ms.len().saturating_sub(1);
+        let quantile = |share: f64| {
+            let index = (last_index as f64 * share) as usize;
+            late_ms.get(index).copied().unwrap_or(f64::NAN)
         };
-        let at = |share| at(share).unwrap_or(f64::NAN);
+
         Self {
-            p50_ms: at(0.5),
-            p99_ms: at(0.99),
-            max_ms: at(1.0),
+            p50_ms: quantile(0.5),
+            p99_ms: quantile(0.99),
+            max_ms: quantile(1.0),
         }
     }
 }
 
-/// One run.
+/// The results of one run. Each measurement fills in only those that apply to it.
 #[derive(Debug, Clone, Default, Serialize)]
 pub(crate) struct Run {
-    /// Orders a second.
+    /// Orders per second.
     pub(crate) rate: Option<f64>,
-    /// The same of what the servers can do at best, measured along with it.
+    /// The rate of the baseline, measured together with this run.
     pub(crate) limit: Option<f64>,
     pub(crate) lateness: Option<Lateness>,
     pub(crate) cpu: Option<Cpu>,
-    /// Whatever else: name with unit, and value.
-    pub(crate) more: BTreeMap<&'static str, f64>,
+    /// Further values, by a label that includes their unit.
+    #[serde(rename = "more")]
+    pub(crate) extra: BTreeMap<&'static str, f64>,
 }
 
-/// What was measured, in all its runs.
+/// All runs of one scenario.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Measurement {
     /// A short, stable name.
     pub(crate) name: String,
-    /// What it is, in words.
-    pub(crate) what: String,
-    /// What the limit is.
-    pub(crate) beside: &'static str,
+    #[serde(rename = "what")]
+    pub(crate) description: String,
+    /// Describes how [`Run::limit`] was measured. Empty if there is no limit.
+    #[serde(rename = "beside")]
+    pub(crate) baseline: &'static str,
     pub(crate) runs: Vec<Run>,
 }
 
-/// Something that is to be reached.
+/// A measured value and the bound that it should meet.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Goal {
-    pub(crate) what: String,
+    #[serde(rename = "what")]
+    pub(crate) description: String,
     pub(crate) value: f64,
-    /// `at least` or `at most`, and how much.
+    /// Exactly one of `at_least` and `at_most` is set.
     pub(crate) at_least: Option<f64>,
     pub(crate) at_most: Option<f64>,
     pub(crate) met: bool,
 }
 
 impl Measurement {
+    pub(crate) fn new(name: impl Into<String>, description: impl Into<String>, runs: Vec<Run>) -> Self {
+        Self {
+            name: name.into(),
+            description: description.into(),
+            baseline: "",
+            runs,
+        }
+    }
+
+    /// Sets the description of the baseline.
+    pub(crate) fn compared_with(self, baseline: &'static str) -> Self {
+        Self { baseline, ..self }
+    }
+
     pub(crate) fn rate(&self) -> f64 {
         self.median(|run| run.rate)
     }
@@ -80,83 +97,92 @@ impl Measurement {
         self.median(|run| run.limit)
     }
 
-    /// The median of the ratios of each run, since runs of the same moment share its noise.
+    /// Returns the median of each run's rate divided by its limit. Dividing per run cancels the noise that they share.
     pub(crate) fn ratio(&self) -> f64 {
         self.median(|run| Some(run.rate? / run.limit?))
     }
 
-    pub(crate) fn more(&self, name: &str) -> f64 {
-        self.median(|run| run.more.get(name).copied())
+    pub(crate) fn extra(&self, name: &str) -> f64 {
+        self.median(|run| run.extra.get(name).copied())
     }
 
-    pub(crate) fn median(&self, of: impl Fn(&Run) -> Option<f64>) -> f64 {
-        let sorted = self.sorted(of);
-        let (Some(low), Some(high)) = (
-            sorted.get(sorted.len().saturating_sub(1) / 2),
-            sorted.get(sorted.len() / 2),
-        ) else {
+    pub(crate) fn p50_ms(&self) -> f64 {
+        self.median(|run| Some(run.lateness?.p50_ms))
+    }
+
+    pub(crate) fn p99_ms(&self) -> f64 {
+        self.median(|run| Some(run.lateness?.p99_ms))
+    }
+
+    /// Returns the median over the runs that have the value, or NaN if none has it.
+    pub(crate) fn median(&self, value_of: impl Fn(&Run) -> Option<f64>) -> f64 {
+        let sorted = self.sorted(value_of);
+        if sorted.is_empty() {
             return f64::NAN;
-        };
-        f64::midpoint(*low, *high)
+        }
+
+        f64::midpoint(sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2])
     }
 
-    fn sorted(&self, of: impl Fn(&Run) -> Option<f64>) -> Vec<f64> {
-        let mut values: Vec<f64> = self.runs.iter().filter_map(of).collect();
+    fn sorted(&self, value_of: impl Fn(&Run) -> Option<f64>) -> Vec<f64> {
+        let mut values: Vec<f64> = self.runs.iter().filter_map(value_of).collect();
         values.sort_unstable_by(f64::total_cmp);
         values
     }
 
-    /// Median, and the lowest and highest where there was more than one run.
-    fn spread(&self, of: impl Fn(&Run) -> Option<f64>) -> String {
-        let sorted = self.sorted(&of);
+    /// Formats the median, followed by the range if there are several runs.
+    fn spread(&self, value_of: impl Fn(&Run) -> Option<f64>) -> String {
+        let sorted = self.sorted(&value_of);
         match sorted[..] {
             [] => String::new(),
-            [one] => grouped(one),
-            [low, .., high] => format!("{} ({} to {})", grouped(self.median(of)), grouped(low), grouped(high)),
+            [one] => with_commas(one),
+            [low, .., high] => format!(
+                "{} ({} to {})",
+                with_commas(self.median(value_of)),
+                with_commas(low),
+                with_commas(high)
+            ),
         }
     }
 
-    pub(crate) fn lateness(&self) -> String {
-        let of = |of: fn(&Lateness) -> f64| self.median(|run| run.lateness.as_ref().map(of));
-        let p50 = of(|lateness| lateness.p50_ms);
-        if p50.is_nan() {
+    fn lateness_text(&self) -> String {
+        if self.p50_ms().is_nan() {
             return String::new();
         }
-        let [p50, p99, max] = [p50, of(|lateness| lateness.p99_ms), of(|lateness| lateness.max_ms)].map(grouped);
-        format!("{p50} / {p99} / {max}")
+
+        let max_ms = self.median(|run| Some(run.lateness?.max_ms));
+        [self.p50_ms(), self.p99_ms(), max_ms].map(with_commas).join(" / ")
     }
 
-    fn cpu(&self) -> String {
-        let of = |of: fn(&Cpu) -> f64| self.median(|run| run.cpu.as_ref().map(of));
-        let overdue = of(|cpu| cpu.overdue);
+    fn cpu_text(&self) -> String {
+        let overdue = self.median(|run| Some(run.cpu?.overdue));
         if overdue.is_nan() {
             return String::new();
         }
-        format!(
-            "{overdue:.1} / {:.1} / {:.1}",
-            of(|cpu| cpu.broker),
-            of(|cpu| cpu.database)
-        )
+
+        let broker = self.median(|run| Some(run.cpu?.broker));
+        let database = self.median(|run| Some(run.cpu?.database));
+        format!("{overdue:.1} / {broker:.1} / {database:.1}")
     }
 
-    fn more_text(&self) -> String {
-        let mut text = String::new();
-        for name in self.runs.first().into_iter().flat_map(|run| run.more.keys()) {
-            let _ = write!(
-                text,
-                "{}{name}: {}",
-                if text.is_empty() { "" } else { ", " },
-                figure(self.more(name))
-            );
-        }
-        text
+    fn extra_text(&self) -> String {
+        let Some(first) = self.runs.first() else {
+            return String::new();
+        };
+
+        let values: Vec<String> = first
+            .extra
+            .keys()
+            .map(|name| format!("{name}: {}", format_number(self.extra(name))))
+            .collect();
+        values.join(", ")
     }
 }
 
 impl Goal {
-    pub(crate) fn at_least(bound: f64, what: &str, value: f64) -> Self {
+    pub(crate) fn at_least(bound: f64, description: &str, value: f64) -> Self {
         Self {
-            what: what.to_owned(),
+            description: description.to_owned(),
             value,
             at_least: Some(bound),
             at_most: None,
@@ -164,9 +190,9 @@ impl Goal {
         }
     }
 
-    pub(crate) fn at_most(bound: f64, what: &str, value: f64) -> Self {
+    pub(crate) fn at_most(bound: f64, description: &str, value: f64) -> Self {
         Self {
-            what: what.to_owned(),
+            description: description.to_owned(),
             value,
             at_least: None,
             at_most: Some(bound),
@@ -187,18 +213,25 @@ pub(crate) fn table(measurements: &[Measurement]) -> String {
         "CPU s overdue/broker/db",
         "besides",
     ]);
+
     for measurement in measurements {
         let ratio = measurement.ratio();
         table.add_row([
-            Cell::new(&measurement.what),
+            Cell::new(&measurement.description),
             Cell::new(measurement.spread(|run| run.rate)).set_alignment(CellAlignment::Right),
             Cell::new(measurement.spread(|run| run.limit)).set_alignment(CellAlignment::Right),
-            Cell::new(if ratio.is_nan() { String::new() } else { figure(ratio) }).set_alignment(CellAlignment::Right),
-            Cell::new(measurement.lateness()),
-            Cell::new(measurement.cpu()),
-            Cell::new(measurement.more_text()),
+            Cell::new(if ratio.is_nan() {
+                String::new()
+            } else {
+                format_number(ratio)
+            })
+            .set_alignment(CellAlignment::Right),
+            Cell::new(measurement.lateness_text()),
+            Cell::new(measurement.cpu_text()),
+            Cell::new(measurement.extra_text()),
         ]);
     }
+
     table.to_string()
 }
 
@@ -206,19 +239,21 @@ pub(crate) fn goals_table(goals: &[Goal]) -> String {
     let mut table = Table::new();
     table.load_preset(presets::ASCII_MARKDOWN);
     table.set_header(["goal", "bound", "measured", "met"]);
+
     for goal in goals {
         let bound = match (goal.at_least, goal.at_most) {
-            (Some(bound), _) => format!("at least {}", figure(bound)),
-            (_, Some(bound)) => format!("at most {}", figure(bound)),
+            (Some(bound), _) => format!("at least {}", format_number(bound)),
+            (_, Some(bound)) => format!("at most {}", format_number(bound)),
             _ => String::new(),
         };
         table.add_row([
-            goal.what.clone(),
+            goal.description.clone(),
             bound,
-            figure(goal.value),
+            format_number(goal.value),
             if goal.met { "yes" } else { "no" }.to_owned(),
         ]);
     }
+
     table.to_string()
 }
 
@@ -226,10 +261,10 @@ pub(crate) fn json(machine: &Value, measurements: &[Measurement], goals: &[Goal]
     json!({ "machine": machine, "measurements": measurements, "goals": goals })
 }
 
-/// Three digits that say something.
-fn figure(value: f64) -> String {
+/// Formats a number with fewer decimals the larger it is: `1.23`, `12.3`, `1,234`.
+fn format_number(value: f64) -> String {
     if value.abs() >= 100.0 {
-        grouped(value)
+        with_commas(value)
     } else if value.abs() >= 10.0 {
         format!("{value:.1}")
     } else {
@@ -237,8 +272,8 @@ fn figure(value: f64) -> String {
     }
 }
 
-/// `12,345`.
-fn grouped(value: f64) -> String {
+/// Rounds to an integer with thousands separators: `12,345`.
+fn with_commas(value: f64) -> String {
     let digits = format!("{:.0}", value.abs());
     let mut text = String::new();
     for (index, digit) in digits.chars().enumerate() {
@@ -247,22 +282,24 @@ fn grouped(value: f64) -> String {
         }
         text.push(digit);
     }
+
     if value <= -0.5 { format!("-{text}") } else { text }
 }
 
-/// One measurement in a line, while the others are still under way.
+/// Formats a measurement as one line of progress output.
 pub(crate) fn line(measurement: &Measurement) -> String {
-    let mut line = measurement.what.clone();
+    let mut line = measurement.description.clone();
     let mut add = |name: &str, text: String| {
         if !text.is_empty() {
             let _ = write!(line, "; {name}{text}");
         }
     };
+
     add("orders/s ", measurement.spread(|run| run.rate));
     add("limit ", measurement.spread(|run| run.limit));
-    add("late ms ", measurement.lateness());
-    add("CPU s ", measurement.cpu());
-    add("", measurement.more_text());
+    add("late ms ", measurement.lateness_text());
+    add("CPU s ", measurement.cpu_text());
+    add("", measurement.extra_text());
     line
 }
 
@@ -275,8 +312,10 @@ pub(crate) fn machine_line(machine: &Value) -> String {
     let redis = machine["redis"]
         .as_str()
         .map_or(String::new(), |version| format!(", Redis {version}"));
+
     format!(
-        "{} x {}, {} of memory, Linux {}; RabbitMQ {} on Erlang {}, PostgreSQL {}{redis}; commit {}. Servers, program and bench share the machine.",
+        "{} x {}, {} of memory, Linux {}; RabbitMQ {} on Erlang {}, PostgreSQL {}{redis}; commit {}. \
+         Servers, program and bench share the machine.",
         text("cores"),
         text("cpu"),
         text("memory"),
@@ -288,8 +327,7 @@ pub(crate) fn machine_line(machine: &Value) -> String {
     )
 }
 
-/// To where results belong.
-#[expect(clippy::print_stdout, reason = "this is what the program is for")]
+#[expect(clippy::print_stdout, reason = "the results are the output of the benchmark")]
 pub(crate) fn print(text: &str) {
     println!("{text}");
 }

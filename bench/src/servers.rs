@@ -1,4 +1,4 @@
-//! What the servers use of the machine: they run on it, as processes that `/proc` tells about.
+//! Measures the CPU, memory and disk usage of the local PostgreSQL and RabbitMQ, mostly through `/proc`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,13 +11,21 @@ use serde::Serialize;
 use serde_json::Value;
 use tests::management;
 
-/// The private servers of `scripts/local`, found by their directory.
+/// The servers that `scripts/local` has started, identified by their data directory.
 #[derive(Clone)]
 pub(crate) struct Servers {
     directory: PathBuf,
 }
 
-/// CPU seconds since the start of each.
+/// Memory of the broker, in bytes.
+pub(crate) struct BrokerMemory {
+    /// Used by the queues of one virtual host.
+    pub(crate) queues: f64,
+    /// Resident size of the whole node.
+    pub(crate) node: f64,
+}
+
+/// CPU time in seconds, by component.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
 pub(crate) struct Cpu {
     pub(crate) overdue: f64,
@@ -39,7 +47,7 @@ impl Cpu {
     }
 }
 
-/// In `/proc/*/stat`, times count in these (`getconf CLK_TCK` is 100 on Linux).
+/// The unit of times in `/proc/*/stat`. `getconf CLK_TCK` is 100 on Linux.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 impl Servers {
@@ -52,41 +60,45 @@ impl Servers {
 
     /// Returns the IDs of the servers' processes.
     pub(crate) fn processes(&self) -> Result<Vec<u32>> {
-        let postmaster: u32 = first_line(&self.directory.join("postgres/data/postmaster.pid"))?;
-        let broker: u32 = first_line(&self.directory.join("rabbitmq/pid"))?;
+        let postmaster: u32 = read_pid(&self.directory.join("postgres/data/postmaster.pid"))?;
+        let broker: u32 = read_pid(&self.directory.join("rabbitmq/pid"))?;
+
         let is_server = |id, stat: &Stat| id == postmaster || stat.parent == postmaster || id == broker;
-        Ok(running()?
+        Ok(all_processes()?
             .filter(|(id, stat)| is_server(*id, stat))
             .map(|(id, _)| id)
             .collect())
     }
 
-    /// CPU time of the servers and of these processes of the program.
+    /// Returns the cumulative CPU time of the servers, and of the Overdue processes with these IDs.
     pub(crate) fn cpu(&self, overdue: &[u32]) -> Result<Cpu> {
-        let postmaster: u32 = first_line(&self.directory.join("postgres/data/postmaster.pid"))?;
-        let broker: u32 = first_line(&self.directory.join("rabbitmq/pid"))?;
+        let postmaster: u32 = read_pid(&self.directory.join("postgres/data/postmaster.pid"))?;
+        let broker: u32 = read_pid(&self.directory.join("rabbitmq/pid"))?;
+
         let mut cpu = Cpu::default();
-        for (id, stat) in running()? {
+        for (id, stat) in all_processes()? {
             if id == postmaster {
-                // Connections that have ended are among its children's.
-                cpu.database += stat.own + stat.ended_children;
+                // The time of closed connections is accounted to the postmaster's exited children.
+                cpu.database += stat.cpu_s + stat.exited_children_cpu_s;
             } else if stat.parent == postmaster {
-                cpu.database += stat.own;
+                cpu.database += stat.cpu_s;
             } else if id == broker {
-                cpu.broker += stat.own;
+                cpu.broker += stat.cpu_s;
             } else if overdue.contains(&id) {
-                cpu.overdue += stat.own;
+                cpu.overdue += stat.cpu_s;
             }
         }
+
         Ok(cpu)
     }
 
-    /// Bytes that the broker keeps on disk.
+    /// Returns the size of the broker's data directory in bytes.
     pub(crate) fn broker_disk(&self) -> Result<f64> {
         let output = Command::new("du")
             .args(["-sb"])
             .arg(self.directory.join("rabbitmq/data"))
             .output()?;
+
         let text = String::from_utf8_lossy(&output.stdout);
         text.split_whitespace()
             .next()
@@ -94,18 +106,18 @@ impl Servers {
             .context("du prints a number")
     }
 
-    /// Bytes of memory of the broker: what the queues of a virtual host hold, and the whole node.
-    pub(crate) async fn broker_memory(&self, vhost: &str) -> Result<(f64, f64)> {
-        // Garbage of the processes is none of what waits.
-        let collected = Command::new("scripts/local")
+    pub(crate) async fn broker_memory(&self, vhost: &str) -> Result<BrokerMemory> {
+        // Collect garbage first, so that only live data is counted.
+        let output = Command::new("scripts/local")
             .args(["rabbitmqctl", "force_gc"])
             .output()?;
         anyhow::ensure!(
-            collected.status.success(),
+            output.status.success(),
             "rabbitmqctl force_gc: {}",
-            String::from_utf8_lossy(&collected.stderr)
+            String::from_utf8_lossy(&output.stderr)
         );
-        // The figures of queues are gathered every five seconds.
+
+        // The broker updates its queue statistics every five seconds.
         tokio::time::sleep(Duration::from_secs(7)).await;
         let queues = management(Method::GET, &["queues", vhost], None).await;
         let queues: f64 = queues
@@ -114,35 +126,46 @@ impl Servers {
             .flatten()
             .filter_map(|queue| queue["memory"].as_f64())
             .sum();
+
         let nodes = management(Method::GET, &["nodes"], None).await;
         let node = nodes[0]["name"].as_str().context("a node")?.to_owned();
         let memory = management(Method::GET, &["nodes", &node, "memory"], None).await;
-        Ok((queues, memory["memory"]["total"]["rss"].as_f64().context("rss")?))
-    }
-
-    /// Which machine and servers this is.
-    pub(crate) async fn describe(&self, database: &str) -> Value {
-        let overview = management(Method::GET, &["overview"], None).await;
-        let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
-        let field = |text: &str, name: &str| {
-            let line = text.lines().find(|line| line.starts_with(name)).unwrap_or_default();
-            line.split_once(':')
-                .map(|(_, value)| value.trim().to_owned())
-                .unwrap_or_default()
-        };
-        let commit = Command::new("git").args(["describe", "--always", "--dirty"]).output();
-        serde_json::json!({
-            "cpu": field(&read("/proc/cpuinfo"), "model name"),
-            "cores": std::thread::available_parallelism().map_or(0, usize::from),
-            "memory": field(&read("/proc/meminfo"), "MemTotal"),
-            "kernel": read("/proc/sys/kernel/osrelease").trim(),
-            "rabbitmq": overview["rabbitmq_version"],
-            "erlang": overview["erlang_version"],
-            "postgresql": database,
-            "redis": redis_version(),
-            "commit": commit.map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned()).unwrap_or_default(),
+        Ok(BrokerMemory {
+            queues,
+            node: memory["memory"]["total"]["rss"].as_f64().context("rss")?,
         })
     }
+
+    /// Describes the hardware, the server versions and the commit, for the header of the results.
+    pub(crate) async fn describe(&self, postgres_version: &str) -> Value {
+        let overview = management(Method::GET, &["overview"], None).await;
+        let kernel = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
+        let commit = Command::new("git")
+            .args(["describe", "--always", "--dirty"])
+            .output()
+            .map(|output| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+            .unwrap_or_default();
+
+        serde_json::json!({
+            "cpu": proc_field("/proc/cpuinfo", "model name").unwrap_or_default(),
+            "cores": std::thread::available_parallelism().map_or(0, usize::from),
+            "memory": proc_field("/proc/meminfo", "MemTotal").unwrap_or_default(),
+            "kernel": kernel.trim(),
+            "rabbitmq": overview["rabbitmq_version"],
+            "erlang": overview["erlang_version"],
+            "postgresql": postgres_version,
+            "redis": redis_version(),
+            "commit": commit,
+        })
+    }
+}
+
+/// Returns a value from a file of `name: value` lines.
+fn proc_field(path: &str, name: &str) -> Option<String> {
+    let text = fs::read_to_string(path).ok()?;
+    let (_, value) = text.lines().find(|line| line.starts_with(name))?.split_once(':')?;
+
+    Some(value.trim().to_owned())
 }
 
 /// Returns the version of Redis, if it is installed.
@@ -155,24 +178,31 @@ fn redis_version() -> Option<String> {
 }
 
 /// Returns all processes of the machine.
-fn running() -> Result<impl Iterator<Item = (u32, Stat)>> {
+fn all_processes() -> Result<impl Iterator<Item = (u32, Stat)>> {
     let ids = fs::read_dir("/proc")?
         .flatten()
         .filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    Ok(ids.filter_map(|id| Some((id, Stat::of(id)?))))
+    Ok(ids.filter_map(|id| Some((id, Stat::read(id)?))))
 }
 
 struct Stat {
     parent: u32,
-    own: f64,
-    ended_children: f64,
+    cpu_s: f64,
+    exited_children_cpu_s: f64,
 }
 
 impl Stat {
-    /// See proc(5); `None`: the process is gone.
-    fn of(id: u32) -> Option<Self> {
+    // Positions in `/proc/<id>/stat`, counted from the field after the process name. See proc(5).
+    const PPID: usize = 1;
+    const UTIME: usize = 11;
+    const STIME: usize = 12;
+    const CUTIME: usize = 13;
+    const CSTIME: usize = 14;
+
+    /// Returns `None` if the process has exited.
+    fn read(id: u32) -> Option<Self> {
         let text = fs::read_to_string(format!("/proc/{id}/stat")).ok()?;
-        // The name in parentheses may contain blanks.
+        // The name in parentheses may contain spaces.
         let fields: Vec<&str> = text.rsplit_once(')')?.1.split_whitespace().collect();
         let seconds = |index: usize| {
             fields
@@ -181,18 +211,19 @@ impl Stat {
                 .ok()
                 .map(|ticks| ticks / TICKS_PER_SECOND)
         };
+
         Some(Self {
-            parent: fields.get(1)?.parse().ok()?,
-            own: seconds(11)? + seconds(12)?,
-            ended_children: seconds(13)? + seconds(14)?,
+            parent: fields.get(Self::PPID)?.parse().ok()?,
+            cpu_s: seconds(Self::UTIME)? + seconds(Self::STIME)?,
+            exited_children_cpu_s: seconds(Self::CUTIME)? + seconds(Self::CSTIME)?,
         })
     }
 }
 
-fn first_line<T: std::str::FromStr>(path: &Path) -> Result<T> {
+fn read_pid(path: &Path) -> Result<u32> {
     let text = fs::read_to_string(path).with_context(|| format!("{} cannot be read", path.display()))?;
     text.lines()
         .next()
         .and_then(|line| line.trim().parse().ok())
-        .with_context(|| format!("{} holds no number", path.display()))
+        .with_context(|| format!("{} contains no process ID", path.display()))
 }

@@ -1,12 +1,9 @@
-//! Timers: many that fall due at one instant, and some that come all the time.
-
-use std::time::Duration;
+//! Throughput and lateness of timers.
 
 use anyhow::Result;
-use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
-use crate::bursts::lead_s;
+use crate::bursts::with_enough_lead;
 use crate::calibration::Calibration;
 use crate::flows::paced;
 use crate::limits;
@@ -14,56 +11,49 @@ use crate::results::{Lateness, Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
 
-/// So many due at one instant. Beside it stands nothing: the burst of orders does, in the goals.
+const ARMED: &str = "select count(*) from timers where state = 'armed'";
+
+/// Measures timers that are all due at the same instant. The goals compare the rate with that of a burst of orders.
 pub(crate) async fn burst(
     servers: &Servers,
     calibration: &Calibration,
     timers: u32,
     runs: usize,
 ) -> Result<Measurement> {
-    let run = async || {
-        for lead in [1.0, 1.5, 2.5] {
-            if let Some(run) = burst_after(servers, timers, lead * lead_s(timers)).await? {
-                return Ok(run);
-            }
-            eprintln!("        the machine was not ready by the deadline; once more, with a later one");
-        }
-        anyhow::bail!("the machine is too slow for {timers} timers")
-    };
+    let run = async || with_enough_lead(timers, async |lead_s| burst_after(servers, timers, lead_s).await).await;
     let runs = calibration.repeat(runs, run).await?;
-    let what = format!("timers: {timers} due at one instant");
-    Ok(Measurement {
-        name: "timers".to_owned(),
-        what,
-        beside: "",
-        runs,
-    })
+
+    let description = format!("timers: {timers} due at one instant");
+    Ok(Measurement::new("timers", description, runs))
 }
 
+/// Runs a burst that is due in `lead_s` seconds. Returns `None` if the setup takes longer than that.
 async fn burst_after(servers: &Servers, timers: u32, lead_s: f64) -> Result<Option<Run>> {
-    let stage = Stage::set(servers).await;
-    let deadline = stage.after(lead_s).await?;
+    let stage = Stage::new(servers).await;
+    let deadline = stage.seconds_from_now(lead_s).await?;
+
     let at = deadline.format(&Rfc3339)?;
     let arm = format!(
         "insert into timers (kind, subject, due_at, data)
          select 'flash', 't' || lpad(g::text, 7, '0'), '{at}', '{{\"seat\":7}}' from generate_series(1, {timers}) g"
     );
     stage.world.execute(&arm).await;
-    stage.arm().await?;
+    stage.publish_timeouts().await;
     stage.world.execute("analyze timers").await;
-    stage.settle_down().await?;
-    let watched = stage.start(&["--only", "worker"], 1, "consuming").await?;
-    if stage.is_before(deadline).await.is_err() {
-        stage.stop(watched).await?;
+    stage.vacuum_and_checkpoint().await?;
+
+    let running = stage.start(&["--only", "worker"], 1, "consuming").await?;
+    if stage.ensure_before(deadline).await.is_err() {
+        stage.stop(running).await?;
         stage.world.close().await;
         return Ok(None);
     }
-    tokio::time::sleep(Duration::try_from(deadline - stage.after(0.0).await?).unwrap_or_default()).await;
-    stage.until("all have fired", ARMED, 0).await;
-    let last: OffsetDateTime = sqlx::query_scalar("select max(fired_at) from timers")
-        .fetch_one(&stage.world.pool)
-        .await?;
-    let cpu = stage.used(&watched)?;
+
+    stage.sleep_until(deadline).await?;
+    stage.wait_for_count("all timers have fired", ARMED, 0).await;
+
+    let last = stage.query_time("select max(fired_at) from timers").await?;
+    let cpu = stage.cpu_used(&running)?;
     let rate = f64::from(timers) / (last - deadline).as_seconds_f64();
     let run = Run {
         rate: Some(rate),
@@ -71,11 +61,12 @@ async fn burst_after(servers: &Servers, timers: u32, lead_s: f64) -> Result<Opti
         lateness: Some(lateness(&stage).await?),
         ..Run::default()
     };
-    stage.close(Some(watched)).await?;
+
+    stage.close(Some(running)).await?;
     Ok(Some(run))
 }
 
-/// Due whenever, as the odd deadlines of orders.
+/// Measures the lateness of a steady flow of timers with random due times.
 pub(crate) async fn odd(
     servers: &Servers,
     calibration: &Calibration,
@@ -84,9 +75,10 @@ pub(crate) async fn odd(
     runs: usize,
 ) -> Result<Measurement> {
     let run = async || {
-        let stage = Stage::set(servers).await;
-        let watched = stage.start_quietly(&["--only", "relay,worker"], "consuming").await?;
+        let stage = Stage::new(servers).await;
+        let running = stage.start_quietly(&["--only", "relay,worker"], "consuming").await?;
         let pool = limits::pool(&stage.world.database_url)?;
+
         let arm = "select overdue_arm('odd', 't' || g, clock_timestamp() + (3 + 27 * random()) * interval '1 second')
                    from generate_series($1, $2) g";
         paced(per_second, seconds, async |numbers| {
@@ -98,40 +90,30 @@ pub(crate) async fn odd(
             Ok(())
         })
         .await?;
-        let last: OffsetDateTime = sqlx::query_scalar("select max(due_at) from timers")
-            .fetch_one(&stage.world.pool)
-            .await?;
-        tokio::time::sleep(Duration::try_from(last - stage.after(0.0).await?).unwrap_or_default()).await;
-        stage.until("all have fired", ARMED, 0).await;
+
+        let last = stage.query_time("select max(due_at) from timers").await?;
+        stage.sleep_until(last).await?;
+        stage.wait_for_count("all timers have fired", ARMED, 0).await;
+
         let run = Run {
             lateness: Some(lateness(&stage).await?),
-            cpu: Some(stage.used(&watched)?),
+            cpu: Some(stage.cpu_used(&running)?),
             ..Run::default()
         };
+
         pool.close().await;
-        stage.close(Some(watched)).await?;
+        stage.close(Some(running)).await?;
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
-    let what = format!("timers: {per_second}/s for {seconds} s, due uniformly after 3 to 30 s");
-    Ok(Measurement {
-        name: "timers_odd".to_owned(),
-        what,
-        beside: "",
-        runs,
-    })
+
+    let description = format!("timers: {per_second}/s for {seconds} s, due uniformly after 3 to 30 s");
+    Ok(Measurement::new("timers_odd", description, runs))
 }
 
-const ARMED: &str = "select count(*) from timers where state = 'armed'";
-
-/// From the moment at which a timer was due to its firing.
+/// Returns how long after their due time the timers fired.
 async fn lateness(stage: &Stage) -> Result<Lateness> {
-    let query = "select percentile_cont(0.5) within group (order by ms), percentile_cont(0.99) within group (order by ms), max(ms)
-         from (select (extract(epoch from fired_at - due_at) * 1000)::float8 as ms from timers where state = 'fired') x";
-    let (p50, p99, max) = sqlx::query_as(query).fetch_one(&stage.world.pool).await?;
-    Ok(Lateness {
-        p50_ms: p50,
-        p99_ms: p99,
-        max_ms: max,
-    })
+    stage
+        .percentiles("select fired_at - due_at from timers where state = 'fired'")
+        .await
 }

@@ -1,30 +1,31 @@
-//! Webhooks: how many deliveries a second, how long one takes, and what a dead endpoint costs the others.
+//! Throughput and latency of webhook deliveries, and the effect of an unreachable endpoint on the others.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use futures_util::future::try_join_all;
 use lapin::{BasicProperties, Channel};
+use parking_lot::Mutex;
 use serde_json::json;
 use tests::{Receiver, Reply, wait_for_zero};
 use time::OffsetDateTime;
 
-use crate::amqp::channel;
+use crate::amqp::{PERSISTENT, channel};
 use crate::calibration::Calibration;
 use crate::flows::paced;
 use crate::results::{Lateness, Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
 
-/// Nothing listens there.
-const DEAD: &str = "http://127.0.0.1:1/hooks";
+/// A local port on which nothing listens.
+const UNREACHABLE_URL: &str = "http://127.0.0.1:1/hooks";
 
 /// How many events are published before their confirms are awaited.
-const AT_A_TIME: u32 = 2_000;
+const PUBLISH_BATCH: u32 = 2_000;
 
-/// Events that wait, all for one endpoint; beside a dead endpoint for which `dead` more wait.
+/// Measures how fast a backlog of `events` is delivered, while `dead` more are queued for an unreachable endpoint.
 pub(crate) async fn backlog(
     servers: &Servers,
     calibration: &Calibration,
@@ -33,42 +34,43 @@ pub(crate) async fn backlog(
     runs: usize,
 ) -> Result<Measurement> {
     let run = async || {
-        let (stage, receiver) = (Stage::set(servers).await, Receiver::start().await);
-        let arrivals = Arrivals::of(&receiver);
+        let stage = Stage::new(servers).await;
+        let receiver = Receiver::start().await;
+        let arrivals = Arrivals::record(&receiver);
         let file = Endpoints::declare(&stage, &receiver).await?;
+
         publish(&stage, "payment.late", 0..dead).await?;
         publish(&stage, "order.closed", 0..events).await?;
-        stage.broker_idles().await?;
-        let watched = stage
+        stage.wait_until_broker_idle().await?;
+
+        let running = stage
             .start_quietly(&["--only", "webhooks", "--webhooks", file.path()], "running")
             .await?;
-        arrivals.reach(events).await;
-        let cpu = stage.used(&watched)?;
+        arrivals.wait_for(events).await;
+
+        let cpu = stage.cpu_used(&running)?;
         let run = Run {
             rate: Some(arrivals.rate()),
             cpu: Some(cpu),
             ..Run::default()
         };
-        stage.close(Some(watched)).await?;
+
+        stage.close(Some(running)).await?;
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
-    let (name, what) = match dead {
+
+    let (name, description) = match dead {
         0 => ("webhooks", format!("webhooks: {events} events wait for one endpoint")),
         dead => (
             "webhooks_dead",
             format!("the same, {dead} more wait for an endpoint that is dead"),
         ),
     };
-    Ok(Measurement {
-        name: name.to_owned(),
-        what,
-        beside: "",
-        runs,
-    })
+    Ok(Measurement::new(name, description, runs))
 }
 
-/// Events that come all the time: from publishing to the endpoint.
+/// Measures the latency from publishing to delivery, at a steady rate of events.
 pub(crate) async fn steady(
     servers: &Servers,
     calibration: &Calibration,
@@ -77,12 +79,14 @@ pub(crate) async fn steady(
     runs: usize,
 ) -> Result<Measurement> {
     let run = async || {
-        let (stage, receiver) = (Stage::set(servers).await, Receiver::start().await);
-        let arrivals = Arrivals::of(&receiver);
+        let stage = Stage::new(servers).await;
+        let receiver = Receiver::start().await;
+        let arrivals = Arrivals::record(&receiver);
         let file = Endpoints::declare(&stage, &receiver).await?;
-        let watched = stage
+        let running = stage
             .start_quietly(&["--only", "webhooks", "--webhooks", file.path()], "running")
             .await?;
+
         let (_connection, channel) = channel(&stage.world.amqp_url).await?;
         paced(per_second, seconds, async |numbers| {
             for number in numbers {
@@ -91,30 +95,29 @@ pub(crate) async fn steady(
             Ok(())
         })
         .await?;
-        arrivals.reach(per_second * seconds).await;
-        let cpu = stage.used(&watched)?;
+        arrivals.wait_for(per_second * seconds).await;
+
+        let cpu = stage.cpu_used(&running)?;
         let run = Run {
             lateness: Some(arrivals.lateness()),
             cpu: Some(cpu),
             ..Run::default()
         };
-        stage.close(Some(watched)).await?;
+
+        stage.close(Some(running)).await?;
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
-    let what = format!("webhooks: {per_second} events/s for {seconds} s, from publishing to the endpoint");
-    Ok(Measurement {
-        name: "webhooks_steady".to_owned(),
-        what,
-        beside: "",
-        runs,
-    })
+
+    let description = format!("webhooks: {per_second} events/s for {seconds} s, from publishing to the endpoint");
+    Ok(Measurement::new("webhooks_steady", description, runs))
 }
 
-/// The file of a live endpoint and of a dead one; deleted in the end.
+/// A temporary `--webhooks` file. A working endpoint gets `order.*` events, and an unreachable one gets `payment.*`.
 struct Endpoints(PathBuf);
 
 impl Endpoints {
+    /// Writes the file and declares the queues of its endpoints.
     async fn declare(stage: &Stage, receiver: &Receiver) -> Result<Self> {
         let endpoint = |name: &str, url: &str, types: &str| {
             format!(
@@ -122,17 +125,15 @@ impl Endpoints {
                  keys = [\"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"]\n"
             )
         };
-        let text = endpoint("shop", &receiver.url(), "order.*") + &endpoint("dead", DEAD, "payment.*");
+        let text = endpoint("shop", &receiver.url(), "order.*") + &endpoint("dead", UNREACHABLE_URL, "payment.*");
         let file = Self(std::env::temp_dir().join(format!("overdue-{}-endpoints.toml", stage.world.vhost)));
         std::fs::write(&file.0, text)?;
-        let declared = stage
+
+        let output = stage
             .world
             .run_cli(&["topology", "declare", "--webhooks", file.path()])
             .await;
-        ensure!(
-            declared.status.success(),
-            "declaring the endpoints' queues: {declared:?}"
-        );
+        ensure!(output.status.success(), "declaring the endpoints' queues: {output:?}");
         Ok(file)
     }
 
@@ -147,46 +148,56 @@ impl Drop for Endpoints {
     }
 }
 
-/// When deliveries arrived, and how long after their publishing in milliseconds.
-struct Arrivals(Arc<Mutex<Vec<(Instant, f64)>>>);
+#[derive(Clone, Copy)]
+struct Arrival {
+    at: Instant,
+    /// Time since the event was published.
+    latency_ms: f64,
+}
+
+struct Arrivals(Arc<Mutex<Vec<Arrival>>>);
 
 impl Arrivals {
-    /// Of all that this receiver is sent from now on.
-    fn of(receiver: &Receiver) -> Self {
+    /// Records all further deliveries to this receiver.
+    fn record(receiver: &Receiver) -> Self {
         let arrivals = Arc::new(Mutex::new(Vec::new()));
         let shared = Arc::clone(&arrivals);
+
         receiver.respond_with(move |received| {
             let sent_ns = received.event()["data"]["sent_ns"].as_i64().unwrap_or(0);
-            let late_ms = (now_ns() - sent_ns) as f64 / 1e6;
-            shared
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .push((Instant::now(), late_ms));
+            let latency_ms = (now_ns() - sent_ns) as f64 / 1e6;
+            shared.lock().push(Arrival {
+                at: Instant::now(),
+                latency_ms,
+            });
             Reply::status(204)
         });
+
         Self(arrivals)
     }
 
-    fn get(&self) -> Vec<(Instant, f64)> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    fn snapshot(&self) -> Vec<Arrival> {
+        self.0.lock().clone()
     }
 
-    async fn reach(&self, events: u32) {
-        let waiting = async || u64::from(events).saturating_sub(self.get().len() as u64);
+    async fn wait_for(&self, events: u32) {
+        let waiting = async || u64::from(events).saturating_sub(self.snapshot().len() as u64);
         wait_for_zero(&format!("{events} events are delivered"), waiting).await;
     }
 
-    /// Deliveries a second, from the first to the last.
+    /// Returns the deliveries per second between the first and the last one.
     fn rate(&self) -> f64 {
-        let arrivals = self.get();
-        let (Some((first, _)), Some((last, _))) = (arrivals.first(), arrivals.last()) else {
+        let arrivals = self.snapshot();
+        let (Some(first), Some(last)) = (arrivals.first(), arrivals.last()) else {
             return f64::NAN;
         };
-        (arrivals.len() - 1) as f64 / (*last - *first).max(Duration::from_nanos(1)).as_secs_f64()
+
+        let elapsed = (last.at - first.at).max(Duration::from_nanos(1));
+        (arrivals.len() - 1) as f64 / elapsed.as_secs_f64()
     }
 
     fn lateness(&self) -> Lateness {
-        Lateness::of(self.get().into_iter().map(|(_, late_ms)| late_ms).collect())
+        Lateness::of(self.snapshot().iter().map(|arrival| arrival.latency_ms).collect())
     }
 }
 
@@ -194,12 +205,13 @@ fn now_ns() -> i64 {
     i64::try_from(OffsetDateTime::now_utc().unix_timestamp_nanos()).unwrap_or(i64::MAX)
 }
 
-/// Publishes events as the relay does, many at a time.
+/// Publishes events in confirmed batches, as the relay does.
 async fn publish(stage: &Stage, kind: &str, numbers: std::ops::Range<u32>) -> Result<()> {
     let (_connection, channel) = channel(&stage.world.amqp_url).await?;
-    for first in numbers.clone().step_by(AT_A_TIME as usize) {
-        let some = first..numbers.end.min(first + AT_A_TIME);
-        try_join_all(some.map(|number| publish_one(&channel, kind, number))).await?;
+
+    for first in numbers.clone().step_by(PUBLISH_BATCH as usize) {
+        let batch = first..numbers.end.min(first + PUBLISH_BATCH);
+        try_join_all(batch.map(|number| publish_one(&channel, kind, number))).await?;
     }
     Ok(())
 }
@@ -208,11 +220,21 @@ async fn publish_one(channel: &Channel, kind: &str, number: u32) -> Result<()> {
     let id = format!("evt_{kind}_{number}").replace('.', "_");
     let data = json!({ "sent_ns": now_ns() });
     let event = json!({ "specversion": "1.0", "id": id, "type": kind, "source": "/overdue", "data": data });
+
     let properties = BasicProperties::default()
         .with_content_type("application/cloudevents+json".into())
-        .with_delivery_mode(2);
-    let (exchange, body) = ("overdue.events".into(), event.to_string());
-    let confirm = channel.basic_publish(exchange, kind.into(), Default::default(), body.as_bytes(), properties);
-    confirm.await?.await?;
+        .with_delivery_mode(PERSISTENT);
+    let body = event.to_string();
+
+    let confirm = channel
+        .basic_publish(
+            "overdue.events".into(),
+            kind.into(),
+            Default::default(),
+            body.as_bytes(),
+            properties,
+        )
+        .await?;
+    confirm.await?;
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! How a shop tells a scheduler of an order that it has created.
+//! The shop's side of each scheduler: how it schedules the timeout of a new order.
 
 use std::time::Duration;
 
@@ -13,29 +13,31 @@ use tokio::net::TcpStream;
 use crate::alternatives::plain;
 use crate::alternatives::redis_server::RedisServer;
 use crate::alternatives::scheduler::{Kind, SORTED_SET, now_ms};
-use crate::amqp::channel;
+use crate::amqp::{PERSISTENT, channel};
 use crate::stage::Stage;
 
 /// An order and its deadline in Unix milliseconds.
 pub(crate) type Armed = (String, i64);
 
-/// A client of the shop's.
+/// The shop's connection to a scheduler.
 pub(crate) enum Client {
-    /// Overdue: rows of the outbox, committed.
+    /// Overdue: commits rows to the outbox.
     Outbox(PgConnection),
-    /// The order itself is all that there is.
+    /// The table scan needs nothing but the order itself.
     Nothing,
-    /// Messages, confirmed.
+    /// The TTL queue: publishes confirmed messages.
     Queue {
         channel: Channel,
         _connection: Box<Connection>,
     },
+    /// Redis: adds members to the sorted set.
     SortedSet(MultiplexedConnection),
+    /// The in-memory queue: sends one line per order, and reads one back.
     Socket(BufReader<TcpStream>),
 }
 
 impl Client {
-    /// Of a scheduler that runs; `None` is Overdue. `port` is where it listens, if it does.
+    /// Connects to a scheduler, or to Overdue if `kind` is `None`. Only the in-memory queue has a `port`.
     pub(crate) async fn connect(
         kind: Option<Kind>,
         stage: &Stage,
@@ -43,6 +45,7 @@ impl Client {
         port: Option<u16>,
     ) -> Result<Self> {
         let world = &stage.world;
+
         Ok(match kind {
             None => Self::Outbox(PgConnection::connect(&world.database_url).await?),
             Some(Kind::Scan) => Self::Nothing,
@@ -56,7 +59,7 @@ impl Client {
             }
             Some(Kind::Redis) => Self::SortedSet(redis.connection().await?),
             Some(Kind::Memory | Kind::MemoryRefilled) => {
-                let port = port.context("it does not run")?;
+                let port = port.context("the scheduler is not running")?;
                 let socket = TcpStream::connect(("127.0.0.1", port)).await?;
                 socket.set_nodelay(true)?;
                 Self::Socket(BufReader::new(socket))
@@ -64,7 +67,7 @@ impl Client {
         })
     }
 
-    /// Returns when the scheduler has all of them.
+    /// Schedules the timeouts, and returns when the scheduler has acknowledged all of them.
     pub(crate) async fn arm(&mut self, orders: &[Armed]) -> Result<()> {
         match self {
             Self::Nothing => {}
@@ -73,6 +76,7 @@ impl Client {
                     .iter()
                     .map(|(id, at_ms)| (id.as_str(), *at_ms as f64 / 1e3))
                     .unzip();
+
                 let insert = "insert into outbox (order_id, due_at)
                               select id, to_timestamp(due) from unnest($1::text[], $2::float8[]) as armed (id, due)";
                 sqlx::query(insert).bind(ids).bind(due).execute(connection).await?;
@@ -82,23 +86,22 @@ impl Client {
                 for (id, at_ms) in orders {
                     let wait = Duration::from_millis(u64::try_from(at_ms - now_ms()).unwrap_or(0));
                     let properties = BasicProperties::default()
-                        .with_delivery_mode(2)
+                        .with_delivery_mode(PERSISTENT)
                         .with_expiration(wait.as_millis().to_string().into());
                     let options = BasicPublishOptions {
                         mandatory: true,
                         ..BasicPublishOptions::default()
                     };
-                    let queue = plain::WAIT.into();
-                    confirms.push(
-                        channel
-                            .basic_publish("".into(), queue, options, id.as_bytes(), properties)
-                            .await?,
-                    );
+                    let confirm = channel
+                        .basic_publish("".into(), plain::WAIT.into(), options, id.as_bytes(), properties)
+                        .await?;
+                    confirms.push(confirm);
                 }
+
                 for confirm in confirms {
                     ensure!(
                         matches!(confirm.await?, Confirmation::Ack(None)),
-                        "a message was not taken"
+                        "the broker did not accept a message"
                     );
                 }
             }
@@ -113,13 +116,18 @@ impl Client {
             Self::Socket(socket) => {
                 let lines: String = orders.iter().map(|(id, at_ms)| format!("{at_ms} {id}\n")).collect();
                 socket.write_all(lines.as_bytes()).await?;
-                let mut answer = String::new();
+
+                let mut response = String::new();
                 for _ in orders {
-                    answer.clear();
-                    ensure!(socket.read_line(&mut answer).await? > 0, "it has hung up");
+                    response.clear();
+                    ensure!(
+                        socket.read_line(&mut response).await? > 0,
+                        "the scheduler closed the connection"
+                    );
                 }
             }
         }
+
         Ok(())
     }
 }

@@ -1,4 +1,6 @@
-//! What each scheduler is put through.
+//! The scenarios that every scheduler runs: arming, a burst, steady flows, a crash and downtime.
+//!
+//! Throughout this module, a `kind` of `None` means Overdue itself.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,39 +14,41 @@ use time::OffsetDateTime;
 
 use crate::alternatives::arming::{Armed, Client};
 use crate::alternatives::redis_server::RedisServer;
-use crate::alternatives::scheduler::Kind;
-use crate::flows::{creating, paced};
+use crate::alternatives::scheduler::{Kind, LISTENING_ON, READY};
+use crate::flows::{create_orders_sql, paced};
 use crate::results::{Lateness, Run};
 use crate::servers::{Cpu, Servers};
-use crate::stage::{Orders, Stage, Watched};
+use crate::stage::{Orders, Running, Stage};
 
-/// A scheduler with a database and a virtual host of its own.
+/// One scheduler in one scenario, with a fresh database and virtual host.
 pub(crate) struct Contest<'a> {
-    /// `None`: Overdue itself.
     kind: Option<Kind>,
     stage: Stage,
     redis: &'a RedisServer,
-    running: Option<Watched>,
+    running: Option<Running>,
 }
 
-/// How much of everything.
+/// Sizes of the scenarios.
 #[derive(Clone, Copy)]
 pub(crate) struct Amounts {
+    /// Orders in the burst.
     pub(crate) burst: u32,
+    /// Orders in the burst during which the scheduler is killed.
     pub(crate) killed: u32,
+    /// Duration of each flow.
     pub(crate) seconds: u32,
 }
 
 const PER_SECOND: u32 = 300;
 
-/// Clients that arm one order after the other.
+/// Concurrent clients in the arming scenario.
 const CLIENTS: usize = 32;
-const ARMING_FOR: Duration = Duration::from_secs(2);
+const ARMING_DURATION: Duration = Duration::from_secs(2);
 
-/// When nothing has been closed for so long, what is left stays left.
-const QUIET: Duration = Duration::from_secs(3);
+/// If no order closes for this long, the remaining orders count as lost.
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// One in so many orders is paid while the others are closed.
+/// During the burst, every nth order gets a concurrent payment.
 const PAID_ONE_IN: u32 = 20;
 
 const PENDING: &str = "select count(*) from orders where status = 'pending'";
@@ -54,28 +58,31 @@ const WRONG_STOCK: &str = "
     where reserved <> (select coalesce(sum(quantity), 0) from order_items t join orders o on o.id = t.order_id
                        where t.sku_id = i.sku_id and o.status = 'pending')";
 
-/// As a shop books a payment. Stock in the order of the SKUs, as everybody locks it.
+/// Pays an order as a shop would. It locks stock in SKU order, like all other transactions, to avoid deadlocks.
 const PAY: &str = "
-    with paid as (update orders set status = 'paid', paid_at = clock_timestamp() where id = $1 and status = 'pending' returning id),
+    with paid as (
+             update orders set status = 'paid', paid_at = clock_timestamp()
+             where id = $1 and status = 'pending' returning id),
          stock as materialized (
-             select i.sku_id, t.quantity from inventory i join order_items t on t.sku_id = i.sku_id join paid on paid.id = t.order_id
+             select i.sku_id, t.quantity
+             from inventory i join order_items t on t.sku_id = i.sku_id join paid on paid.id = t.order_id
              order by i.sku_id for no key update of i),
          sold as (update inventory i set reserved = reserved - stock.quantity from stock where stock.sku_id = i.sku_id)
     select id from paid";
 
 impl<'a> Contest<'a> {
-    async fn set(kind: Option<Kind>, servers: &Servers, redis: &'a RedisServer) -> Result<Self> {
-        redis.empty().await?;
+    async fn new(kind: Option<Kind>, servers: &Servers, redis: &'a RedisServer) -> Result<Self> {
+        redis.flush_all().await?;
         Ok(Self {
             kind,
-            stage: Stage::set(servers).await,
+            stage: Stage::new(servers).await,
             redis,
             running: None,
         })
     }
 
     async fn start(&mut self) -> Result<()> {
-        let watched = match self.kind {
+        let running = match self.kind {
             None => {
                 self.stage
                     .start_quietly(&["--only", "relay,worker"], "consuming")
@@ -84,48 +91,53 @@ impl<'a> Contest<'a> {
             Some(kind) => {
                 let world = &self.stage.world;
                 let mut command = tokio::process::Command::new(std::env::current_exe()?);
-                let kind = kind.to_possible_value().context("each has a name")?;
+                let kind = kind.to_possible_value().context("the scheduler has no name")?;
                 command.args(["alternative", kind.get_name(), "--database-url", &world.database_url]);
                 command.args(["--amqp-url", &world.amqp_url, "--redis-url", &self.redis.url]);
-                self.stage.watch(vec![world.start_command(command)], "ing").await?
+                self.stage
+                    .wait_until_ready(vec![world.start_command(command)], READY)
+                    .await?
             }
         };
-        self.running = Some(watched);
+
+        self.running = Some(running);
         Ok(())
     }
 
-    /// As a crash does.
+    /// Kills the scheduler to simulate a crash.
     async fn kill(&mut self) {
-        for process in self.running.take().into_iter().flat_map(|watched| watched.processes) {
+        for process in self.running.take().into_iter().flat_map(|running| running.processes) {
             process.kill().await;
         }
     }
 
-    /// Where it listens, for those that do.
+    /// Returns the port of a running in-memory scheduler.
     fn port(&self) -> Option<u16> {
         let log = self.running.as_ref()?.processes.first()?.log_text();
-        log.split("remembering at ").nth(1)?.trim().parse().ok()
+        log.split(LISTENING_ON).nth(1)?.trim().parse().ok()
     }
 
     async fn client(&self) -> Result<Client> {
         Client::connect(self.kind, &self.stage, self.redis, self.port()).await
     }
 
-    async fn end(mut self) {
+    async fn close(mut self) {
         self.kill().await;
         self.stage.world.close().await;
     }
 
     fn cpu(&self) -> Result<Cpu> {
-        let own = self
+        let mut ids: Vec<u32> = self
             .running
             .iter()
-            .flat_map(|watched| watched.processes.iter().map(tests::Process::id));
-        let ids: Vec<u32> = own
-            .chain((self.kind == Some(Kind::Redis)).then(|| self.redis.id()))
+            .flat_map(|running| running.processes.iter().map(tests::Process::id))
             .collect();
+        if self.kind == Some(Kind::Redis) {
+            ids.push(self.redis.id());
+        }
         let cpu = self.stage.servers.cpu(&ids)?;
-        // A broker that is not needed would not be there.
+
+        // The broker counts only for the schedulers that need one.
         let broker = if matches!(self.kind, None | Some(Kind::TtlQueue)) {
             cpu.broker
         } else {
@@ -134,109 +146,133 @@ impl<'a> Contest<'a> {
         Ok(Cpu { broker, ..cpu })
     }
 
-    /// Waits until nothing is pending, or nothing more is closed. Returns how many are left, and when the last was closed.
-    async fn finished(&self) -> Result<(i64, OffsetDateTime)> {
-        let (mut left, mut since) = (i64::MAX, Instant::now());
+    /// Waits until no order is pending or progress stalls. Returns the pending count and the time of the last close.
+    async fn wait_until_finished(&self) -> Result<(i64, OffsetDateTime)> {
+        let mut remaining = i64::MAX;
+        let mut last_progress = Instant::now();
         loop {
             let pending = self.stage.world.query_i64(PENDING).await;
-            if pending < left {
-                (left, since) = (pending, Instant::now());
+            if pending < remaining {
+                remaining = pending;
+                last_progress = Instant::now();
             }
-            if left == 0 || since.elapsed() > QUIET {
+            if remaining == 0 || last_progress.elapsed() > STALL_TIMEOUT {
                 break;
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
+
         let last = "select coalesce(max(closed_at), '2000-01-01Z') from orders";
-        Ok((left, sqlx::query_scalar(last).fetch_one(&self.stage.world.pool).await?))
+        Ok((remaining, self.stage.query_time(last).await?))
     }
 
-    /// Orders of one instant, all armed before it.
-    async fn ready_for(&mut self, count: u32) -> Result<OffsetDateTime> {
-        let deadline = self.stage.after(4.0 + f64::from(count) / 4_000.0).await?;
-        let orders = Orders {
-            armed: false,
-            ..Orders::due_at(deadline, count)
-        };
+    /// Starts the scheduler and arms `count` orders with the same deadline, which it returns.
+    async fn prepare_burst(&mut self, count: u32) -> Result<OffsetDateTime> {
+        let deadline = self.stage.seconds_from_now(4.0 + f64::from(count) / 4_000.0).await?;
+        let orders = Orders::due_at(deadline, count).unarmed();
         self.stage.seed(orders).await?;
         self.start().await?;
+
         let at_ms = (deadline.unix_timestamp_nanos() / 1_000_000) as i64;
         let all: Vec<Armed> = (1..=count).map(|number| (orders.id(number), at_ms)).collect();
         let mut client = self.client().await?;
-        for some in all.chunks(1_000) {
-            client.arm(some).await?;
+        for batch in all.chunks(1_000) {
+            client.arm(batch).await?;
         }
-        self.stage
-            .until(
-                "the outbox is empty",
-                "select count(*) from outbox where event is null",
-                0,
-            )
-            .await;
-        self.stage.settle_down().await?;
-        self.stage.is_before(deadline).await?;
+        self.stage.wait_until_timeouts_published().await;
+
+        self.stage.vacuum_and_checkpoint().await?;
+        self.stage.ensure_before(deadline).await?;
         Ok(deadline)
     }
 
-    async fn until_due(&self, deadline: OffsetDateTime) -> Result<()> {
-        let remaining = deadline - self.stage.after(0.0).await?;
-        tokio::time::sleep(Duration::try_from(remaining).unwrap_or_default()).await;
-        Ok(())
+    /// Creates orders at a steady rate. Overdue is armed in the order's transaction, and the others after its commit.
+    async fn create_orders(&self, seconds: u32, due_after: &str, client: &mut Option<Client>) -> Result<()> {
+        let final_statement = match self.kind {
+            None => {
+                "insert into outbox (order_id, due_at) select id, payment_deadline from created
+                 returning order_id, 0::bigint"
+            }
+            Some(_) => "select id, (extract(epoch from payment_deadline) * 1000)::bigint from created",
+        };
+        let create = create_orders_sql(&format!("clock_timestamp() + {due_after}"), final_statement);
+
+        paced(PER_SECOND, seconds, async |numbers| {
+            let orders: Vec<Armed> = sqlx::query_as(sqlx::AssertSqlSafe(create.as_str()))
+                .bind(numbers.start as i32)
+                .bind(numbers.end as i32 - 1)
+                .fetch_all(&self.stage.world.pool)
+                .await?;
+
+            match client {
+                Some(client) if self.kind.is_some() => client.arm(&orders).await,
+                _ => Ok(()),
+            }
+        })
+        .await
+        .context("creating orders")
     }
 }
 
-/// All of it once; what it came to, by name.
+/// Runs every scenario once.
 pub(crate) async fn run(kind: Option<Kind>, servers: &Servers, redis: &RedisServer, amounts: Amounts) -> Result<Run> {
     let mut run = Run::default();
-    let more = &mut run.more;
+    let extra = &mut run.extra;
+
     if kind != Some(Kind::Scan) {
-        more.insert("arming/s", arming(kind, servers, redis).await?);
+        extra.insert("arming/s", arming(kind, servers, redis).await?);
     }
-    run.rate = Some(burst(kind, servers, redis, amounts.burst, more).await?);
+    run.rate = Some(burst(kind, servers, redis, amounts.burst, extra).await?);
+
     let (lateness, cpu_us) = flow(kind, servers, redis, amounts.seconds, "interval '3 seconds'").await?;
     run.lateness = Some(lateness);
-    more.insert("CPU µs an order", cpu_us);
-    let odd = "(2 + 4 * random()) * interval '1 second'";
-    let (odd, _) = flow(kind, servers, redis, amounts.seconds, odd).await?;
-    more.insert("odd deadlines p50 ms", odd.p50_ms);
-    more.insert("odd deadlines p99 ms", odd.p99_ms);
-    killed(kind, servers, redis, amounts.killed, more).await?;
-    down(kind, servers, redis, amounts.seconds, more).await?;
+    extra.insert("CPU µs an order", cpu_us);
+
+    let random_delay = "(2 + 4 * random()) * interval '1 second'";
+    let (odd, _) = flow(kind, servers, redis, amounts.seconds, random_delay).await?;
+    extra.insert("odd deadlines p50 ms", odd.p50_ms);
+    extra.insert("odd deadlines p99 ms", odd.p99_ms);
+
+    killed(kind, servers, redis, amounts.killed, extra).await?;
+    downtime(kind, servers, redis, amounts.seconds, extra).await?;
     Ok(run)
 }
 
-/// How many orders a second many clients arm, one after the other each.
+/// Returns the orders per second that concurrent clients can arm, one order per call.
 async fn arming(kind: Option<Kind>, servers: &Servers, redis: &RedisServer) -> Result<f64> {
-    let mut contest = Contest::set(kind, servers, redis).await?;
+    let mut contest = Contest::new(kind, servers, redis).await?;
     contest.start().await?;
-    let (made, begun) = (AtomicU64::new(0), Instant::now());
-    let at_ms = (contest.stage.after(1800.0).await?.unix_timestamp_nanos() / 1_000_000) as i64;
+
+    let armed = AtomicU64::new(0);
+    let started = Instant::now();
+    let at_ms = (contest.stage.seconds_from_now(1800.0).await?.unix_timestamp_nanos() / 1_000_000) as i64;
     let client = async || {
         let mut client = contest.client().await?;
-        while begun.elapsed() < ARMING_FOR {
-            client
-                .arm(&[(format!("o-{}", made.fetch_add(1, Ordering::Relaxed)), at_ms)])
-                .await?;
+        while started.elapsed() < ARMING_DURATION {
+            let id = format!("o-{}", armed.fetch_add(1, Ordering::Relaxed));
+            client.arm(&[(id, at_ms)]).await?;
         }
         anyhow::Ok(())
     };
     try_join_all((0..CLIENTS).map(|_| client())).await?;
-    let rate = made.load(Ordering::Relaxed) as f64 / begun.elapsed().as_secs_f64();
-    contest.end().await;
+
+    let rate = armed.load(Ordering::Relaxed) as f64 / started.elapsed().as_secs_f64();
+    contest.close().await;
     Ok(rate)
 }
 
-/// Orders closed a second, while some are paid.
+/// Returns the closes per second in a burst, and records whether concurrent payments were overwritten.
 async fn burst(
     kind: Option<Kind>,
     servers: &Servers,
     redis: &RedisServer,
     count: u32,
-    more: &mut BTreeMap<&'static str, f64>,
+    extra: &mut BTreeMap<&'static str, f64>,
 ) -> Result<f64> {
-    let mut contest = Contest::set(kind, servers, redis).await?;
-    let deadline = contest.ready_for(count).await?;
-    contest.until_due(deadline).await?;
+    let mut contest = Contest::new(kind, servers, redis).await?;
+    let deadline = contest.prepare_burst(count).await?;
+    contest.stage.sleep_until(deadline).await?;
+
     let pay = async {
         let mut connection = PgConnection::connect(&contest.stage.world.database_url).await?;
         let mut paid = Vec::new();
@@ -250,23 +286,27 @@ async fn burst(
         }
         anyhow::Ok(paid)
     };
-    let (paid, finished) = futures_util::future::join(pay, contest.finished()).await;
-    let (paid, (left, last)) = (paid?, finished?);
-    let swallowed: i64 = sqlx::query_scalar("select count(*) from orders where id = any ($1) and status <> 'paid'")
+    let (paid, finished) = futures_util::future::join(pay, contest.wait_until_finished()).await;
+    let paid = paid?;
+    let (remaining, last) = finished?;
+
+    let overwritten: i64 = sqlx::query_scalar("select count(*) from orders where id = any ($1) and status <> 'paid'")
         .bind(&paid)
         .fetch_one(&contest.stage.world.pool)
         .await?;
-    more.insert("paid meanwhile", paid.len() as f64);
-    more.insert("of these not paid any more", swallowed as f64);
-    more.insert(
+    extra.insert("paid meanwhile", paid.len() as f64);
+    extra.insert("of these not paid any more", overwritten as f64);
+    extra.insert(
         "SKUs with wrong stock",
         contest.stage.world.query_i64(WRONG_STOCK).await as f64,
     );
-    contest.end().await;
-    Ok((f64::from(count) - paid.len() as f64 - left as f64) / (last - deadline).as_seconds_f64())
+    contest.close().await;
+
+    let closed = f64::from(count) - paid.len() as f64 - remaining as f64;
+    Ok(closed / (last - deadline).as_seconds_f64())
 }
 
-/// Orders that come and fall due; their lateness and the CPU time of each in microseconds, its creation included.
+/// Returns the lateness of a steady flow, and the CPU microseconds per order, including its creation.
 async fn flow(
     kind: Option<Kind>,
     servers: &Servers,
@@ -274,107 +314,80 @@ async fn flow(
     seconds: u32,
     due_after: &str,
 ) -> Result<(Lateness, f64)> {
-    let mut contest = Contest::set(kind, servers, redis).await?;
+    let mut contest = Contest::new(kind, servers, redis).await?;
     contest.start().await?;
-    contest.stock().await?;
+    contest.stage.seed_stock().await?;
+
     let before = contest.cpu()?;
     let mut client = Some(contest.client().await?);
-    contest.orders_come(seconds, due_after, &mut client).await?;
-    let last: OffsetDateTime = sqlx::query_scalar("select max(payment_deadline) from orders")
-        .fetch_one(&contest.stage.world.pool)
+    contest.create_orders(seconds, due_after, &mut client).await?;
+
+    let last = contest
+        .stage
+        .query_time("select max(payment_deadline) from orders")
         .await?;
-    contest.until_due(last).await?;
-    contest.finished().await?;
+    contest.stage.sleep_until(last).await?;
+    contest.wait_until_finished().await?;
+
     let cpu = contest.cpu()?.since(before).total() / f64::from(PER_SECOND * seconds) * 1e6;
     let lateness = contest.stage.lateness("o").await?;
-    contest.end().await;
+    contest.close().await;
     Ok((lateness, cpu))
 }
 
-/// Kills it when a quarter is closed, and starts it again.
+/// Kills the scheduler when a quarter of a burst is closed, restarts it, and records how many orders it loses.
 async fn killed(
     kind: Option<Kind>,
     servers: &Servers,
     redis: &RedisServer,
     count: u32,
-    more: &mut BTreeMap<&'static str, f64>,
+    extra: &mut BTreeMap<&'static str, f64>,
 ) -> Result<()> {
-    let mut contest = Contest::set(kind, servers, redis).await?;
-    // As many as keep it busy for long enough to be killed at a quarter.
+    let mut contest = Contest::new(kind, servers, redis).await?;
+    // Overdue needs more orders, or it would finish before it can be killed.
     let count = if kind.is_none() { count * 8 } else { count };
-    let deadline = contest.ready_for(count).await?;
-    contest.until_due(deadline).await?;
+    let deadline = contest.prepare_burst(count).await?;
+    contest.stage.sleep_until(deadline).await?;
+
     while contest.stage.world.query_i64(PENDING).await > i64::from(count - count / 4) {
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
     contest.kill().await;
     let at_kill = contest.stage.world.query_i64(PENDING).await;
+
     contest.start().await?;
-    let (left, _) = contest.finished().await?;
-    more.insert("pending at kill -9", at_kill as f64);
-    more.insert("left after kill -9", left as f64);
-    contest.end().await;
+    let (remaining, _) = contest.wait_until_finished().await?;
+    extra.insert("pending at kill -9", at_kill as f64);
+    extra.insert("left after kill -9", remaining as f64);
+    contest.close().await;
     Ok(())
 }
 
-/// Nothing of it runs while orders come and fall due. Then it does.
-async fn down(
+/// Creates orders while the scheduler is down, then starts it and records how it catches up.
+async fn downtime(
     kind: Option<Kind>,
     servers: &Servers,
     redis: &RedisServer,
     seconds: u32,
-    more: &mut BTreeMap<&'static str, f64>,
+    extra: &mut BTreeMap<&'static str, f64>,
 ) -> Result<()> {
-    let mut contest = Contest::set(kind, servers, redis).await?;
-    contest.stock().await?;
-    // Where nobody is there to be told, nobody is told.
+    let mut contest = Contest::new(kind, servers, redis).await?;
+    contest.stage.seed_stock().await?;
+
+    // An in-memory scheduler is unreachable while it is down, so its orders are never armed.
     let mut client = contest.client().await.ok();
-    contest.orders_come(seconds, "interval '1 second'", &mut client).await?;
-    let back = contest.stage.after(0.0).await?;
+    contest
+        .create_orders(seconds, "interval '1 second'", &mut client)
+        .await?;
+
+    let restarted_at = contest.stage.now().await?;
     contest.start().await?;
-    let (left, last) = contest.finished().await?;
-    more.insert("left after downtime", left as f64);
-    if left == 0 {
-        more.insert("caught up after s", (last - back).as_seconds_f64());
+    let (remaining, last) = contest.wait_until_finished().await?;
+
+    extra.insert("left after downtime", remaining as f64);
+    if remaining == 0 {
+        extra.insert("caught up after s", (last - restarted_at).as_seconds_f64());
     }
-    contest.end().await;
+    contest.close().await;
     Ok(())
-}
-
-impl Contest<'_> {
-    async fn stock(&self) -> Result<()> {
-        self.stage
-            .seed(Orders {
-                armed: false,
-                ..Orders::due_at(OffsetDateTime::now_utc(), 0)
-            })
-            .await
-    }
-
-    /// As a shop creates them: all of an order in a transaction, then the scheduler is told. Overdue is told in the same.
-    async fn orders_come(&self, seconds: u32, due_after: &str, client: &mut Option<Client>) -> Result<()> {
-        let due = format!("clock_timestamp() + {due_after}");
-        let last = match self.kind {
-            None => {
-                "insert into outbox (order_id, due_at) select id, payment_deadline from made returning order_id, 0::bigint"
-            }
-            Some(_) => "select id, (extract(epoch from payment_deadline) * 1000)::bigint from made",
-        };
-        let create = creating(&due, last);
-        let pool = &self.stage.world.pool;
-        paced(PER_SECOND, seconds, async |numbers| {
-            let statement = sqlx::query_as(sqlx::AssertSqlSafe(create.as_str()));
-            let made: Vec<Armed> = statement
-                .bind(numbers.start as i32)
-                .bind(numbers.end as i32 - 1)
-                .fetch_all(pool)
-                .await?;
-            match client {
-                Some(client) if self.kind.is_some() => client.arm(&made).await,
-                _ => Ok(()),
-            }
-        })
-        .await
-        .context("creating orders")
-    }
 }

@@ -1,4 +1,4 @@
-//! Other ways to close orders at their deadlines, put through the same.
+//! Compares Overdue with other common ways to close orders at their deadline.
 
 mod arming;
 mod contest;
@@ -17,33 +17,44 @@ use crate::servers::Servers;
 
 pub(crate) use scheduler::Scheduler;
 
-const ALL: [(Option<Kind>, &str, &str); 6] = [
-    (None, "overdue", "Overdue, relay and worker in one process"),
-    (
-        Some(Kind::Scan),
-        "scan",
-        "a scan of the table every second, closing one by one",
-    ),
-    (
-        Some(Kind::TtlQueue),
-        "ttl_queue",
-        "one TTL queue with a dead-letter exchange, closing one by one",
-    ),
-    (
-        Some(Kind::Redis),
-        "redis",
-        "a Redis sorted set popped by a script every 100 ms, closing one by one",
-    ),
-    (
-        Some(Kind::Memory),
-        "memory",
-        "a delay queue in memory, closing one by one",
-    ),
-    (
-        Some(Kind::MemoryRefilled),
-        "memory_refilled",
-        "the same, filled from the table at its start",
-    ),
+struct Candidate {
+    /// `None` for Overdue itself.
+    kind: Option<Kind>,
+    name: &'static str,
+    description: &'static str,
+}
+
+const CANDIDATES: [Candidate; 6] = [
+    Candidate {
+        kind: None,
+        name: "overdue",
+        description: "Overdue, relay and worker in one process",
+    },
+    Candidate {
+        kind: Some(Kind::Scan),
+        name: "scan",
+        description: "a scan of the table every second, closing one by one",
+    },
+    Candidate {
+        kind: Some(Kind::TtlQueue),
+        name: "ttl_queue",
+        description: "one TTL queue with a dead-letter exchange, closing one by one",
+    },
+    Candidate {
+        kind: Some(Kind::Redis),
+        name: "redis",
+        description: "a Redis sorted set popped by a script every 100 ms, closing one by one",
+    },
+    Candidate {
+        kind: Some(Kind::Memory),
+        name: "memory",
+        description: "a delay queue in memory, closing one by one",
+    },
+    Candidate {
+        kind: Some(Kind::MemoryRefilled),
+        name: "memory_refilled",
+        description: "the same, filled from the table at its start",
+    },
 ];
 
 pub(crate) async fn measure(
@@ -59,16 +70,19 @@ pub(crate) async fn measure(
         killed: burst / 2,
         seconds,
     };
+
     let mut measurements = Vec::new();
-    for (kind, name, what) in ALL {
+    for Candidate {
+        kind,
+        name,
+        description,
+    } in CANDIDATES
+    {
         let run = async || contest::run(kind, servers, &redis, amounts).await;
         let runs = calibration.repeat(runs, run).await?;
-        measurements.push(Measurement {
-            name: format!("alternative_{name}"),
-            what: what.to_owned(),
-            beside: "",
-            runs,
-        });
+
+        measurements.push(Measurement::new(format!("alternative_{name}"), description, runs));
     }
+
     Ok(measurements)
 }

@@ -1,15 +1,15 @@
-//! A queue with message TTL whose dead-letter exchange is the default one, as most tutorials have it.
+//! The delay queue of most tutorials: messages with a TTL, dead-lettered through the default exchange.
 
 use anyhow::Result;
 use lapin::options::QueueDeclareOptions;
 use lapin::types::{AMQPValue, FieldTable};
 
-use crate::amqp::channel;
+use crate::amqp::{REPLY_SUCCESS, channel};
 
-/// Where messages wait. All in one queue: none leaves before those ahead of it.
+/// The queue in which messages wait. They expire only at its head, so a long TTL blocks the shorter ones behind it.
 pub(crate) const WAIT: &str = "plain.wait";
 
-/// Where they go then.
+/// The queue that receives expired messages.
 pub(crate) const DUE: &str = "plain.due";
 
 pub(crate) async fn declare(amqp_url: &str) -> Result<()> {
@@ -21,10 +21,12 @@ pub(crate) async fn declare(amqp_url: &str) -> Result<()> {
     channel
         .queue_declare(DUE.into(), options, FieldTable::default())
         .await?;
+
     let mut arguments = FieldTable::default();
     arguments.insert("x-dead-letter-exchange".into(), AMQPValue::LongString("".into()));
     arguments.insert("x-dead-letter-routing-key".into(), AMQPValue::LongString(DUE.into()));
     channel.queue_declare(WAIT.into(), options, arguments).await?;
-    connection.close(200, "".into()).await?;
+
+    connection.close(REPLY_SUCCESS, "".into()).await?;
     Ok(())
 }

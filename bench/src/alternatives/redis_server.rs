@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-/// A Redis of its own, with the settings that it has by default. It ends with this value.
+/// A temporary Redis server with default settings. It is killed on drop.
 pub(crate) struct RedisServer {
     child: Child,
     directory: PathBuf,
@@ -17,6 +17,7 @@ impl RedisServer {
         let port = TcpListener::bind("127.0.0.1:0")?.local_addr()?.port();
         let directory = std::env::temp_dir().join(format!("overdue-bench-redis-{}", std::process::id()));
         std::fs::create_dir_all(&directory)?;
+
         let child = Command::new("redis-server")
             .args(["--port", &port.to_string(), "--bind", "127.0.0.1", "--dir"])
             .arg(&directory)
@@ -28,13 +29,14 @@ impl RedisServer {
             directory,
             url: format!("redis://127.0.0.1:{port}/"),
         };
+
         for _ in 0..100 {
             if server.connection().await.is_ok() {
                 return Ok(server);
             }
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
-        anyhow::bail!("redis-server does not answer at {}", server.url)
+        anyhow::bail!("redis-server does not respond at {}", server.url)
     }
 
     pub(crate) fn id(&self) -> u32 {
@@ -42,15 +44,13 @@ impl RedisServer {
     }
 
     pub(crate) async fn connection(&self) -> Result<redis::aio::MultiplexedConnection> {
-        Ok(redis::Client::open(self.url.as_str())?
-            .get_multiplexed_async_connection()
-            .await?)
+        let client = redis::Client::open(self.url.as_str())?;
+        Ok(client.get_multiplexed_async_connection().await?)
     }
 
-    pub(crate) async fn empty(&self) -> Result<()> {
-        Ok(redis::cmd("FLUSHALL")
-            .query_async(&mut self.connection().await?)
-            .await?)
+    pub(crate) async fn flush_all(&self) -> Result<()> {
+        let mut connection = self.connection().await?;
+        Ok(redis::cmd("FLUSHALL").query_async(&mut connection).await?)
     }
 }
 

@@ -1,4 +1,5 @@
-//! The other ways, as they are usually written: each a process that closes an order in a transaction of its own.
+//! The alternative schedulers, implemented in the usual way. Each runs as a child process of the benchmark, and closes
+//! one order per transaction.
 
 use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,10 +21,10 @@ use crate::alternatives::plain;
 use crate::amqp::channel;
 use crate::limits::{CONNECTIONS, close_one};
 
-/// Which of them.
+/// How a scheduler finds the orders that are due.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Kind {
-    /// A query for what is overdue, every second
+    /// A query for overdue orders, every second
     Scan,
     /// A queue with message TTL, a dead-letter exchange and a consumer
     TtlQueue,
@@ -35,7 +36,7 @@ pub(crate) enum Kind {
     MemoryRefilled,
 }
 
-/// Is one of the other ways, until it is killed.
+/// Runs an alternative scheduler until it is killed.
 #[derive(Debug, Args)]
 pub(crate) struct Scheduler {
     kind: Kind,
@@ -47,33 +48,37 @@ pub(crate) struct Scheduler {
     redis_url: String,
 }
 
-/// When it is looked again where there was nothing.
+/// A scheduler prints this when it has started.
+pub(crate) const READY: &str = "scheduler ready";
+/// The in-memory scheduler prints this, followed by its port.
+pub(crate) const LISTENING_ON: &str = "listening on port ";
+
+/// Pauses after a poll that did not return a full batch.
 const SCAN_EVERY: Duration = Duration::from_secs(1);
 const POP_EVERY: Duration = Duration::from_millis(100);
 
-/// How many are taken at a time.
+/// Batch sizes.
 const SCAN_MAX: i64 = 1_000;
 pub(crate) const POP_MAX: usize = 100;
 
 /// The name of the sorted set: order IDs by their deadline in milliseconds.
 pub(crate) const SORTED_SET: &str = "due";
 
-/// What is due leaves the set, by the clock of the server that keeps it.
-const POP: &str = "
-    local time = redis.call('TIME')
-    local now = time[1] * 1000 + math.floor(time[2] / 1000)
-    local due = redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now, 'LIMIT', 0, ARGV[1])
-    if #due > 0 then redis.call('ZREM', KEYS[1], unpack(due)) end
-    return due";
+const POP_SCRIPT: &str = include_str!("pop_due.lua");
+
+/// An order in the in-memory queue.
+struct Timeout {
+    id: String,
+    due_at_ms: i64,
+}
 
 impl Scheduler {
     pub(crate) async fn run(&self) -> Result<()> {
         match self.kind {
-            Kind::Scan => self.scan().await,
-            Kind::TtlQueue => self.consume().await,
-            Kind::Redis => self.pop().await,
-            Kind::Memory => self.remember(false).await,
-            Kind::MemoryRefilled => self.remember(true).await,
+            Kind::Scan => self.scan_table().await,
+            Kind::TtlQueue => self.consume_queue().await,
+            Kind::Redis => self.poll_redis().await,
+            Kind::Memory | Kind::MemoryRefilled => self.serve_from_memory().await,
         }
     }
 
@@ -85,9 +90,10 @@ impl Scheduler {
         Ok(connections)
     }
 
-    async fn scan(&self) -> Result<()> {
+    async fn scan_table(&self) -> Result<()> {
         let mut connections = self.connections().await?;
-        ready("scanning");
+        announce(READY);
+
         loop {
             let overdue = "select id from orders where status = 'pending' and payment_deadline <= now()
                            order by payment_deadline limit $1";
@@ -96,23 +102,27 @@ impl Scheduler {
                 .fetch_all(&mut connections[0])
                 .await?;
             close_all(&mut connections, &ids).await?;
+
             if ids.len() < SCAN_MAX as usize {
                 tokio::time::sleep(SCAN_EVERY).await;
             }
         }
     }
 
-    async fn consume(&self) -> Result<()> {
+    async fn consume_queue(&self) -> Result<()> {
         plain::declare(&self.amqp_url).await?;
         let mut connections = self.connections().await?;
+
         let consumers = connections.iter_mut().map(|connection| async {
             let (_connection, channel) = channel(&self.amqp_url).await?;
             channel.basic_qos(100, BasicQosOptions::default()).await?;
-            let (options, arguments) = (BasicConsumeOptions::default(), FieldTable::default());
+            let options = BasicConsumeOptions::default();
+            let arguments = FieldTable::default();
             let mut consumer = channel
                 .basic_consume(plain::DUE.into(), "".into(), options, arguments)
                 .await?;
-            ready("consuming");
+            announce(READY);
+
             while let Some(delivery) = consumer.next().await {
                 let delivery = delivery?;
                 close_one(connection, std::str::from_utf8(&delivery.data)?).await?;
@@ -120,16 +130,18 @@ impl Scheduler {
             }
             anyhow::Ok(())
         });
+
         try_join_all(consumers).await.map(drop)
     }
 
-    async fn pop(&self) -> Result<()> {
+    async fn poll_redis(&self) -> Result<()> {
         let mut connections = self.connections().await?;
         let mut redis = redis::Client::open(self.redis_url.as_str())?
             .get_multiplexed_async_connection()
             .await?;
-        let script = redis::Script::new(POP);
-        ready("popping");
+        let script = redis::Script::new(POP_SCRIPT);
+        announce(READY);
+
         loop {
             let ids: Vec<String> = script.key(SORTED_SET).arg(POP_MAX).invoke_async(&mut redis).await?;
             close_all(&mut connections, &ids).await?;
@@ -139,65 +151,80 @@ impl Scheduler {
         }
     }
 
-    /// Who arms an order sends a line with its deadline in Unix milliseconds and its ID, and gets one back.
-    async fn remember(&self, refilled: bool) -> Result<()> {
+    /// Keeps timeouts in memory. They pass from the TCP connections through the delay queue to the task that closes.
+    async fn serve_from_memory(&self) -> Result<()> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let (arm, mut armed) = mpsc::unbounded_channel::<(i64, String)>();
-        let (due, due_orders) = mpsc::unbounded_channel::<String>();
-        if refilled {
-            let pending =
-                "select (extract(epoch from payment_deadline) * 1000)::bigint, id from orders where status = 'pending'";
-            let mut connection = PgConnection::connect(&self.database_url).await?;
-            for order in sqlx::query_as::<_, (i64, String)>(pending)
-                .fetch_all(&mut connection)
-                .await?
-            {
-                arm.send(order)?;
-            }
+        let (timeout_sender, timeouts) = mpsc::unbounded_channel();
+        let (due_sender, mut due_orders) = mpsc::unbounded_channel();
+
+        if self.kind == Kind::MemoryRefilled {
+            self.load_pending(&timeout_sender).await?;
         }
-        tokio::spawn(async move {
-            let mut wheel = DelayQueue::new();
-            loop {
-                tokio::select! {
-                    Some((at_ms, id)) = armed.recv() => {
-                        let remaining = at_ms - now_ms();
-                        wheel.insert(id, Duration::from_millis(u64::try_from(remaining).unwrap_or(0)));
-                    }
-                    Some(expired) = wheel.next() => drop(due.send(expired.into_inner())),
-                }
-            }
-        });
-        let mut due_orders = due_orders;
+        tokio::spawn(delay_until_due(timeouts, due_sender));
+
         let mut connections = self.connections().await?;
         tokio::spawn(async move {
             let mut batch = Vec::new();
             while due_orders.recv_many(&mut batch, POP_MAX).await > 0 {
                 if let Err(error) = close_all(&mut connections, &batch).await {
-                    complain(&error);
+                    log_error(&error);
                 }
                 batch.clear();
             }
         });
-        ready(&format!("remembering at {}", listener.local_addr()?.port()));
+
+        announce(&format!("{READY}, {LISTENING_ON}{}", listener.local_addr()?.port()));
         loop {
             let (socket, _) = listener.accept().await?;
-            let arm = arm.clone();
+            let timeout_sender = timeout_sender.clone();
             tokio::spawn(async move {
-                if let Err(error) = take_lines(socket, &arm).await {
-                    complain(&error);
+                if let Err(error) = receive_orders(socket, &timeout_sender).await {
+                    log_error(&error);
                 }
             });
         }
     }
+
+    async fn load_pending(&self, timeouts: &mpsc::UnboundedSender<Timeout>) -> Result<()> {
+        let query =
+            "select (extract(epoch from payment_deadline) * 1000)::bigint, id from orders where status = 'pending'";
+        let mut connection = PgConnection::connect(&self.database_url).await?;
+
+        for (due_at_ms, id) in sqlx::query_as(query).fetch_all(&mut connection).await? {
+            timeouts.send(Timeout { id, due_at_ms })?;
+        }
+        Ok(())
+    }
 }
 
-async fn take_lines(socket: TcpStream, arm: &mpsc::UnboundedSender<(i64, String)>) -> Result<()> {
+async fn delay_until_due(mut timeouts: mpsc::UnboundedReceiver<Timeout>, due: mpsc::UnboundedSender<String>) {
+    let mut queue = DelayQueue::new();
+
+    loop {
+        tokio::select! {
+            Some(timeout) = timeouts.recv() => {
+                let remaining_ms = u64::try_from(timeout.due_at_ms - now_ms()).unwrap_or(0);
+                queue.insert(timeout.id, Duration::from_millis(remaining_ms));
+            }
+            Some(expired) = queue.next() => {
+                let _ = due.send(expired.into_inner());
+            }
+        }
+    }
+}
+
+/// Reads lines of the form `<deadline in Unix milliseconds> <order ID>`, and acknowledges each with a line.
+async fn receive_orders(socket: TcpStream, timeouts: &mpsc::UnboundedSender<Timeout>) -> Result<()> {
     socket.set_nodelay(true)?;
     let (read, mut write) = socket.into_split();
     let mut lines = BufReader::new(read).lines();
+
     while let Some(line) = lines.next_line().await? {
         let (at_ms, id) = line.split_once(' ').context("a deadline and an ID")?;
-        arm.send((at_ms.parse()?, id.to_owned()))?;
+        timeouts.send(Timeout {
+            id: id.to_owned(),
+            due_at_ms: at_ms.parse()?,
+        })?;
         write.write_all(b"armed\n").await?;
     }
     Ok(())
@@ -205,8 +232,7 @@ async fn take_lines(socket: TcpStream, arm: &mpsc::UnboundedSender<(i64, String)
 
 /// Closes orders one by one, on several connections.
 async fn close_all(connections: &mut [PgConnection], ids: &[String]) -> Result<()> {
-    let next = AtomicUsize::new(0);
-    let next = &next;
+    let next = &AtomicUsize::new(0);
     let closing = connections.iter_mut().map(|connection| {
         async move {
             while let Some(id) = ids.get(next.fetch_add(1, Ordering::Relaxed)) {
@@ -216,6 +242,7 @@ async fn close_all(connections: &mut [PgConnection], ids: &[String]) -> Result<(
         }
         .boxed()
     });
+
     try_join_all(closing).await.map(drop)
 }
 
@@ -224,11 +251,11 @@ pub(crate) fn now_ms() -> i64 {
     i64::try_from(now).unwrap_or(i64::MAX)
 }
 
-/// Tells whoever started it.
-fn ready(text: &str) {
+/// Prints a line for the parent process.
+fn announce(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }
 
-fn complain(error: &anyhow::Error) {
+fn log_error(error: &anyhow::Error) {
     eprintln!("error: {error:#}");
 }

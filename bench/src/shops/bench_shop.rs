@@ -7,11 +7,11 @@ use time::OffsetDateTime;
 
 use super::shop_sql::ShopSql;
 
-/// Shop with its tables in a MariaDB of its own, which all runs share.
+/// A shop's tables in a dedicated MariaDB server. All runs of a measurement share them.
 pub(super) struct BenchShop {
     pub(super) sql: &'static ShopSql,
     server: MySqlServer,
-    /// File that describes the shop. No payment is queried at a gateway.
+    /// The shop file, changed so that no gateway is queried.
     file: PathBuf,
     _world: World,
 }
@@ -27,7 +27,7 @@ pub(super) enum Variant {
     Unbatched,
 }
 
-/// Options with which the server can keep all tables in memory, and writes its log as a shop's server does.
+/// Production-like server options: all tables fit in memory, and the redo log has a realistic size.
 const OPTIONS: [&str; 3] = [
     "--innodb-buffer-pool-size=1G",
     "--innodb-log-file-size=256M",
@@ -44,15 +44,17 @@ impl BenchShop {
     pub(super) async fn open(sql: &'static ShopSql, variant: Variant) -> Result<Self> {
         let world = World::new().await;
         let server = MySqlServer::start(&world, MySqlKind::MariaDb, &OPTIONS).await;
+
         let text = shop_file_text(sql.name);
         let file = std::env::temp_dir().join(format!("overdue-bench-{}.toml", world.vhost));
         // The bench makes orders due by backdating them.
         let text = text.replace("[orders]", "[orders]\nbackdated = true");
         std::fs::write(&file, text.replace("# unqueried_gateways", "unqueried_gateways"))?;
+
         let tables = shop_tables(sql.name);
         let (tables, _sample_rows) = tables.split_once("\ninsert ").context("sample rows")?;
         let mut connection = server.connect("mysql").await;
-        let create = format!("create database shop; use shop; {tables}{}", sql.fill);
+        let create = format!("create database shop; use shop; {tables}\n{}", sql.fill);
         sqlx::raw_sql(AssertSqlSafe(create))
             .execute(&mut connection)
             .await
@@ -61,6 +63,7 @@ impl BenchShop {
         if variant != Variant::Unindexed {
             sqlx::raw_sql(sql.index).execute(&mut connection).await?;
         }
+
         let privileges = if variant == Variant::Unbatched {
             "select, update"
         } else {
@@ -68,6 +71,7 @@ impl BenchShop {
         };
         let user = format!("create user overdue; grant {privileges} on shop.* to overdue");
         sqlx::raw_sql(AssertSqlSafe(user)).execute(&mut connection).await?;
+
         Ok(Self {
             sql,
             server,
@@ -89,38 +93,40 @@ impl BenchShop {
         ]
     }
 
-    /// Returns the SQL for the time of creation of an order that is due at this time, also given in SQL.
+    /// Converts an SQL expression for a deadline into one for the order's creation time.
     pub(super) fn created(&self, due: &str) -> String {
-        // The shop writes the time of Shanghai.
+        // The shop stores local times in UTC+8.
         format!("({due} + interval 8 hour - interval {} minute)", self.sql.minutes)
     }
 
-    /// Lets the last orders wait until this time, given in SQL.
-    pub(super) async fn renew(&self, due: &str) -> Result<()> {
-        let renew = self.sql.renew.replace("$CREATED", &self.created(due));
-        sqlx::raw_sql(AssertSqlSafe(renew))
+    /// Makes the newest orders pending again, with the SQL expression `due` as their deadline.
+    pub(super) async fn reset_orders(&self, due: &str) -> Result<()> {
+        let reset_orders = self.sql.reset_orders.replace("$CREATED", &self.created(due));
+        sqlx::raw_sql(AssertSqlSafe(reset_orders))
             .execute(&mut self.connect().await)
             .await
             .context("renewing the orders")?;
         Ok(())
     }
 
-    /// Fails unless all orders are closed, with their stock.
+    /// Fails unless all orders are closed and their stock is released.
     pub(super) async fn check_closed(&self) -> Result<()> {
-        let open = sqlx::raw_sql(self.sql.open)
+        let row = sqlx::raw_sql(self.sql.count_unfinished)
             .fetch_one(&mut self.connect().await)
             .await?;
-        let open: Vec<u8> = open.try_get_unchecked(0)?;
+        // The sum is a decimal, which arrives as text.
+        let unfinished: Vec<u8> = row.try_get_unchecked(0)?;
+
         ensure!(
-            open == b"0",
+            unfinished == b"0",
             "orders or stock are left: {}",
-            String::from_utf8_lossy(&open)
+            String::from_utf8_lossy(&unfinished)
         );
         Ok(())
     }
 }
 
-/// Returns a time as SQL.
+/// Formats a time as an SQL literal.
 pub(super) fn sql_time(time: OffsetDateTime) -> String {
     format!("timestamp '{} {}'", time.date(), time.time())
 }

@@ -1,5 +1,7 @@
-//! Customers order without a break, while seconds with closes and seconds without take turns. A disk that is slow for a
-//! while then delays both.
+//! How much Overdue's closes slow down the checkouts of a shop's customers.
+//!
+//! Customers order continuously, while the run cycles through rounds of three [`Phase`]s. Because the phases alternate,
+//! a temporarily slow disk affects all of them alike.
 
 use std::time::{Duration, Instant};
 
@@ -10,110 +12,132 @@ use time::OffsetDateTime;
 
 use super::bench_shop::{BenchShop, sql_time};
 use super::closing_loop::ClosingLoop;
-use super::customers::{Customers, Visit};
-use super::setup::{LEAD_S, deadline, found, start};
-use super::shop_sql::{ORDERS, WAITING};
+use super::customers::{Checkout, Customers};
+use super::setup::{LEAD_S, deadline, start, wait_until_armed};
+use super::shop_sql::{ORDERS, PENDING};
 use crate::background::Background;
 use crate::results::{Lateness, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
 
-/// In [`Run::more`]: p99 of the customers' orders while others close, as a multiple of that while none closes.
-pub(crate) const SLOWER: &str = "customers' p99, times that without";
+/// Key in [`Run::extra`]: p99 checkout latency during closes, divided by the baseline.
+pub(crate) const SLOWDOWN: &str = "customers' p99, times that without";
 
-/// In [`Run::more`]: deadlocks of customers while orders close, above those without.
+/// Key in [`Run::extra`]: customers' deadlocks during closes, minus the baseline.
 pub(crate) const DEADLOCKS: &str = "more deadlocks";
 
 /// Orders that close per second while customers order.
 pub(super) const CLOSED_PER_SECOND: u32 = 500;
 
-/// Part of a round, as the second in which it begins.
+/// A part of a round. The discriminant is the second of the round in which it starts.
 #[derive(Clone, Copy)]
-enum Turn {
-    /// No order closes. The second before does not count: the last closes may still run, and connections are new.
-    Without = 1,
-    /// Overdue and its servers leave cores and disk to the shop's server, as if they had a machine of their own.
-    Apart = 6,
-    /// Everything shares one machine.
-    Sharing = 11,
+enum Phase {
+    /// No order closes. Second 0 is skipped, because earlier closes may still run, or connections are new.
+    Baseline = 1,
+    /// Orders close, but Overdue and its servers yield CPU and disk to the shop, as if they ran on another machine.
+    Isolated = 6,
+    /// Orders close, and all processes compete for the machine.
+    Shared = 11,
 }
 
-/// Lengths of a turn and of a round.
-const TURN_S: u32 = 5;
-const ROUND_S: u32 = Turn::Sharing as u32 + TURN_S;
+/// Durations of a phase and of a round.
+const PHASE_S: u32 = 5;
+const ROUND_S: u32 = Phase::Shared as u32 + PHASE_S;
+/// Orders close in two of the three phases.
+const CLOSING_S_PER_ROUND: u32 = 2 * PHASE_S;
 
-/// Time from the beginning of a turn to its first deadline.
-const AHEAD: Duration = Duration::from_millis(500);
+/// Time from the start of a phase to its first deadline.
+const PHASE_LEAD: Duration = Duration::from_millis(500);
 
-/// Measures each turn for this number of seconds in all.
+/// Runs enough rounds to measure each phase for `seconds` in total.
 pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -> Result<Run> {
-    let rounds = seconds / TURN_S;
-    let closing = rounds * 2 * TURN_S * CLOSED_PER_SECOND;
-    let stage = Stage::set(servers).await;
-    let zero = deadline(&stage, LEAD_S).await?;
-    let begin = zero - AHEAD;
-    shop.renew(&format!("{} + interval {} second", sql_time(zero), due_second(closing)))
-        .await?;
-    let watched = start(&stage, &shop.environment()).await?;
-    let processes = watched
+    let rounds = seconds / PHASE_S;
+    let closing = rounds * CLOSING_S_PER_ROUND * CLOSED_PER_SECOND;
+
+    let stage = Stage::new(servers).await;
+    let origin = deadline(&stage, LEAD_S).await?;
+    let run_start = origin - PHASE_LEAD;
+    shop.reset_orders(&format!(
+        "{} + interval {} second",
+        sql_time(origin),
+        due_second(closing)
+    ))
+    .await?;
+
+    let running = start(&stage, &shop.environment()).await?;
+    let processes = running
         .processes
         .iter()
         .map(Process::id)
         .chain(servers.processes()?)
         .collect::<Vec<_>>();
-    let background = Background::of(&processes).context("giving the shop's server cores of its own")?;
-    found(&stage, WAITING, begin).await?;
-    sleep_until(begin).await;
+    let background = Background::of(&processes).context("giving the shop's server CPU priority")?;
+    wait_until_armed(&stage, PENDING, run_start).await?;
+
+    sleep_until(run_start).await;
     let switching = async {
         for round in 0..rounds {
-            for (second, is_sharing) in [(0, false), (Turn::Sharing as u32, true)] {
-                sleep_until(begin + Duration::from_secs((round * ROUND_S + second).into())).await;
-                background.set(!is_sharing)?;
-                write_through(&stage, is_sharing).await?;
-            }
+            let round_start = run_start + Duration::from_secs((round * ROUND_S).into());
+            sleep_until(round_start).await;
+            background.set_idle_priority(true)?;
+            set_fsync(&stage, false).await?;
+
+            sleep_until(round_start + Duration::from_secs(Phase::Shared as u64)).await;
+            background.set_idle_priority(false)?;
+            set_fsync(&stage, true).await?;
         }
         Ok(())
     };
-    let (visits, ()) = tokio::try_join!(customers(rounds * ROUND_S).order(shop), switching)?;
-    stage.settled(&watched, closing.into()).await?;
+    let (checkouts, ()) = tokio::try_join!(customers(rounds * ROUND_S).order(shop), switching)?;
+
+    stage.wait_for_settled(&running, closing.into()).await?;
     let mut run = Run {
         lateness: Some(stage.lateness("").await?),
         ..Run::default()
     };
-    stage.close(Some(watched)).await?;
+    stage.close(Some(running)).await?;
     drop(background);
-    let [without, apart, sharing] = [Turn::Without, Turn::Apart, Turn::Sharing].map(|turn| turn.of(&visits, begin));
-    run.more.extend([
-        (SLOWER, p99_ms(&apart) / p99_ms(&without)),
-        ("times on one machine", p99_ms(&sharing) / p99_ms(&without)),
-        ("customers' p99 ms", p99_ms(&apart)),
-        ("without ms", p99_ms(&without)),
-        ("on one machine ms", p99_ms(&sharing)),
-        ("beside a loop ms", p99_ms(&beside_loop(shop, seconds).await?)),
+
+    let baseline = Phase::Baseline.select(&checkouts, run_start);
+    let isolated = Phase::Isolated.select(&checkouts, run_start);
+    let shared = Phase::Shared.select(&checkouts, run_start);
+    run.extra.extend([
+        (SLOWDOWN, p99_ms(&isolated) / p99_ms(&baseline)),
+        ("times on one machine", p99_ms(&shared) / p99_ms(&baseline)),
+        ("customers' p99 ms", p99_ms(&isolated)),
+        ("without ms", p99_ms(&baseline)),
+        ("on one machine ms", p99_ms(&shared)),
+        ("beside a loop ms", p99_ms(&checkouts_during_loop(shop, seconds).await?)),
         (
             DEADLOCKS,
-            f64::midpoint(deadlocks(&apart), deadlocks(&sharing)) - deadlocks(&without),
+            f64::midpoint(deadlocks(&isolated), deadlocks(&shared)) - deadlocks(&baseline),
         ),
     ]);
     Ok(run)
 }
 
-impl Turn {
-    /// Returns the visits that began in this turn of any round.
-    fn of(self, visits: &[Visit], begin: OffsetDateTime) -> Vec<Visit> {
-        let seconds = self as i64..self as i64 + i64::from(TURN_S);
-        let is_within =
-            |visit: &&Visit| seconds.contains(&((visit.begun - begin).whole_seconds() % i64::from(ROUND_S)));
-        visits.iter().filter(is_within).copied().collect()
+impl Phase {
+    /// Returns the checkouts that started in this phase of any round.
+    fn select(self, checkouts: &[Checkout], run_start: OffsetDateTime) -> Vec<Checkout> {
+        let seconds = self as i64..self as i64 + i64::from(PHASE_S);
+        let is_within = |checkout: &&Checkout| {
+            let second_of_round = (checkout.started - run_start).whole_seconds() % i64::from(ROUND_S);
+            seconds.contains(&second_of_round)
+        };
+
+        checkouts.iter().filter(is_within).copied().collect()
     }
 }
 
-/// Returns the SQL for the second in which an order is due. Only the first orders are due during the run.
+/// Returns SQL for the second of the run in which an order is due. The first `closing` pending orders are spread over
+/// the phases with closes, and the others are due long after the run.
 fn due_second(closing: u32) -> String {
-    let position = format!("(id - {})", ORDERS - WAITING + 1);
+    let position = format!("(id - {})", ORDERS - PENDING + 1);
     let second = format!("({position} div {CLOSED_PER_SECOND})");
-    let (first, per_round) = (Turn::Apart as u32, 2 * TURN_S);
-    format!("if({position} < {closing}, {second} div {per_round} * {ROUND_S} + {first} + {second} % {per_round}, 1200)")
+    let round_start = format!("{second} div {CLOSING_S_PER_ROUND} * {ROUND_S}");
+    let second_of_round = format!("{} + {second} % {CLOSING_S_PER_ROUND}", Phase::Isolated as u32);
+
+    format!("if({position} < {closing}, {round_start} + {second_of_round}, 1200)")
 }
 
 fn customers(seconds: u32) -> Customers {
@@ -128,8 +152,8 @@ async fn sleep_until(time: OffsetDateTime) {
     tokio::time::sleep((time - OffsetDateTime::now_utc()).try_into().unwrap_or_default()).await;
 }
 
-/// Lets Overdue's database wait for the disk at each commit, or leave the disk to the shop's server.
-async fn write_through(stage: &Stage, is_on: bool) -> Result<()> {
+/// Switches `fsync` in Overdue's database. While it is off, the shop's server has the disk to itself.
+async fn set_fsync(stage: &Stage, is_on: bool) -> Result<()> {
     for statement in [
         format!("alter system set fsync = {is_on}"),
         "select pg_reload_conf()".to_owned(),
@@ -141,28 +165,33 @@ async fn write_through(stage: &Stage, is_on: bool) -> Result<()> {
     Ok(())
 }
 
-/// Lets customers order while a loop closes as many orders per second, without Overdue and its servers.
-async fn beside_loop(shop: &BenchShop, seconds: u32) -> Result<Vec<Visit>> {
-    shop.renew("utc_timestamp()").await?;
+/// Returns the customers' checkouts while a bare loop, instead of Overdue, closes orders at the same rate.
+async fn checkouts_during_loop(shop: &BenchShop, seconds: u32) -> Result<Vec<Checkout>> {
+    shop.reset_orders("utc_timestamp()").await?;
     let mut closing_loop = ClosingLoop::prepare(shop).await?;
-    let begun = Instant::now();
+
+    let started = Instant::now();
     let closing = async {
         for second in 0..seconds {
-            tokio::time::sleep_until((begun + Duration::from_secs(second.into())).into()).await;
+            tokio::time::sleep_until((started + Duration::from_secs(second.into())).into()).await;
             closing_loop
                 .close(second * CLOSED_PER_SECOND, CLOSED_PER_SECOND)
                 .await?;
         }
         Ok(())
     };
-    let (visits, ()) = tokio::try_join!(customers(seconds).order(shop), closing)?;
-    Ok(visits)
+
+    let (checkouts, ()) = tokio::try_join!(customers(seconds).order(shop), closing)?;
+    Ok(checkouts)
 }
 
-fn p99_ms(visits: &[Visit]) -> f64 {
-    Lateness::of(visits.iter().filter_map(|visit| visit.took_ms).collect()).p99_ms
+fn p99_ms(checkouts: &[Checkout]) -> f64 {
+    Lateness::of(checkouts.iter().filter_map(|checkout| checkout.latency_ms).collect()).p99_ms
 }
 
-fn deadlocks(visits: &[Visit]) -> f64 {
-    visits.iter().filter(|visit| visit.took_ms.is_none()).count() as f64
+fn deadlocks(checkouts: &[Checkout]) -> f64 {
+    checkouts
+        .iter()
+        .filter(|checkout| checkout.latency_ms.is_none())
+        .count() as f64
 }

@@ -1,4 +1,5 @@
-//! Duration of `overdue shop compare` in a large shop that closes the order as soon as the command waits.
+//! Duration of `overdue shop compare` in a large shop. The command predicts the changes of a close, and then waits for
+//! the shop to close the order, which this benchmark does immediately.
 
 use std::process::Stdio;
 use std::time::Instant;
@@ -14,7 +15,7 @@ use crate::results::Run;
 /// Tables that are added to mall's six, with 5,000 rows each.
 const OTHER_TABLES: u32 = 94;
 
-/// An order without coupon and points, and mall's close of it.
+/// An order without a coupon or points, and the statements with which mall itself closes it.
 const ORDER: &str = "199999";
 const OWN_CLOSE: &str = "update oms_order set status = 4 where id = 199999;
     update pms_sku_stock s join oms_order_item i on i.product_sku_id = s.id
@@ -29,7 +30,7 @@ pub(super) async fn measure(shop: &BenchShop) -> Result<Run> {
         );
         sqlx::raw_sql(AssertSqlSafe(create)).execute(&mut connection).await?;
     }
-    shop.renew("utc_timestamp()").await?;
+    shop.reset_orders("utc_timestamp()").await?;
 
     let [(_, file), url] = shop.environment();
     let mut command = Command::new(tests::binary());
@@ -42,23 +43,23 @@ pub(super) async fn measure(shop: &BenchShop) -> Result<Run> {
     let started = Instant::now();
     let mut child = command.kill_on_drop(true).spawn()?;
     let mut progress = BufReader::new(child.stderr.take().context("standard error")?).lines();
-    while progress
-        .next_line()
-        .await?
-        .is_some_and(|line| !line.starts_with("waiting"))
-    {}
+    while let Some(line) = progress.next_line().await? {
+        if line.starts_with("waiting") {
+            break;
+        }
+    }
     let prediction_s = started.elapsed().as_secs_f64();
 
     sqlx::raw_sql(OWN_CLOSE).execute(&mut connection).await?;
     let output = child.wait_with_output().await?;
     ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 
-    let more = [
+    let extra = [
         ("prediction, s", prediction_s),
         ("whole command, s", started.elapsed().as_secs_f64()),
     ];
     Ok(Run {
-        more: more.into(),
+        extra: extra.into(),
         ..Run::default()
     })
 }

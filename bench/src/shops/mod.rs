@@ -1,5 +1,5 @@
-//! Orders in a shop's own MariaDB: how fast they close, and what customers notice of it. `postgres` measures a shop
-//! in PostgreSQL.
+//! Closes in a shop's own MariaDB: their throughput, their lateness and their effect on customers. The shops are the
+//! open-source applications mall and litemall. `postgres` measures a shop in PostgreSQL.
 
 mod bench_shop;
 mod busy_shop;
@@ -16,148 +16,170 @@ use anyhow::Result;
 
 use self::bench_shop::{BenchShop, Variant, sql_time};
 use self::busy_shop::CLOSED_PER_SECOND;
-pub(crate) use self::busy_shop::{DEADLOCKS, SLOWER};
+pub(crate) use self::busy_shop::{DEADLOCKS, SLOWDOWN};
 use self::closing_loop::ClosingLoop;
 use self::customers::Customers;
-use self::setup::{LEAD_S, close_burst, deadline, start};
-use self::shop_sql::{LITEMALL, MALL, ShopSql, WAITING};
+use self::setup::{LEAD_S, close_burst, deadline, start, wait_for_first_search};
+use self::shop_sql::{LITEMALL, MALL, PENDING, ShopSql};
 use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
 
-/// Name of a measured shop, with its setup.
-type Subject = (&'static str, &'static ShopSql, Variant);
-
-const INDEXED_MALL: Subject = ("mall", &MALL, Variant::Indexed);
-const INDEXED_LITEMALL: Subject = ("litemall", &LITEMALL, Variant::Indexed);
-const UNINDEXED_MALL: Subject = ("mall_unindexed", &MALL, Variant::Unindexed);
-const UNBATCHED_MALL: Subject = ("mall_unbatched", &MALL, Variant::Unbatched);
-
-/// Orders that are due at one instant, beside a loop that closes as many.
-pub(crate) async fn bursts(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
-    let what = format!("{WAITING} orders due at one instant");
-    let beside = "the same statements in a loop that knows all rows";
-    let run = async |shop: &BenchShop| burst(servers, shop).await;
-    let shops = [INDEXED_MALL, INDEXED_LITEMALL, UNINDEXED_MALL, UNBATCHED_MALL];
-    each_shop(&shops, calibration, runs, ("burst", &what, beside), run).await
+/// A shop and the setup of its database.
+struct Subject {
+    name: &'static str,
+    sql: &'static ShopSql,
+    variant: Variant,
 }
 
-/// Orders that come and fall due all the time.
+const INDEXED_MALL: Subject = Subject {
+    name: "mall",
+    sql: &MALL,
+    variant: Variant::Indexed,
+};
+const INDEXED_LITEMALL: Subject = Subject {
+    name: "litemall",
+    sql: &LITEMALL,
+    variant: Variant::Indexed,
+};
+const UNINDEXED_MALL: Subject = Subject {
+    name: "mall_unindexed",
+    sql: &MALL,
+    variant: Variant::Unindexed,
+};
+const UNBATCHED_MALL: Subject = Subject {
+    name: "mall_unbatched",
+    sql: &MALL,
+    variant: Variant::Unbatched,
+};
+
+/// Measures a burst, and compares it with a bare loop that closes the same orders.
+pub(crate) async fn bursts(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
+    let description = format!("{PENDING} orders due at one instant");
+    let baseline = "the same statements in a loop that knows all rows";
+    let run = async |shop: &BenchShop| burst(servers, shop).await;
+    let shops = [INDEXED_MALL, INDEXED_LITEMALL, UNINDEXED_MALL, UNBATCHED_MALL];
+
+    let measured = each_shop(&shops, calibration, runs, "burst", &description, run).await?;
+    Ok(measured
+        .into_iter()
+        .map(|measurement| measurement.compared_with(baseline))
+        .collect())
+}
+
+/// Measures the lateness of a steady flow with random deadlines.
 pub(crate) async fn odd(
     servers: &Servers,
     calibration: &Calibration,
     runs: usize,
     seconds: u32,
 ) -> Result<Vec<Measurement>> {
-    let what = format!("100 orders/s for {seconds} s, due after 3 to 30 s");
+    let description = format!("100 orders/s for {seconds} s, due after 3 to 30 s");
     let shops = [INDEXED_MALL, INDEXED_LITEMALL];
-    each_shop(&shops, calibration, runs, ("odd", &what, ""), async |shop| {
-        flow(servers, shop, seconds).await
-    })
-    .await
+    let run = async |shop: &BenchShop| flow(servers, shop, seconds).await;
+
+    each_shop(&shops, calibration, runs, "odd", &description, run).await
 }
 
-/// Customers' orders while others close.
+/// Measures the latency of customers' checkouts while other orders close.
 pub(crate) async fn customers(
     servers: &Servers,
     calibration: &Calibration,
     runs: usize,
     seconds: u32,
 ) -> Result<Vec<Measurement>> {
-    let what = format!("{CLOSED_PER_SECOND} orders/s close while customers place 200/s");
+    let description = format!("{CLOSED_PER_SECOND} orders/s close while customers place 200/s");
     let run = async |shop: &BenchShop| busy_shop::measure(servers, shop, seconds).await;
     let shops = [INDEXED_MALL, INDEXED_LITEMALL, UNBATCHED_MALL];
-    each_shop(&shops, calibration, runs, ("customers", &what, ""), run).await
+
+    each_shop(&shops, calibration, runs, "customers", &description, run).await
 }
 
-/// `overdue shop compare`, for users who can and cannot see triggers.
+/// Measures `overdue shop compare`, for database users who can and cannot see triggers.
 pub(crate) async fn comparisons(calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
-    let what = "`overdue shop compare` over 100 tables with 200,000 orders";
+    let description = "`overdue shop compare` over 100 tables with 200,000 orders";
     each_shop(
         &[INDEXED_MALL, UNBATCHED_MALL],
         calibration,
         runs,
-        ("compare", what, ""),
+        "compare",
+        description,
         compare::measure,
     )
     .await
 }
 
-/// Measures something in each shop.
+/// Sets up each shop in turn, and measures `run` in it under the name `<shop>_<kind>`.
 async fn each_shop(
     shops: &[Subject],
     calibration: &Calibration,
     runs: usize,
-    (kind, what, beside): (&str, &str, &'static str),
+    kind: &str,
+    description: &str,
     run: impl AsyncFn(&BenchShop) -> Result<Run>,
 ) -> Result<Vec<Measurement>> {
     let mut measured = Vec::new();
-    for &(name, sql, variant) in shops {
+    for &Subject { name, sql, variant } in shops {
         let shop = BenchShop::open(sql, variant).await?;
         let runs = calibration.repeat(runs, async || run(&shop).await).await?;
-        let (name, what) = (format!("{name}_{kind}"), format!("{name} in MariaDB: {what}"));
-        measured.push(Measurement {
-            name,
-            what,
-            beside,
-            runs,
-        });
+
+        let description = format!("{name} in MariaDB: {description}");
+        measured.push(Measurement::new(format!("{name}_{kind}"), description, runs));
     }
+
     Ok(measured)
 }
 
 async fn burst(servers: &Servers, shop: &BenchShop) -> Result<Run> {
-    let stage = Stage::set(servers).await;
+    let stage = Stage::new(servers).await;
     let deadline = deadline(&stage, LEAD_S).await?;
-    shop.renew(&sql_time(deadline)).await?;
+    shop.reset_orders(&sql_time(deadline)).await?;
+
     let mut run = close_burst(stage, &shop.environment(), deadline).await?;
     shop.check_closed().await?;
+
     run.limit = Some(limit(shop).await?);
     Ok(run)
 }
 
 /// Returns the number of orders that the loop closes per second.
 async fn limit(shop: &BenchShop) -> Result<f64> {
-    shop.renew("utc_timestamp()").await?;
+    shop.reset_orders("utc_timestamp()").await?;
     let mut closing = ClosingLoop::prepare(shop).await?;
-    let begun = Instant::now();
-    closing.close(0, WAITING).await?;
-    let rate = f64::from(WAITING) / begun.elapsed().as_secs_f64();
+
+    let started = Instant::now();
+    closing.close(0, PENDING).await?;
+    let rate = f64::from(PENDING) / started.elapsed().as_secs_f64();
+
     shop.check_closed().await?;
     Ok(rate)
 }
 
 async fn flow(servers: &Servers, shop: &BenchShop, seconds: u32) -> Result<Run> {
-    // The last run has closed all orders.
-    let stage = Stage::set(servers).await;
-    let watched = start(&stage, &shop.environment()).await?;
-    stage
-        .until(
-            "Overdue searches for orders",
-            "select count(searched_to) from order_book",
-            1,
-        )
-        .await;
-    let due = "utc_timestamp() + interval 3 + floor(28 * rand()) second";
-    let visits = Customers {
+    // The tables need no reset, because no order is pending between runs.
+    let stage = Stage::new(servers).await;
+    let running = start(&stage, &shop.environment()).await?;
+    wait_for_first_search(&stage).await;
+
+    let customers = Customers {
         per_second: 100,
         seconds,
-        due,
-    }
-    .order(shop)
-    .await?;
-    stage
-        .settled(
-            &watched,
-            visits.iter().filter_map(|visit| visit.took_ms).count().try_into()?,
-        )
-        .await?;
+        due: "utc_timestamp() + interval 3 + floor(28 * rand()) second",
+    };
+    let checkouts = customers.order(shop).await?;
+    let placed = checkouts
+        .iter()
+        .filter(|checkout| checkout.latency_ms.is_some())
+        .count();
+    stage.wait_for_settled(&running, placed.try_into()?).await?;
+
     let run = Run {
         lateness: Some(stage.lateness("").await?),
         ..Run::default()
     };
-    stage.close(Some(watched)).await?;
+
+    stage.close(Some(running)).await?;
     shop.check_closed().await?;
     Ok(run)
 }

@@ -3,54 +3,58 @@
 use anyhow::Result;
 use time::OffsetDateTime;
 
-use super::shop_sql::WAITING;
+use super::shop_sql::PENDING;
 use crate::results::Run;
-use crate::stage::{Stage, Watched};
+use crate::stage::{Running, Stage};
 
-/// Time in which Overdue finds the orders, and RabbitMQ gets them.
+/// Seconds that Overdue gets to find the orders and publish their timeouts.
 pub(super) const LEAD_S: f64 = 14.0;
 
 /// Starts Overdue with the settings of a shop.
-pub(super) async fn start(stage: &Stage, environment: &[(&'static str, String)]) -> Result<Watched> {
+pub(super) async fn start(stage: &Stage, environment: &[(&'static str, String)]) -> Result<Running> {
     stage
         .start_with(&["--report-every", "20ms"], 1, "consuming", environment)
         .await
 }
 
-/// Waits until Overdue has found the orders and RabbitMQ has them. Fails if the first is due by then.
-pub(super) async fn found(stage: &Stage, orders: u32, deadline: OffsetDateTime) -> Result<()> {
-    stage
-        .until("the orders are found", "select count(*) from orders", orders.into())
-        .await;
-    stage
-        .until("the outbox is empty", "select count(*) from outbox", 0)
-        .await;
-    stage.is_before(deadline).await
+/// Waits until Overdue has searched the shop's table for new orders once.
+pub(super) async fn wait_for_first_search(stage: &Stage) {
+    let searched = "select count(searched_to) from order_book";
+    stage.wait_for_count("Overdue searches for orders", searched, 1).await;
 }
 
-/// Returns the next whole second after this time, because shops store no others.
+/// Waits until Overdue has found the orders and published their timeouts. Fails if `deadline` has passed by then.
+pub(super) async fn wait_until_armed(stage: &Stage, orders: u32, deadline: OffsetDateTime) -> Result<()> {
+    stage
+        .wait_for_count("the orders are found", "select count(*) from orders", orders.into())
+        .await;
+    stage.wait_until_outbox_empty().await;
+    stage.ensure_before(deadline).await
+}
+
+/// Returns a deadline at least `seconds` from now. It is a whole second, because the shops store no fractions.
 pub(super) async fn deadline(stage: &Stage, seconds: f64) -> Result<OffsetDateTime> {
-    Ok(stage.after(seconds + 1.0).await?.replace_nanosecond(0)?)
+    Ok(stage.seconds_from_now(seconds + 1.0).await?.replace_nanosecond(0)?)
 }
 
-/// Measures how Overdue closes the waiting orders, which are all due at this deadline.
+/// Measures how fast Overdue closes the pending orders, which are all due at this deadline.
 pub(super) async fn close_burst(
     stage: Stage,
     environment: &[(&'static str, String)],
     deadline: OffsetDateTime,
 ) -> Result<Run> {
-    let watched = start(&stage, environment).await?;
-    found(&stage, WAITING, deadline).await?;
-    let done = stage.settled(&watched, WAITING.into()).await?;
+    let running = start(&stage, environment).await?;
+    wait_until_armed(&stage, PENDING, deadline).await?;
+    let finished_at = stage.wait_for_settled(&running, PENDING.into()).await?;
 
-    let rate = f64::from(WAITING) / (done - deadline).as_seconds_f64();
+    let rate = f64::from(PENDING) / (finished_at - deadline).as_seconds_f64();
     let mut run = Run {
         rate: Some(rate),
-        cpu: Some(stage.used(&watched)?),
+        cpu: Some(stage.cpu_used(&running)?),
         ..Run::default()
     };
     run.lateness = Some(stage.lateness("").await?);
 
-    stage.close(Some(watched)).await?;
+    stage.close(Some(running)).await?;
     Ok(run)
 }

@@ -7,14 +7,14 @@ use std::time::Duration;
 use anyhow::Result;
 use tests::{World, repository};
 
-use super::setup::{LEAD_S, close_burst, deadline, start};
-use super::shop_sql::WAITING;
+use super::setup::{LEAD_S, close_burst, deadline, start, wait_for_first_search};
+use super::shop_sql::PENDING;
 use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
 
-/// Trigger as many shops have one. It prevents batching.
+/// A typical `updated_at` trigger. It prevents Overdue from batching its updates.
 const TRIGGER: &str = "
     create function shop.touch() returns trigger language plpgsql as 'begin new.updated_at = now(); return new; end';
     create trigger touch before update on shop.orders for each row execute function shop.touch()";
@@ -33,49 +33,40 @@ pub(crate) async fn measure(
         shop.execute(&[include_str!("fill.sql"), additions].concat()).await;
         shop.execute("vacuum analyze").await;
 
-        measured.push(Measurement {
-            name: format!("{name}_burst"),
-            what: format!("{name} in PostgreSQL: {WAITING} orders due at one instant"),
-            beside: "the same statements in a loop that knows all rows",
-            runs: calibration.repeat(runs, async || burst(servers, &shop).await).await?,
-        });
-        measured.push(Measurement {
-            name: format!("{name}_odd"),
-            what: format!("{name} in PostgreSQL: 100 orders/s for {seconds} s, due after 3 to 30 s"),
-            beside: "",
-            runs: calibration
-                .repeat(runs, async || flow(servers, &shop, seconds).await)
-                .await?,
-        });
+        let bursts = calibration.repeat(runs, async || burst(servers, &shop).await).await?;
+        let description = format!("{name} in PostgreSQL: {PENDING} orders due at one instant");
+        let baseline = "the same statements in a loop that knows all rows";
+        measured.push(Measurement::new(format!("{name}_burst"), description, bursts).compared_with(baseline));
+
+        let flows = calibration
+            .repeat(runs, async || flow(servers, &shop, seconds).await)
+            .await?;
+        let description = format!("{name} in PostgreSQL: 100 orders/s for {seconds} s, due after 3 to 30 s");
+        measured.push(Measurement::new(format!("{name}_odd"), description, flows));
+
         shop.close().await;
     }
     Ok(measured)
 }
 
 async fn burst(servers: &Servers, shop: &World) -> Result<Run> {
-    let stage = Stage::set(servers).await;
+    let stage = Stage::new(servers).await;
     let deadline = deadline(&stage, LEAD_S).await?;
 
-    tables::renew(&shop.pool, deadline).await?;
+    tables::reset_orders(&shop.pool, deadline).await?;
     let mut run = close_burst(stage, &environment(shop), deadline).await?;
     tables::check_closed(&shop.pool).await?;
 
-    tables::renew(&shop.pool, deadline).await?;
+    tables::reset_orders(&shop.pool, deadline).await?;
     run.limit = Some(tables::close_in_loop(&shop.pool).await?);
     tables::check_closed(&shop.pool).await?;
     Ok(run)
 }
 
 async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
-    let stage = Stage::set(servers).await;
-    let watched = start(&stage, &environment(shop)).await?;
-    stage
-        .until(
-            "Overdue searches for orders",
-            "select count(searched_to) from order_book",
-            1,
-        )
-        .await;
+    let stage = Stage::new(servers).await;
+    let running = start(&stage, &environment(shop)).await?;
+    wait_for_first_search(&stage).await;
 
     let orders = 100 * seconds;
     let mut customers = tokio::time::interval(Duration::from_millis(10));
@@ -84,12 +75,12 @@ async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
         tables::check_out(&shop.pool).await?;
     }
 
-    stage.settled(&watched, orders.into()).await?;
+    stage.wait_for_settled(&running, orders.into()).await?;
     let run = Run {
         lateness: Some(stage.lateness("").await?),
         ..Run::default()
     };
-    stage.close(Some(watched)).await?;
+    stage.close(Some(running)).await?;
     tables::check_closed(&shop.pool).await?;
     Ok(run)
 }

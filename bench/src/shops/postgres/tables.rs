@@ -1,4 +1,4 @@
-//! Changes that the bench makes as the shop, and the loop beside which Overdue is measured.
+//! The statements that the benchmark runs as the shop, and the bare loop that Overdue is compared with.
 
 use std::time::Instant;
 
@@ -6,20 +6,28 @@ use anyhow::{Result, ensure};
 use sqlx::{PgPool, query, query_as, query_scalar};
 use time::OffsetDateTime;
 
-use crate::shops::shop_sql::{ORDERS, WAITING};
+use crate::shops::shop_sql::{ORDERS, PENDING};
 
-/// Lines per transaction of the loop: those of 32 orders, as in Overdue.
-const TRANSACTION_LINES: usize = 64;
+const LINES_PER_ORDER: usize = 2;
 
-/// Lets the orders of a burst wait until this deadline, with their stock.
-pub(super) async fn renew(pool: &PgPool, deadline: OffsetDateTime) -> Result<()> {
+/// The loop closes 32 orders per transaction, as Overdue does.
+const TRANSACTION_LINES: usize = 32 * LINES_PER_ORDER;
+
+struct Line {
+    order_id: i64,
+    sku: i32,
+    quantity: i32,
+}
+
+/// Makes the newest orders pending with this deadline, and allocates their stock. The payment timeout is one minute.
+pub(super) async fn reset_orders(pool: &PgPool, deadline: OffsetDateTime) -> Result<()> {
     let statement = "
         with placed as (update shop.orders set status = 'unpaid', placed_at = $2 - interval '1 minute' where id > $1)
         update shop.stock set allocated = taken.quantity
         from (select sku, sum(quantity) as quantity from shop.lines where order_id > $1 group by 1) taken
         where id = taken.sku";
     query(statement)
-        .bind(i64::from(ORDERS - WAITING))
+        .bind(i64::from(ORDERS - PENDING))
         .bind(deadline)
         .execute(pool)
         .await?;
@@ -43,21 +51,35 @@ pub(super) async fn check_out(pool: &PgPool) -> Result<()> {
     Ok(())
 }
 
-/// Closes the waiting orders with the file's statements, prepared and with all rows known. Returns orders per second.
+/// Closes the pending orders with the shop file's updates, after reading all rows. Returns orders per second.
 pub(super) async fn close_in_loop(pool: &PgPool) -> Result<f64> {
     let select = "select order_id, sku, quantity from shop.lines l join shop.orders o on o.id = l.order_id
                   where status = 'unpaid' order by 1, 2";
-    let lines: Vec<(i64, i32, i32)> = query_as(select).fetch_all(pool).await?;
+    let lines: Vec<Line> = query_as(select)
+        .fetch_all(pool)
+        .await?
+        .into_iter()
+        .map(|(order_id, sku, quantity)| Line {
+            order_id,
+            sku,
+            quantity,
+        })
+        .collect();
     let started = Instant::now();
 
     for lines in lines.chunks(TRANSACTION_LINES) {
-        let ids: Vec<i64> = lines.iter().step_by(2).map(|(order, ..)| *order).collect();
+        let ids: Vec<i64> = lines
+            .iter()
+            .step_by(LINES_PER_ORDER)
+            .map(|line| line.order_id)
+            .collect();
         let mut transaction = pool.begin().await?;
 
         let close =
             "update shop.orders set status = 'expired', updated_at = now() where id = any($1) and status = 'unpaid'";
         query(close).bind(&ids).execute(&mut *transaction).await?;
-        for (_, sku, quantity) in lines {
+
+        for Line { sku, quantity, .. } in lines {
             let release = "update shop.stock set allocated = allocated - $1 where id = $2";
             query(release)
                 .bind(quantity)
@@ -65,6 +87,7 @@ pub(super) async fn close_in_loop(pool: &PgPool) -> Result<f64> {
                 .execute(&mut *transaction)
                 .await?;
         }
+
         for id in ids {
             let log = "insert into shop.history (order_id, note) values ($1, 'expired')";
             query(log).bind(id).execute(&mut *transaction).await?;
@@ -72,10 +95,10 @@ pub(super) async fn close_in_loop(pool: &PgPool) -> Result<f64> {
 
         transaction.commit().await?;
     }
-    Ok(f64::from(WAITING) / started.elapsed().as_secs_f64())
+    Ok(f64::from(PENDING) / started.elapsed().as_secs_f64())
 }
 
-/// Fails unless all orders are closed, with their stock.
+/// Fails unless all orders are closed and their stock is released.
 pub(super) async fn check_closed(pool: &PgPool) -> Result<()> {
     let select = "select (select count(*) from shop.orders where status = 'unpaid') + sum(allocated) from shop.stock";
     let left: i64 = query_scalar(select).fetch_one(pool).await?;
