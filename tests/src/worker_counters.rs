@@ -47,7 +47,7 @@ impl WorkerCounters {
             unchanged: orders_with(OutcomeKind::Unchanged),
             waiting: orders_with(OutcomeKind::Waiting),
             retried: orders_with(OutcomeKind::Retried),
-            gateway_deferred: orders_with(OutcomeKind::Held),
+            gateway_deferred: orders_with(OutcomeKind::Deferred),
             reloaded_later: orders_with(OutcomeKind::ReloadLater),
             late: orders_with(OutcomeKind::LatePayment),
             paid: orders_with(OutcomeKind::Paid),
