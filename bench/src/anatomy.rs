@@ -184,14 +184,14 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
         let null = None::<String>;
 
         let cpu_at_start = servers.cpu(&[])?.database;
-        let rows = client.within(async |client| {
+        let rows = client.with_connection(async |client| {
             let load = client.prepare_cached(load).await?;
             client.query(&load, &[&ids, &null]).await.map(|rows| rows.len())
         });
         ensure!(rows.await? == ids.len(), "not all of {BATCH} orders were loaded");
         let cpu_after_load = servers.cpu(&[])?.database;
 
-        let rows = client.within(async |client| {
+        let rows = client.with_connection(async |client| {
             let lock = client.prepare_cached(lock).await?;
             let close = client.prepare_cached(&close).await?;
             let transaction = client.transaction().await?;

@@ -45,7 +45,7 @@ pub(crate) async fn measure(
 async fn run_overdue(servers: &Servers, orders: u32) -> Result<Run> {
     let stage = Stage::new(servers).await;
     let simulator = simulator().await;
-    simulator.delay(CALL_LATENCY);
+    simulator.set_delay(CALL_LATENCY);
 
     let due = Orders::due_at(stage.seconds_from_now(-1.0).await?, orders);
     stage.seed(due).await?;
@@ -93,7 +93,7 @@ async fn run_overdue(servers: &Servers, orders: u32) -> Result<Run> {
 /// Makes the three calls of a close (query, close, query) for each trade. Returns trades per second.
 async fn bare_call_rate(orders: u32) -> Result<f64> {
     let simulator = simulator().await;
-    simulator.delay(CALL_LATENCY);
+    simulator.set_delay(CALL_LATENCY);
     let due = Orders::due_at(OffsetDateTime::now_utc(), orders);
     for number in 1..=orders {
         simulator.ledger().open(&due.id(number), 1999, "CNY");

@@ -17,13 +17,13 @@ use std::time::Instant;
 use tests::restore_servers_on_panic;
 
 use crate::scenarios::{SCENARIOS, SHORT_ROUND, Scenario};
-use crate::shop::Books;
+use crate::shop::Report;
 
 /// The result of a scenario, as a row of the printed table.
 struct Row {
     name: &'static str,
     injections: u32,
-    report: Books,
+    report: Report,
     duration_s: u64,
 }
 

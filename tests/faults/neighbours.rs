@@ -16,8 +16,8 @@ use tests::{
 };
 use url::Url;
 
-use crate::shop::Books;
-use crate::stage::{Stage, lasts};
+use crate::shop::Report;
+use crate::stage::{Stage, sleep_secs};
 
 /// The SKU of the obstructed orders.
 const SKU: &str = "coffee";
@@ -26,8 +26,8 @@ const SKU: &str = "coffee";
 const REJECTED_AMOUNT: i64 = 666;
 
 /// A trigger of the shop rejects the close of about one new order per second.
-pub(crate) async fn raising_trigger(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+pub(crate) async fn raising_trigger(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     stage.world.add_stock(SKU, 1_000).await;
 
     let rule = format!(
@@ -41,17 +41,17 @@ pub(crate) async fn raising_trigger(rounds: u32) -> (u32, Books) {
     let count = 5 * rounds;
     for _ in 0..count {
         create_obstructed_order(&stage.world).await;
-        stage.shop.goes_on(40).await;
+        stage.shop.wait_for_orders(40).await;
     }
 
     stage.world.execute("drop trigger shop_rule on orders").await;
     requeue_until_closed(&stage.world).await;
-    (count, stage.end().await)
+    (count, stage.finish().await)
 }
 
 /// Another session locks the stock row of a SKU.
-pub(crate) async fn locked_sku(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+pub(crate) async fn locked_sku(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     stage.world.add_stock(SKU, 1_000).await;
 
     for _ in 0..rounds {
@@ -67,17 +67,17 @@ pub(crate) async fn locked_sku(rounds: u32) -> (u32, Books) {
             "begin; select from inventory where sku_id = 'coffee' for update",
         )
         .await;
-        stage.shop.goes_on(150).await;
+        stage.shop.wait_for_orders(150).await;
         execute(&mut locking_session, "rollback").await;
     }
 
     requeue_until_closed(&stage.world).await;
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// A foreign publisher sends about one poison message per second.
-pub(crate) async fn poison(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+pub(crate) async fn poison(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     let kinds = [
         Poison::NonUtf8Property,
         Poison::NestedTables,
@@ -90,45 +90,44 @@ pub(crate) async fn poison(rounds: u32) -> (u32, Books) {
     for _ in 0..rounds {
         for kind in kinds {
             stage.world.publish_poison(kind).await;
-            stage.shop.goes_on(40).await;
+            stage.shop.wait_for_orders(40).await;
         }
     }
 
-    (kinds.len() as u32 * rounds, stage.end().await)
+    (kinds.len() as u32 * rounds, stage.finish().await)
 }
 
 /// A policy limits the length of the lanes, so that they push messages out early.
-pub(crate) async fn policy(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+pub(crate) async fn policy(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     let vhost = stage.world.vhost.clone();
     let definition = json!({ "max-length": 3, "overflow": "drop-head" });
     let policy = json!({ "pattern": "[.]delay[.]", "definition": definition, "apply-to": "queues" });
 
     for _ in 0..rounds {
         management(Method::PUT, &["policies", &vhost, "tidy"], Some(policy.clone())).await;
-        stage.shop.goes_on(150).await;
+        stage.shop.wait_for_orders(150).await;
 
         management(Method::DELETE, &["policies", &vhost, "tidy"], None).await;
-        stage.shop.goes_on(60).await;
+        stage.shop.wait_for_orders(60).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// The broker's consumer timeout is ten seconds, and a slow gateway makes a batch take longer than that.
-// RENAME: short_consumer_timeout
-pub(crate) async fn hasty_broker(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+pub(crate) async fn short_consumer_timeout(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     set_consumer_timeout(10_000, 1_000).await;
 
     for _ in 0..rounds {
         close_orders_at_slow_gateway().await;
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
     }
 
     // Restore RabbitMQ's defaults.
     set_consumer_timeout(1_800_000, 60_000).await;
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// Runs a worker without a sweep, so that only their messages can close the orders.
@@ -138,7 +137,7 @@ async fn close_orders_at_slow_gateway() {
     let world = World::new().await;
     let simulator = simulator().await;
     world.add_stock("tea", 100).await;
-    simulator.delay(Duration::from_millis(900));
+    simulator.set_delay(Duration::from_millis(900));
 
     let mut command = fast_gateway_command(&world, &simulator, "worker");
     command.args(["--gateway-calls-in-flight-max", "4"]);
@@ -172,9 +171,8 @@ async fn close_orders_at_slow_gateway() {
 }
 
 /// A checkout service writes outbox rows with invalid trace contexts, IDs, times and kinds.
-// RENAME: invalid_outbox_rows
-pub(crate) async fn odd_checkout(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+pub(crate) async fn invalid_outbox_rows(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     let traces = [
         "01-zz",
         "00-4BF92F3577B34DA6A3CE929D0E0E4736-00F067AA0BA902B7-01",
@@ -193,14 +191,14 @@ pub(crate) async fn odd_checkout(rounds: u32) -> (u32, Books) {
              insert into outbox (order_id, due_at, kind) values ('odd-{number}', now(), 'receipt')"
         );
         stage.world.execute(&rows).await;
-        stage.shop.goes_on(10).await;
+        stage.shop.wait_for_orders(10).await;
     }
 
-    (count, stage.end().await)
+    (count, stage.finish().await)
 }
 
 /// The primary is cut off and its standby is promoted. Replication is synchronous, so no commit is lost.
-pub(crate) async fn standby_promoted(_: u32) -> (u32, Books) {
+pub(crate) async fn standby_promoted(_: u32) -> (u32, Report) {
     let primary_url = env("OVERDUE_DATABASE_URL");
     let mut url: Url = primary_url.parse().expect("a URL");
     let standby_port = run_script("local", &["standby-up"]).await;
@@ -211,7 +209,7 @@ pub(crate) async fn standby_promoted(_: u32) -> (u32, Books) {
     execute(&mut primary, "alter system set synchronous_standby_names = '*'").await;
     execute(&mut primary, "select pg_reload_conf()").await;
     while !has_synchronous_standby(&mut primary).await {
-        lasts(0.1).await;
+        sleep_secs(0.1).await;
     }
 
     // Overdue connects through the proxy, which plays the address that moves in a failover.
@@ -219,7 +217,7 @@ pub(crate) async fn standby_promoted(_: u32) -> (u32, Books) {
         "OVERDUE_DATABASE_URL".to_owned(),
         url.to_string(),
     )])));
-    let stage = Stage::set().await;
+    let stage = Stage::new().await;
     let database = stage.world.vhost.clone();
 
     proxy.cut();
@@ -233,8 +231,8 @@ pub(crate) async fn standby_promoted(_: u32) -> (u32, Books) {
     proxy.set_target(&format!("127.0.0.1:{}", standby_port.trim()));
     proxy.restore();
 
-    stage.shop.goes_on(150).await;
-    let books = stage.end().await;
+    stage.shop.wait_for_orders(150).await;
+    let books = stage.finish().await;
 
     use_servers(None);
     drop(promoted);
@@ -272,7 +270,7 @@ async fn requeue_until_closed(world: &World) {
 
     while world.query_i64(pending).await > 0 {
         world.run_cli(&["parked", "requeue", "--all"]).await;
-        lasts(0.5).await;
+        sleep_secs(0.5).await;
     }
 }
 

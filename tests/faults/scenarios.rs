@@ -10,10 +10,10 @@ use sqlx::{Connection, PgConnection};
 use tests::{Cluster, env, eventually, run_script};
 
 use crate::neighbours;
-use crate::shop::{Books, subscribe_to_events};
-use crate::stage::{RELAYS, ROLES, Stage, WEBHOOKS, WORKERS, lasts};
+use crate::shop::{Report, subscribe_to_events};
+use crate::stage::{RELAYS, ROLES, Stage, WEBHOOKS, WORKERS, sleep_secs};
 
-type Outcome = Pin<Box<dyn Future<Output = (u32, Books)>>>;
+type Outcome = Pin<Box<dyn Future<Output = (u32, Report)>>>;
 
 /// A named fault scenario.
 pub(crate) struct Scenario {
@@ -56,66 +56,66 @@ scenarios! {
     "beside: a SKU that stays locked" => neighbours::locked_sku,
     "beside: a poison message each second" => neighbours::poison,
     "beside: a policy, set and removed" => neighbours::policy,
-    "beside: a hasty broker and a slow gateway" => neighbours::hasty_broker,
-    "beside: a checkout with odd traces" => neighbours::odd_checkout,
+    "beside: a hasty broker and a slow gateway" => neighbours::short_consumer_timeout,
+    "beside: a checkout with odd traces" => neighbours::invalid_outbox_rows,
     "beside: a standby, promoted" => neighbours::standby_promoted,
 }
 
 /// Kills one process of each role, then PostgreSQL, then RabbitMQ.
-async fn everything_killed_once(rounds: u32) -> (u32, Books) {
-    let mut stage = Stage::set().await;
+async fn everything_killed_once(rounds: u32) -> (u32, Report) {
+    let mut stage = Stage::new().await;
     let mut kills = 0;
 
     for _ in 0..rounds {
         for index in (0..ROLES.len()).step_by(2) {
             stage.kill(index).await;
-            stage.shop.goes_on(10).await;
+            stage.shop.wait_for_orders(10).await;
             stage.start(index).await;
         }
 
         run_script("local", &["kill-postgres"]).await;
         run_script("local", &["up"]).await;
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
         kill_broker(&stage).await;
         kills += ROLES.len() as u32 / 2 + 2;
     }
 
-    (kills, stage.end().await)
+    (kills, stage.finish().await)
 }
 
-async fn worker_killed(rounds: u32) -> (u32, Books) {
+async fn worker_killed(rounds: u32) -> (u32, Report) {
     kill_each(rounds, WORKERS).await
 }
 
-async fn relay_killed(rounds: u32) -> (u32, Books) {
+async fn relay_killed(rounds: u32) -> (u32, Report) {
     kill_each(rounds, RELAYS).await
 }
 
-async fn webhooks_killed(rounds: u32) -> (u32, Books) {
+async fn webhooks_killed(rounds: u32) -> (u32, Report) {
     kill_each(rounds, WEBHOOKS).await
 }
 
 /// Kills both processes of a role in turn, and restarts them only after both are down.
-async fn kill_each(rounds: u32, processes: [usize; 2]) -> (u32, Books) {
-    let mut stage = Stage::set().await;
+async fn kill_each(rounds: u32, processes: [usize; 2]) -> (u32, Report) {
+    let mut stage = Stage::new().await;
 
     for _ in 0..rounds {
         for index in processes {
             stage.kill(index).await;
-            stage.shop.goes_on(20).await;
+            stage.shop.wait_for_orders(20).await;
         }
 
         for index in processes {
             stage.start(index).await;
         }
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
     }
 
-    (2 * rounds, stage.end().await)
+    (2 * rounds, stage.finish().await)
 }
 
-async fn sweep_leader_killed(rounds: u32) -> (u32, Books) {
-    let mut stage = Stage::set().await;
+async fn sweep_leader_killed(rounds: u32) -> (u32, Report) {
+    let mut stage = Stage::new().await;
     // Without workers, only the sweep closes orders.
     for index in WORKERS {
         stage.kill(index).await;
@@ -123,24 +123,24 @@ async fn sweep_leader_killed(rounds: u32) -> (u32, Books) {
 
     for _ in 0..rounds {
         while stage.leader().is_none() {
-            lasts(0.1).await;
+            sleep_secs(0.1).await;
         }
         let leader = stage.leader().expect("a leader");
 
-        stage.shop.goes_on(40).await;
+        stage.shop.wait_for_orders(40).await;
         stage.kill(leader).await;
-        stage.shop.goes_on(40).await;
+        stage.shop.wait_for_orders(40).await;
         stage.start(leader).await;
     }
 
     // Let the sweep work before the workers restart.
-    lasts(5.0).await;
-    (rounds, stage.end().await)
+    sleep_secs(5.0).await;
+    (rounds, stage.finish().await)
 }
 
 /// Keeps killing and restarting random processes: for ten seconds, or five minutes if there are several rounds.
-async fn killed_at_random(rounds: u32) -> (u32, Books) {
-    let mut stage = Stage::set().await;
+async fn killed_at_random(rounds: u32) -> (u32, Report) {
+    let mut stage = Stage::new().await;
     let seconds = if rounds > 1 { 300 } else { 10 };
     let end = Instant::now() + Duration::from_secs(seconds);
     let mut kills = 0;
@@ -149,24 +149,24 @@ async fn killed_at_random(rounds: u32) -> (u32, Books) {
         let index = (random() % ROLES.len() as u64) as usize;
         stage.kill(index).await;
         kills += 1;
-        lasts((random() % 1000) as f64 / 1000.0).await;
+        sleep_secs((random() % 1000) as f64 / 1000.0).await;
         stage.start(index).await;
-        lasts((random() % 500) as f64 / 1000.0).await;
+        sleep_secs((random() % 500) as f64 / 1000.0).await;
     }
 
-    (kills, stage.end().await)
+    (kills, stage.finish().await)
 }
 
-async fn broker_stopped(rounds: u32) -> (u32, Books) {
+async fn broker_stopped(rounds: u32) -> (u32, Report) {
     restart_server(rounds, "stop-rabbitmq").await
 }
 
-async fn broker_killed(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn broker_killed(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     for _ in 0..rounds {
         kill_broker(&stage).await;
     }
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// A quorum queue that RabbitMQ cannot recover in time after a crash loses its bindings, and its events are dropped.
@@ -174,99 +174,99 @@ async fn broker_killed(rounds: u32) -> (u32, Books) {
 async fn kill_broker(stage: &Stage) {
     stage.to_broker.cut();
     run_script("local", &["kill-rabbitmq"]).await;
-    lasts(3.0).await;
+    sleep_secs(3.0).await;
 
     run_script("local", &["up"]).await;
     subscribe_to_events(&stage.world).await;
     stage.to_broker.restore();
-    stage.shop.goes_on(40).await;
+    stage.shop.wait_for_orders(40).await;
 }
 
-async fn postgres_killed(rounds: u32) -> (u32, Books) {
+async fn postgres_killed(rounds: u32) -> (u32, Report) {
     restart_server(rounds, "kill-postgres").await
 }
 
-async fn restart_server(rounds: u32, stop_command: &str) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn restart_server(rounds: u32, stop_command: &str) -> (u32, Report) {
+    let stage = Stage::new().await;
 
     for _ in 0..rounds {
         run_script("local", &[stop_command]).await;
-        lasts(3.0).await;
+        sleep_secs(3.0).await;
         run_script("local", &["up"]).await;
-        stage.shop.goes_on(40).await;
+        stage.shop.wait_for_orders(40).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
-async fn broker_cut(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn broker_cut(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
 
     for _ in 0..rounds {
         stage.to_broker.cut();
-        lasts(3.0).await;
+        sleep_secs(3.0).await;
         stage.to_broker.restore();
-        stage.shop.goes_on(40).await;
+        stage.shop.wait_for_orders(40).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// Open connections stop passing data for good. Detecting that takes two heartbeats of fifteen seconds.
-async fn broker_frozen(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn broker_frozen(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
 
     for _ in 0..rounds {
         stage.to_broker.freeze();
-        stage.shop.goes_on(100).await;
+        stage.shop.wait_for_orders(100).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
-async fn database_cut(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn database_cut(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
 
     for _ in 0..rounds {
         stage.to_database.cut();
-        lasts(3.0).await;
+        sleep_secs(3.0).await;
         stage.to_database.restore();
-        stage.shop.goes_on(40).await;
+        stage.shop.wait_for_orders(40).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
-async fn database_frozen(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set_with(&[("OVERDUE_STATEMENT_TIMEOUT", "2s")]).await;
+async fn database_frozen(rounds: u32) -> (u32, Report) {
+    let stage = Stage::with_environment(&[("OVERDUE_STATEMENT_TIMEOUT", "2s")]).await;
 
     for _ in 0..rounds {
         stage.to_database.freeze();
-        stage.shop.goes_on(100).await;
+        stage.shop.wait_for_orders(100).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// Adds 250 ms of latency in each direction.
-async fn delayed(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn delayed(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
 
     for _ in 0..rounds {
         stage.to_broker.delay(Duration::from_millis(250));
         stage.to_database.delay(Duration::from_millis(250));
-        stage.shop.goes_on(100).await;
+        stage.shop.wait_for_orders(100).await;
 
         stage.to_broker.delay(Duration::ZERO);
         stage.to_database.delay(Duration::ZERO);
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
-async fn disk_alarm(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn disk_alarm(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     // This worker is idle, so only its readiness check can detect the alarm.
     let idle = stage
         .world
@@ -284,7 +284,7 @@ async fn disk_alarm(rounds: u32) -> (u32, Books) {
     for _ in 0..rounds {
         eventually("the worker is ready", async || readiness().await == "ready\n").await;
         run_script("local", &["rabbitmqctl", "--quiet", "set_disk_free_limit", "9000GB"]).await;
-        stage.shop.goes_on(60).await;
+        stage.shop.wait_for_orders(60).await;
         eventually("the worker is not ready", async || {
             readiness().await.contains("blocks publishers")
         })
@@ -298,17 +298,17 @@ async fn disk_alarm(rounds: u32) -> (u32, Books) {
         assert!(report.contains("has its disk alarm on"), "{report}");
 
         run_script("local", &["rabbitmqctl", "--quiet", "set_disk_free_limit", "50MB"]).await;
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
         eventually("the worker is ready again", async || readiness().await == "ready\n").await;
     }
 
     idle.kill().await;
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// An endpoint's queue is unavailable while events leave their retry lane, as can happen while a broker starts.
-async fn queue_away(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn queue_away(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     let server = format!("{{'{}_overdue.v1.webhook.listener', node()}}", stage.world.vhost);
     let control_queue = async |function: &str| {
         let call = format!("ra:{function}(quorum_queues, {server}).");
@@ -319,19 +319,19 @@ async fn queue_away(rounds: u32) -> (u32, Books) {
     for _ in 0..rounds {
         // Stop the queue before anything has left that lane. That is the hard case, because RabbitMQ's dead-letter
         // publisher only notices the return of a queue that it has reached before.
-        stage.shop.goes_on(40).await;
+        stage.shop.wait_for_orders(40).await;
         control_queue("stop_server").await;
-        lasts(10.0).await;
+        sleep_secs(10.0).await;
         control_queue("restart_server").await;
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// Terminates Overdue's database connections, and occupies all free ones so that it cannot reconnect.
-async fn connections_exhausted(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn connections_exhausted(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
 
     for _ in 0..rounds {
         let mut connections = Vec::new();
@@ -353,18 +353,18 @@ async fn connections_exhausted(rounds: u32) -> (u32, Books) {
             connections.len()
         );
 
-        lasts(4.0).await;
+        sleep_secs(4.0).await;
         drop(connections);
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
     }
 
-    (rounds, stage.end().await)
+    (rounds, stage.finish().await)
 }
 
 /// The roles' clock is four minutes ahead, then behind: just under the five at which a process stops settling.
-async fn clock_off(rounds: u32) -> (u32, Books) {
+async fn clock_off(rounds: u32) -> (u32, Report) {
     let library = run_script("unpacked", &["libfaketime", "/usr/lib/*/faketime/libfaketime.so.1"]).await;
-    let mut total = Books::default();
+    let mut total = Report::default();
 
     for round in 0..2 * rounds {
         let offset = if round % 2 == 0 { "+240" } else { "-240" };
@@ -374,14 +374,14 @@ async fn clock_off(rounds: u32) -> (u32, Books) {
             ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
             ("DONT_FAKE_MONOTONIC", "1"),
         ];
-        let stage = Stage::set_with(&environment).await;
-        stage.shop.goes_on(60).await;
+        let stage = Stage::with_environment(&environment).await;
+        stage.shop.wait_for_orders(60).await;
 
         let early = stage
             .world
             .query_i64("select count(*) from orders where status = 'closed' and closed_at < payment_deadline")
             .await;
-        let mut report = stage.end().await;
+        let mut report = stage.finish().await;
         if early > 0 {
             report.problems.push(format!("{early} orders were closed early"));
         }
@@ -392,8 +392,8 @@ async fn clock_off(rounds: u32) -> (u32, Books) {
 }
 
 /// Publishes random bytes, and valid messages with one byte changed or the end cut off.
-async fn fuzzed(rounds: u32) -> (u32, Books) {
-    let stage = Stage::set().await;
+async fn fuzzed(rounds: u32) -> (u32, Report) {
+    let stage = Stage::new().await;
     let amqp = stage.world.amqp_client().await;
     let valid = br#"{"v":1,"orders":[{"id":"o-1","due":"2026-11-22T08:30:00Z"},{"id":"o-2"}]}"#;
     let count = 200 * rounds;
@@ -419,29 +419,29 @@ async fn fuzzed(rounds: u32) -> (u32, Books) {
             .await;
     }
 
-    stage.shop.goes_on(40).await;
-    (count, stage.end().await)
+    stage.shop.wait_for_orders(40).await;
+    (count, stage.finish().await)
 }
 
 /// Kills the queues' current leader in each round. Node 2 leads at first, and the roles connect to node 1.
-async fn queue_leader_killed(rounds: u32) -> (u32, Books) {
+async fn queue_leader_killed(rounds: u32) -> (u32, Report) {
     let cluster = Cluster::start("2").await;
-    let stage = Stage::set_at(cluster.amqp_url("1"), &[]).await;
+    let stage = Stage::with_broker(cluster.amqp_url("1"), &[]).await;
 
     for _ in 0..rounds {
         let leader = cluster.leader(&stage.world).await;
         cluster.kill(leader).await;
-        stage.shop.goes_on(60).await;
+        stage.shop.wait_for_orders(60).await;
         cluster.restart(leader).await;
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
     }
 
-    let report = stage.end().await;
+    let report = stage.finish().await;
     cluster.stop().await;
     (rounds, report)
 }
 
-fn accumulate(total: &mut Books, report: Books) {
+fn accumulate(total: &mut Report, report: Report) {
     total.orders += report.orders;
     total.closed += report.closed;
     total.paid += report.paid;

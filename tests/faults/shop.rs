@@ -39,8 +39,7 @@ enum Outcome {
 
 /// Totals and problems at the end of a scenario.
 #[derive(Debug, Default)]
-// RENAME: Report
-pub(crate) struct Books {
+pub(crate) struct Report {
     pub(crate) orders: u64,
     pub(crate) closed: u64,
     pub(crate) paid: u64,
@@ -61,7 +60,7 @@ pub(crate) struct Books {
     pub(crate) problems: Vec<String>,
 }
 
-impl Books {
+impl Report {
     /// One event is expected per closed or paid order, and per fired timer. No timer is armed twice.
     pub(crate) fn expected_events(&self) -> u64 {
         self.closed + self.paid + self.timers
@@ -127,8 +126,7 @@ impl Shop {
     }
 
     /// Waits for `count` more orders, or at most a minute.
-    // RENAME: wait_for_orders
-    pub(crate) async fn goes_on(&self, count: usize) {
+    pub(crate) async fn wait_for_orders(&self, count: usize) {
         let enough = self.orders() + count;
         let deadline = tokio::time::Instant::now() + Duration::from_secs(60);
         while self.orders() < enough && tokio::time::Instant::now() < deadline {
@@ -137,15 +135,15 @@ impl Shop {
     }
 
     /// Stops creating orders, waits until all are settled, and checks statuses, stock, timers and events.
-    pub(crate) async fn close(self, world: &World) -> Books {
+    pub(crate) async fn close(self, world: &World) -> Report {
         self.stop.cancel();
         self.task.await.expect("the shop does not panic");
         let expectations = std::mem::take(&mut *self.expectations.lock());
         wait_until_settled(world).await;
 
-        let mut report = Books {
+        let mut report = Report {
             orders: expectations.len() as u64,
-            ..Books::default()
+            ..Report::default()
         };
         check_statuses(world, &expectations, &mut report).await;
         report.late_max_s = sqlx::query_scalar(LATE_MAX)
@@ -214,7 +212,7 @@ async fn wait_until_settled(world: &World) {
 }
 
 /// Counts the orders by status, and records each unexpected status.
-async fn check_statuses(world: &World, expectations: &Expectations, report: &mut Books) {
+async fn check_statuses(world: &World, expectations: &Expectations, report: &mut Report) {
     let rows: Vec<(String, String)> = sqlx::query_as("select id, status from orders")
         .fetch_all(&world.pool)
         .await

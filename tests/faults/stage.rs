@@ -6,7 +6,7 @@ use std::time::Duration;
 use tests::{Process, Proxy, World};
 use url::Url;
 
-use crate::shop::{Books, Shop};
+use crate::shop::{Report, Shop};
 use crate::webhooks::Listener;
 
 pub(crate) struct Stage {
@@ -33,20 +33,17 @@ const SWEEPS: [usize; 2] = [4, 5];
 pub(crate) const WEBHOOKS: [usize; 2] = [6, 7];
 
 impl Stage {
-    // RENAME: new
-    pub(crate) async fn set() -> Self {
-        Self::set_with(&[]).await
+    pub(crate) async fn new() -> Self {
+        Self::with_environment(&[]).await
     }
 
     /// Starts the system with additional variables for the roles.
-    // RENAME: with_environment
-    pub(crate) async fn set_with(environment: &[(&str, &str)]) -> Self {
-        Self::set_at("", environment).await
+    pub(crate) async fn with_environment(environment: &[(&str, &str)]) -> Self {
+        Self::with_broker("", environment).await
     }
 
     /// Starts the system with the roles connected to the port of `amqp_url`, or to the default broker if it is empty.
-    // RENAME: with_broker
-    pub(crate) async fn set_at(amqp_url: &str, environment: &[(&str, &str)]) -> Self {
+    pub(crate) async fn with_broker(amqp_url: &str, environment: &[(&str, &str)]) -> Self {
         let world = Arc::new(World::with_timeouts(&["2s", "3s"]).await);
         let mut target: Url = world.amqp_url.parse().expect("a URL");
         if let Ok(url) = amqp_url.parse::<Url>() {
@@ -81,7 +78,7 @@ impl Stage {
         for index in 0..ROLES.len() {
             stage.start(index).await;
         }
-        stage.shop.goes_on(20).await;
+        stage.shop.wait_for_orders(20).await;
         stage
     }
 
@@ -126,8 +123,7 @@ impl Stage {
     }
 
     /// Restarts killed processes, lets all orders settle, and shuts down. An unexpected exit or a panic is a problem.
-    // RENAME: finish
-    pub(crate) async fn end(mut self) -> Books {
+    pub(crate) async fn finish(mut self) -> Report {
         for index in 0..ROLES.len() {
             if self.processes[index].is_none() {
                 self.start(index).await;
@@ -167,7 +163,6 @@ async fn start_proxy(url: &str) -> (Proxy, String) {
 }
 
 /// Sleeps for the duration of a fault.
-// RENAME: sleep_secs
-pub(crate) async fn lasts(seconds: f64) {
+pub(crate) async fn sleep_secs(seconds: f64) {
     tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
 }

@@ -89,7 +89,7 @@ async fn an_order_that_fails_in_a_statement_trigger_or_commit_does_not_stop_the_
         let outcomes = shop.close(&["1", "2", "3"]).await;
 
         assert!(
-            matches!(outcomes[1], Outcome::Refused(_)),
+            matches!(outcomes[1], Outcome::Rejected(_)),
             "{break_order_2}: {outcomes:?}"
         );
         assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED, stock 98");

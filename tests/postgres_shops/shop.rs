@@ -231,7 +231,7 @@ pub(crate) async fn close(connector: &dyn Connector, ids: &[&str]) -> Result<Vec
 
 /// Returns the problems in a report as text, which is empty if the check passed.
 pub(crate) fn problems(report: &Report) -> String {
-    report.faults().map(|finding| format!("{finding}\n")).collect()
+    report.errors().map(|finding| format!("{finding}\n")).collect()
 }
 
 /// Returns the problems and notes in a report as text.

@@ -17,7 +17,7 @@ use tokio::process::Command;
 use worker::Gateways;
 
 use crate::commands::{assert_exit, assert_success};
-use crate::money::{state, trade_becomes};
+use crate::money::{gateway_trade_state, wait_for_trade_state};
 
 /// Returns the URL of a simulator's payment service. Overdue treats each host name as a separate account.
 fn account_url(simulator: &Simulator, host: &str) -> String {
@@ -101,8 +101,8 @@ async fn a_trade_stays_with_the_account_that_created_it() {
 
     world.wait_for_status(&paid, "paid").await;
     world.wait_for_status(&unpaid, "closed").await;
-    assert_eq!(state(&old, unpaid.as_str()), State::Closed);
-    trade_becomes(&old, late.as_str(), State::Refunded).await;
+    assert_eq!(gateway_trade_state(&old, unpaid.as_str()), State::Closed);
+    wait_for_trade_state(&old, late.as_str(), State::Refunded).await;
 
     process.stop().await;
     world.assert_audit_clean().await;
@@ -198,7 +198,7 @@ async fn a_copied_database_does_not_close_the_trades_of_the_original() {
     world.set_deadline(&copied, 0.0).await;
     world.wait_for_status(&copied, "closed").await;
     assert_eq!(
-        state(&simulator, copied.as_str()),
+        gateway_trade_state(&simulator, copied.as_str()),
         State::NotPaid,
         "its customer can still pay"
     );
@@ -211,7 +211,7 @@ async fn a_copied_database_does_not_close_the_trades_of_the_original() {
 
     let process = start_and_wait(&world, new_command()).await;
     world.set_deadline(&own, 0.0).await;
-    trade_becomes(&simulator, own.as_str(), State::Closed).await;
+    wait_for_trade_state(&simulator, own.as_str(), State::Closed).await;
 
     process.stop().await;
     world.close().await;
@@ -257,7 +257,11 @@ async fn a_notification_repeated_after_an_account_change_is_not_refunded_again()
         notifications.push(old.service_notification(id.as_str()));
     }
     for (headers, body) in &notifications {
-        world.notifications(&before).take("http", headers, body).await.unwrap();
+        world
+            .notifications(&before)
+            .handle("http", headers, body)
+            .await
+            .unwrap();
     }
 
     let refunds = "select count(*) from refunds";
@@ -273,7 +277,7 @@ async fn a_notification_repeated_after_an_account_change_is_not_refunded_again()
     let after = Gateways::with_previous(current, previous, fast_gateway_settings());
     register_gateways(&database, &after).await;
     for (headers, body) in &notifications {
-        world.notifications(&after).take("http", headers, body).await.unwrap();
+        world.notifications(&after).handle("http", headers, body).await.unwrap();
     }
 
     assert_eq!(world.query_i64(refunds).await, 1);

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::BASE64;
-use gateway_sim::{Mishap, Signer};
+use gateway_sim::{InjectedFault, Signer};
 use http::{HeaderMap, Response};
 use order::{CloseOutcome, Money, OrderId, Trade, TradeState};
-use payment::{Alipay, GatewayFault, Notification, PaymentGateway, RefundRequest, RefundState};
+use payment::{Alipay, GatewayError, Notification, PaymentGateway, RefundRequest, RefundState};
 use shop::{NewOrder, Order};
 use signed::Environment;
 use tests::{World, alipay_settings, keys, simulator};
 use url::form_urlencoded::parse;
 
-use crate::wechat::{FixedClock, FixedNonce, Scripted, openssl_signs, openssl_verifies};
+use crate::wechat::{FixedClock, FixedNonce, ScriptedTransport, openssl_sign, openssl_verifies};
 
 const QUERY: &str = "alipay.trade.query";
 const CLOSE: &str = "alipay.trade.close";
@@ -26,8 +26,8 @@ const PAID_FORM: &str =
     "app_id=2021000000000001&out_trade_no=t_2&trade_no=2026&trade_status=TRADE_SUCCESS&total_amount=19.99";
 
 /// Returns a fake transport and a client that sends its requests there.
-async fn scripted_client() -> (Arc<Scripted>, Alipay) {
-    let transport = Arc::<Scripted>::default();
+async fn scripted_client() -> (Arc<ScriptedTransport>, Alipay) {
+    let transport = Arc::<ScriptedTransport>::default();
     let environment = Environment {
         transport: transport.clone(),
         clock: Arc::new(FixedClock),
@@ -64,7 +64,7 @@ fn string_to_sign(pairs: &BTreeMap<String, String>) -> String {
 /// Signs `content` with `openssl`. The client trusts [`Signer::PublicKey`].
 async fn sign(signer: Signer, content: &str) -> String {
     let private_key = keys().await.public_key_file(signer).with_extension("key");
-    openssl_signs(&private_key, content.as_bytes())
+    openssl_sign(&private_key, content.as_bytes())
 }
 
 /// Appends a valid signature to a notification.
@@ -77,15 +77,15 @@ async fn sign_form(form: &str) -> String {
 }
 
 /// Sets the response to the next request.
-fn set_response(transport: &Scripted, method: &str, content: &str, signature: Option<&str>) {
+fn set_response(transport: &ScriptedTransport, method: &str, content: &str, signature: Option<&str>) {
     let sign_field = signature.map_or_else(String::new, |signature| format!(r#","sign":"{signature}""#));
     let body = format!(r#"{{"{}_response":{content}{sign_field}}}"#, method.replace('.', "_"));
     let response = Response::builder().status(200).body(body.into_bytes()).unwrap();
 
-    *transport.answer.lock().unwrap() = Some(response);
+    *transport.response.lock().unwrap() = Some(response);
 }
 
-async fn set_signed_response(transport: &Scripted, method: &str, content: &str) {
+async fn set_signed_response(transport: &ScriptedTransport, method: &str, content: &str) {
     let signature = sign(Signer::PublicKey, content).await;
     set_response(transport, method, content, Some(&signature));
 }
@@ -101,8 +101,8 @@ async fn parse_signed_form(client: &Alipay, form: &str) -> Trade {
 }
 
 #[track_caller]
-fn assert_protocol_error<T: std::fmt::Debug>(result: Result<T, GatewayFault>, case: &str) {
-    assert!(matches!(result, Err(GatewayFault::Protocol(_))), "{case}: {result:?}");
+fn assert_protocol_error<T: std::fmt::Debug>(result: Result<T, GatewayError>, case: &str) {
+    assert!(matches!(result, Err(GatewayError::Protocol(_))), "{case}: {result:?}");
 }
 
 #[tokio::test]
@@ -115,7 +115,7 @@ async fn openssl_verifies_the_signature_of_every_request() {
     let _ = client.refund(&refund_request()).await;
     let _ = client.query_refund(&refund_request()).await;
 
-    let requests = std::mem::take(&mut *transport.asked.lock().unwrap());
+    let requests = std::mem::take(&mut *transport.requests.lock().unwrap());
     let methods = [QUERY, CLOSE, REFUND, QUERY_REFUND];
     assert_eq!(requests.len(), methods.len());
 
@@ -303,13 +303,12 @@ async fn forged_notifications_are_rejected() {
 }
 
 /// Creates an overdue order with an unpaid trade at Alipay. `plan` lists the faults to inject into its calls.
-// RENAME: create_alipay_order
-pub(crate) async fn order(
+pub(crate) async fn create_alipay_order(
     world: &World,
     simulator: &gateway_sim::Simulator,
-    plan: &[(gateway_sim::Call, Mishap)],
+    plan: &[(gateway_sim::Call, InjectedFault)],
 ) -> Order {
-    let order = untold(world).await;
+    let order = create_unscanned_order(world).await;
 
     simulator.ledger().open(order.id.as_str(), 1999, "CNY");
     for (call, mishap) in plan {
@@ -324,8 +323,7 @@ pub(crate) async fn order(
 }
 
 /// Creates an overdue order whose QR code has not been scanned, so Alipay has no trade for it yet.
-// RENAME: create_unscanned_order
-pub(crate) async fn untold(world: &World) -> Order {
+pub(crate) async fn create_unscanned_order(world: &World) -> Order {
     let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
     // Alipay's trade numbers cannot contain hyphens.
     let id = OrderId::new(&format!("trade_{}", new.id.as_str().replace('-', "_"))).unwrap();

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use gateway_sim::{Mishap, Simulator};
+use gateway_sim::{InjectedFault, Simulator};
 use order::TradeState;
-use payment::{Alipay, AlipayCertificates, AlipaySettings, GatewayFault, Notification, PaymentGateway};
+use payment::{Alipay, AlipayCertificates, AlipaySettings, GatewayError, Notification, PaymentGateway};
 use signed::Environment;
 use tests::{alipay_settings, key_file, simulator};
 
@@ -60,11 +60,11 @@ async fn notifications_from_before_and_after_a_renewal_are_accepted() {
 #[tokio::test]
 async fn a_certificate_from_another_root_is_not_trusted() {
     let (simulator, client) = setup().await;
-    simulator.outage(Some(Mishap::UnknownKey));
+    simulator.set_outage(Some(InjectedFault::UnknownKey));
 
     let error = client.query("trade_1").await.unwrap_err();
     assert!(
-        matches!(&error, GatewayFault::Protocol(text) if text.contains("do not vouch")),
+        matches!(&error, GatewayError::Protocol(text) if text.contains("do not vouch")),
         "{error}"
     );
 }

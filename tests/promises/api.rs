@@ -15,8 +15,7 @@ pub(crate) use self::server::{Server, TOKEN, matches_template};
 
 /// Asserts that the response is a problem document with this status and type name.
 #[track_caller]
-// RENAME: assert_problem
-pub(crate) fn problem((actual_status, body): &(StatusCode, Value), status: u16, name: &str) {
+pub(crate) fn assert_problem((actual_status, body): &(StatusCode, Value), status: u16, name: &str) {
     assert_eq!(actual_status.as_u16(), status, "{body}");
     assert_eq!(body["type"], format!("urn:overdue:problem:{name}"), "{body}");
     assert_eq!(body["status"], status);
@@ -24,13 +23,11 @@ pub(crate) fn problem((actual_status, body): &(StatusCode, Value), status: u16, 
 }
 
 /// Returns the body of a `POST /orders` request for tea.
-// RENAME: order_body
-pub(crate) fn order(id: &str, quantity: i64, timeout_s: u64) -> Value {
-    order_of(id, "tea", quantity, timeout_s)
+pub(crate) fn order_body(id: &str, quantity: i64, timeout_s: u64) -> Value {
+    order_body_with_sku(id, "tea", quantity, timeout_s)
 }
 
-// RENAME: order_body_with_sku
-pub(crate) fn order_of(id: &str, sku: &str, quantity: i64, timeout_s: u64) -> Value {
+pub(crate) fn order_body_with_sku(id: &str, sku: &str, quantity: i64, timeout_s: u64) -> Value {
     json!({
         "id": id,
         "items": [{ "sku": sku, "quantity": quantity }],
@@ -53,7 +50,7 @@ async fn an_order_and_its_log_are_read_in_one_statement() {
     // A read waits only 100 ms for a lock. If the machine is too slow for that, retry with another order.
     for attempt in 1.. {
         let id = format!("A-{attempt}");
-        server.post("/orders", order(&id, 1, 1800)).await;
+        server.post("/orders", order_body(&id, 1, 1800)).await;
 
         // Warm up the connection, so that its statement is already prepared.
         let path = format!("/orders/{id}");
@@ -100,7 +97,7 @@ async fn a_conditional_get_returns_304_until_the_order_changes() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
-    server.post("/orders", order("A-1", 1, 1800)).await;
+    server.post("/orders", order_body("A-1", 1, 1800)).await;
     let get_order = async |etag: Option<&str>| {
         let url = format!("{}/orders/A-1", server.base);
         let mut request = server.client.get(url).bearer_auth(TOKEN);
@@ -149,9 +146,9 @@ async fn reading_or_paying_an_overdue_order_closes_it() {
 
     // A payment after the deadline is rejected, and also triggers the close.
     let pay_path = format!("/orders/{}/pay", paid_late.id);
-    problem(&server.post(&pay_path, json!({})).await, 409, "order-overdue");
+    assert_problem(&server.post(&pay_path, json!({})).await, 409, "order-overdue");
     world.wait_for_status(&paid_late.id, "closed").await;
-    problem(&server.post(&pay_path, json!({})).await, 409, "order-not-pending");
+    assert_problem(&server.post(&pay_path, json!({})).await, 409, "order-not-pending");
     assert_eq!(world.stock_levels("tea").await, Stock::available(5));
 
     server.process.kill().await;
@@ -169,8 +166,8 @@ async fn a_manual_close_is_idempotent() {
 
     let body = json!({ "operator_type": "merchant", "operator": "alice", "reason": "r" });
     let response = server.post(&format!("/orders/{id}/close"), body).await;
-    problem(&response, 400, "idempotency-key-missing");
-    problem(&server.close("nothing", "k-0", "r").await, 404, "unknown-order");
+    assert_problem(&response, 400, "idempotency-key-missing");
+    assert_problem(&server.close("nothing", "k-0", "r").await, 404, "unknown-order");
 
     // A duplicate is rejected while the first request is blocked in the database.
     let gate = world.block_at("insert on order_log").await;
@@ -186,7 +183,7 @@ async fn a_manual_close_is_idempotent() {
         response
     };
     let (first, second) = futures_util::future::join(first, second).await;
-    problem(&second, 409, "request-in-flight");
+    assert_problem(&second, 409, "request-in-flight");
     assert_eq!(first.0.as_u16(), 200);
     assert_eq!(first.1["status"], "closed");
 
@@ -194,9 +191,9 @@ async fn a_manual_close_is_idempotent() {
     assert_eq!(server.close(id, "k-1", "customer called").await, first);
     assert_eq!(server.close(id, "\"k-1\"", "customer called").await, first);
     let response = server.close(id, "k-1", "another reason").await;
-    problem(&response, 422, "idempotency-key-reused");
+    assert_problem(&response, 422, "idempotency-key-reused");
     let response = server.close("o-99", "k-1", "customer called").await;
-    problem(&response, 422, "idempotency-key-reused");
+    assert_problem(&response, 422, "idempotency-key-reused");
 
     // Error responses are replayed too.
     assert_eq!(server.close("nothing", "k-0", "r").await.0.as_u16(), 404);
@@ -229,7 +226,7 @@ async fn concurrent_reads_of_an_order_share_their_gateway_calls() {
     let unpaid = world.order_at_gateway(&simulator, &[]).await;
     let server = Server::start_with_wechat(&world, &simulator).await;
 
-    simulator.delay(Duration::from_millis(200));
+    simulator.set_delay(Duration::from_millis(200));
     let path = format!("/orders/{}", unpaid.id);
     let responses = join_all((0..30).map(|_| server.get(&path))).await;
     assert!(
@@ -239,8 +236,8 @@ async fn concurrent_reads_of_an_order_share_their_gateway_calls() {
     assert_eq!(simulator.statistics().calls, 3, "query, close, query");
 
     // After a gateway error, further reads do not call the gateway for a while.
-    simulator.delay(Duration::ZERO);
-    simulator.outage(Some(gateway_sim::Mishap::Error(500, "SYSTEM_ERROR".to_owned())));
+    simulator.set_delay(Duration::ZERO);
+    simulator.set_outage(Some(gateway_sim::InjectedFault::Error(500, "SYSTEM_ERROR".to_owned())));
     let stuck = world.order_at_gateway(&simulator, &[]).await;
     let path = format!("/orders/{}", stuck.id);
     assert_eq!(server.get(&path).await.1["overdue"], true);
@@ -336,7 +333,7 @@ async fn a_cancelled_lock_wait_is_reported_as_a_locked_order() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
-    assert_eq!(server.post("/orders", order("A-1", 1, 3600)).await.0, 201);
+    assert_eq!(server.post("/orders", order_body("A-1", 1, 3600)).await.0, 201);
     let session = world.lock_order(&"A-1".parse().unwrap()).await;
 
     // Cancel every lock wait until the request gives up.
@@ -353,7 +350,7 @@ async fn a_cancelled_lock_wait_is_reported_as_a_locked_order() {
         }
     };
 
-    problem(&response, 503, "order-locked");
+    assert_problem(&response, 503, "order-locked");
     assert!(cancelled_waits > 0, "no lock wait was cancelled");
 
     session.rollback().await.unwrap();
@@ -368,7 +365,7 @@ async fn a_request_that_hit_a_lock_can_be_retried_with_the_same_key() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
-    assert_eq!(server.post("/orders", order("A-1", 1, 3600)).await.0, 201);
+    assert_eq!(server.post("/orders", order_body("A-1", 1, 3600)).await.0, 201);
     let pay = async || {
         let headers = [("Idempotency-Key", "pay-1")];
         server
@@ -377,7 +374,7 @@ async fn a_request_that_hit_a_lock_can_be_retried_with_the_same_key() {
     };
 
     let session = world.lock_order(&"A-1".parse().unwrap()).await;
-    problem(&pay().await, 503, "order-locked");
+    assert_problem(&pay().await, 503, "order-locked");
 
     session.rollback().await.unwrap();
     assert_eq!(pay().await.0, 200);

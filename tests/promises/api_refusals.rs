@@ -6,7 +6,7 @@ use reqwest::{Method, StatusCode};
 use serde_json::json;
 use tests::{Proxy, World, eventually, simulator};
 
-use crate::api::{Server, order, problem};
+use crate::api::{Server, assert_problem, order_body};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn database_errors_map_to_problem_types_and_only_lock_timeouts_are_retried() {
@@ -57,7 +57,7 @@ async fn database_errors_map_to_problem_types_and_only_lock_timeouts_are_retried
     eventually("a request has made several attempts", async || {
         let before = world.query_i64("select last_value from attempts").await;
         let response = fail_with("55P03", "canceling statement due to lock timeout").await;
-        problem(&response, 503, "order-locked");
+        assert_problem(&response, 503, "order-locked");
         world.query_i64("select last_value from attempts").await > before + 1
     })
     .await;
@@ -74,14 +74,14 @@ async fn unknown_gateways_and_invalid_transaction_ids_are_rejected() {
     let server = Server::start_with_wechat(&world, &simulator).await;
 
     let create = async |gateway: &str| {
-        let mut body = order(&format!("order-{gateway}"), 1, 3600);
+        let mut body = order_body(&format!("order-{gateway}"), 1, 3600);
         body["gateway"] = json!(gateway);
         server.post("/orders", body).await
     };
     for gateway in ["wechat", "none"] {
         assert_eq!(create(gateway).await.0, StatusCode::CREATED, "{gateway}");
     }
-    problem(&create("alipay").await, 422, "unknown-gateway");
+    assert_problem(&create("alipay").await, 422, "unknown-gateway");
 
     let pay = async |id: &str| {
         server
@@ -89,7 +89,7 @@ async fn unknown_gateways_and_invalid_transaction_ids_are_rejected() {
             .await
     };
     for id in ["", "two\nlines", &"x".repeat(256)] {
-        problem(&pay(id).await, 422, "invalid-request");
+        assert_problem(&pay(id).await, 422, "invalid-request");
     }
     assert_eq!(pay(&"x".repeat(255)).await.0, StatusCode::OK);
 
@@ -110,7 +110,7 @@ async fn rejected_requests_leave_an_overdue_order_for_its_operator_to_close() {
 
     let invalid_deadline = json!({ "payment_deadline": "tomorrow" });
     let extended = server.post(&format!("/orders/{id}/extend"), invalid_deadline).await;
-    problem(&extended, 422, "invalid-request");
+    assert_problem(&extended, 422, "invalid-request");
 
     let rejection = server.close(id, "k-1", "forbidden").await;
     assert_eq!(rejection.1["type"], "urn:overdue:problem:refused");
@@ -149,7 +149,7 @@ async fn while_the_primary_is_down_changes_are_rejected_and_the_replica_shows_or
     let address = format!("127.0.0.1:{}", primary.port());
     eventually("no connection can be made", async || {
         let response = server.post(&format!("{path}/pay"), json!({})).await;
-        problem(&response, 503, "database-away");
+        assert_problem(&response, 503, "database-away");
 
         let log = server.process.log_text();
         log.lines()

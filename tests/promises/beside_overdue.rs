@@ -6,7 +6,7 @@ mod http_notifications;
 use std::time::Duration;
 
 use gateway_sim::Call::{Close, Query, Refund};
-use gateway_sim::{Mishap, Simulator, State};
+use gateway_sim::{InjectedFault, Simulator, State};
 use order::{Money, OrderId};
 use payment::{PaymentGateway as _, RefundRequest};
 use shop::{NewOrder, Order};
@@ -14,16 +14,19 @@ use store::PaymentOutcome;
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator, wechat};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
-use crate::alipay::{self, untold};
+use crate::alipay::{self, create_unscanned_order};
 use crate::commands::assert_success;
 use crate::gateway_messages::{deliver_notification, register_default_gateway, transaction_id};
-use crate::money::{refund_becomes, refunds, scene, start, state, trade_becomes};
+use crate::money::{
+    count_refunds_in_state, gateway_trade_state, start_with_simulator, wait_for_one_refund, wait_for_trade_state,
+    world_with_simulator,
+};
 use crate::refunds::refund_no;
 
 /// Returns faults that make the gateway report "no such trade", starting with query number `first`.
-fn not_found_from(first: u32) -> Vec<(gateway_sim::Call, Mishap)> {
+fn not_found_from(first: u32) -> Vec<(gateway_sim::Call, InjectedFault)> {
     (first..first + 60)
-        .map(|call| (Query(call), Mishap::NotExist))
+        .map(|call| (Query(call), InjectedFault::NotExist))
         .collect()
 }
 
@@ -37,19 +40,19 @@ pub(crate) async fn payment_state(world: &World, trade_no: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unscanned_order_closes_but_one_whose_trade_disappears_is_parked() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
     // The shop records the trade when it gets the QR code, but Alipay creates it only when the code is scanned.
-    let unscanned = untold(&world).await;
+    let unscanned = create_unscanned_order(&world).await;
     shop::prepay_created(&mut *world.connection().await, &unscanned.id, "alipay", None)
         .await
         .unwrap();
 
     // These two trades disappear after Overdue has seen them: one in a query, the other in a notification.
-    let faults = [not_found_from(3), vec![(Close(1), Mishap::PretendToClose)]].concat();
-    let queried = alipay::order(&world, &simulator, &faults).await;
-    let notified = alipay::order(&world, &simulator, &not_found_from(1)).await;
+    let faults = [not_found_from(3), vec![(Close(1), InjectedFault::PretendToClose)]].concat();
+    let queried = alipay::create_alipay_order(&world, &simulator, &faults).await;
+    let notified = alipay::create_alipay_order(&world, &simulator, &not_found_from(1)).await;
     let notification = simulator.alipay_notification(notified.id.as_str());
     let outcome = deliver_notification(&world, &gateways, "alipay", notification).await;
     assert_eq!(outcome, NotificationOutcome::Nothing);
@@ -77,9 +80,9 @@ async fn an_unscanned_order_closes_but_one_whose_trade_disappears_is_parked() {
 /// The sweep postpones the next query by a quarter of the trade's age, and the response must not bring it forward.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_without_trade("wechat").await;
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     world.wait_for_status(&order.id, "closed").await;
     process.stop().await;
 
@@ -89,7 +92,7 @@ async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
     let before = simulator.statistics().calls;
 
     // A worker would query the trade too, for the message that the close has scheduled.
-    let process = start(&world, &simulator, "sweep", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "sweep", &[]).await;
     eventually("the sweep has queried the trade", async || {
         simulator.statistics().calls > before
     })
@@ -107,7 +110,7 @@ async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
 /// Alipay sends notifications about a payment for up to a year. By then the order may have been deleted.
 #[tokio::test(flavor = "multi_thread")]
 async fn notifications_about_old_payments_of_deleted_orders_are_ignored() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
     for (trade_no, age_days, refunded_minor, expected) in [
@@ -118,7 +121,7 @@ async fn notifications_about_old_payments_of_deleted_orders_are_ignored() {
         simulator.ledger().open(trade_no, 1999, "CNY");
         assert!(simulator.ledger().pay(trade_no));
         if refunded_minor > 0 {
-            assert!(simulator.ledger().return_part(trade_no, refunded_minor));
+            assert!(simulator.ledger().refund_part_manually(trade_no, refunded_minor));
         }
         let paid_at = time::OffsetDateTime::now_utc() - time::Duration::days(age_days);
         simulator.ledger().set_paid_at(trade_no, Some(paid_at));
@@ -140,11 +143,11 @@ async fn notifications_about_old_payments_of_deleted_orders_are_ignored() {
 /// Alipay's notification includes a partial refund, but its later query responses omit it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partially_refunded_payment_waits_for_an_operator() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
-    let order = alipay::order(&world, &simulator, &[]).await;
+    let order = alipay::create_alipay_order(&world, &simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
-    assert!(simulator.ledger().return_part(order.id.as_str(), 500));
+    assert!(simulator.ledger().refund_part_manually(order.id.as_str(), 500));
 
     let notification = simulator.alipay_notification(order.id.as_str());
     deliver_notification(&world, &gateways, "alipay", notification).await;
@@ -196,10 +199,10 @@ async fn late_payments_of_equal_order_numbers_at_one_merchant_are_both_refunded(
         assert!(simulator.ledger().pay(shop));
         world.cancel(&order.id).await.unwrap();
 
-        let process = start(&world, &simulator, "relay,worker", &[]).await;
-        refund_becomes(&world, &order.id, "succeeded").await;
+        let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
+        wait_for_one_refund(&world, &order.id, "succeeded").await;
         process.stop().await;
-        assert_eq!(state(&simulator, shop), State::Refunded);
+        assert_eq!(gateway_trade_state(&simulator, shop), State::Refunded);
 
         world.close().await;
     }
@@ -222,12 +225,12 @@ pub(crate) fn refund_request(simulator: &Simulator, order: &Order, refund_no: St
 /// The payment was refunded under a legacy refund number, and the database was then restored from an older backup.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refund_lost_in_a_database_restore_is_not_repeated() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     world.cancel(&order.id).await.unwrap();
     assert!(simulator.ledger().pay(order.id.as_str()));
     let notification = simulator.notification(order.id.as_str());
-    let earlier = refund_request(&simulator, &order, payment::earlier_refund_no(&order.id));
+    let earlier = refund_request(&simulator, &order, payment::legacy_refund_no(&order.id));
     wechat(&simulator).refund(&earlier).await.unwrap();
 
     let gateways = gateways(&simulator, fast_gateway_settings());
@@ -238,7 +241,7 @@ async fn a_refund_lost_in_a_database_restore_is_not_repeated() {
     );
 
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
-    refund_becomes(&world, &order.id, "succeeded").await;
+    wait_for_one_refund(&world, &order.id, "succeeded").await;
     assert_ne!(refund_no(&world, &order.id).await, earlier.refund_no);
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 1, "{refunds:?}");
@@ -251,13 +254,13 @@ async fn a_refund_lost_in_a_database_restore_is_not_repeated() {
 /// Support moves the deadline while the gateway closes the trade.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_shop_sees_that_the_trade_of_an_extended_order_is_closed() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world
-        .order_at_gateway(&simulator, &[(Query(2), Mishap::Slow(1_000))])
+        .order_at_gateway(&simulator, &[(Query(2), InjectedFault::Slow(1_000))])
         .await;
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
-    trade_becomes(&simulator, order.id.as_str(), State::Closed).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
+    wait_for_trade_state(&simulator, order.id.as_str(), State::Closed).await;
     world
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
@@ -287,7 +290,7 @@ async fn the_shop_sees_that_the_trade_of_an_extended_order_is_closed() {
 /// The customer starts to pay at the default gateway, which needs no row in `payments`, and then switches to another.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_default_gateway_is_queried_even_if_only_a_second_trade_is_recorded() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     register_default_gateway(&world, &simulator, "wechat").await;
     let new_order = |id: &str| NewOrder {
         id: OrderId::new(id).unwrap(),
@@ -307,10 +310,10 @@ async fn the_default_gateway_is_queried_even_if_only_a_second_trade_is_recorded(
     assert!(simulator.ledger().pay(paid.id.as_str()));
 
     world.execute("update orders set payment_deadline = now()").await;
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     world.wait_for_status(&paid.id, "paid").await;
     world.wait_for_status(&unpaid.id, "closed").await;
-    assert_eq!(state(&simulator, unpaid.id.as_str()), State::Closed);
+    assert_eq!(gateway_trade_state(&simulator, unpaid.id.as_str()), State::Closed);
 
     process.stop().await;
     world.close().await;
@@ -319,7 +322,7 @@ async fn the_default_gateway_is_queried_even_if_only_a_second_trade_is_recorded(
 /// WeChat Pay closes a combined payment as a whole, also for orders that have time left.
 #[tokio::test(flavor = "multi_thread")]
 async fn closing_a_combined_payment_closes_the_trades_of_all_its_orders() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let create_order_in = async |payment: &str| {
         let order = world.create_order("tea", Duration::from_hours(1)).await;
         let trade_no = format!("combined:{payment}:trade-{}", order.id);
@@ -339,7 +342,7 @@ async fn closing_a_combined_payment_closes_the_trades_of_all_its_orders() {
             due.id
         ))
         .await;
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     world.wait_for_status(&due.id, "closed").await;
     eventually("the trade is recorded as closed", async || {
         payment_state(&world, &sibling_trade).await == "closed"
@@ -366,15 +369,15 @@ pub(crate) async fn add_trade(world: &World, order: &Order, gateway: &str, trade
 
 #[tokio::test(flavor = "multi_thread")]
 async fn refunds_are_retried_on_insufficient_funds_but_need_an_operator_if_rejected() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let settings = GatewaySettings {
         attempts_max: 2,
         ..fast_gateway_settings()
     };
     let rejections: Vec<_> = (1..=60)
-        .map(|call| (Refund(call), Mishap::Error(400, "PARAM_ERROR".to_owned())))
+        .map(|call| (Refund(call), InjectedFault::Error(400, "PARAM_ERROR".to_owned())))
         .collect();
-    let insufficient_funds: Vec<_> = (1..=8).map(|call| (Refund(call), Mishap::NotEnough)).collect();
+    let insufficient_funds: Vec<_> = (1..=8).map(|call| (Refund(call), InjectedFault::NotEnough)).collect();
 
     let create_late_payment = async |plan| {
         let order = world.order_at_gateway(&simulator, plan).await;
@@ -382,15 +385,15 @@ async fn refunds_are_retried_on_insufficient_funds_but_need_an_operator_if_rejec
         assert!(simulator.ledger().pay(order.id.as_str()));
         let (headers, body) = simulator.notification(order.id.as_str());
         let notifications = world.notifications(&gateways(&simulator, fast_gateway_settings()));
-        notifications.take("wechat", &headers, &body).await.unwrap();
+        notifications.handle("wechat", &headers, &body).await.unwrap();
         order.id
     };
     let underfunded = create_late_payment(&insufficient_funds).await;
     let rejected = create_late_payment(&rejections).await;
 
     let worker = world.start_worker_with_gateways(gateways(&simulator, settings), PipelineSettings::default());
-    refund_becomes(&world, &underfunded, "succeeded").await;
-    refund_becomes(&world, &rejected, "needs_person").await;
+    wait_for_one_refund(&world, &underfunded, "succeeded").await;
+    wait_for_one_refund(&world, &rejected, "needs_person").await;
     worker.stop().await;
     let problem = "select count(*) from refunds where problem like '%the gateway refuses the refund: PARAM_ERROR%'";
     assert_eq!(world.query_i64(problem).await, 1, "not reported as a misconfiguration");
@@ -401,7 +404,7 @@ async fn refunds_are_retried_on_insufficient_funds_but_need_an_operator_if_rejec
         "1 refunds will be requested again\n",
         "{output:?}"
     );
-    assert_eq!(refunds(&world, &rejected, "requested").await, 1);
+    assert_eq!(count_refunds_in_state(&world, &rejected, "requested").await, 1);
 
     world.close().await;
 }

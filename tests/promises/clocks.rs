@@ -15,7 +15,7 @@ use tests::{Stock, World, eventually};
 use time::OffsetDateTime;
 
 use crate::closing::close_request;
-use crate::timers::{arm, id, look};
+use crate::timers::{arm_after, load_timer, timer_id};
 
 const HOUR: Duration = Duration::from_hours(1);
 const TWO_HOURS_S: i32 = 7200;
@@ -61,7 +61,7 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     world.add_stock("tea", 10).await;
     let due = world.overdue_order("tea").await;
     let later = world.create_order("tea", HOUR).await;
-    arm(&world, "receipt:1", Duration::ZERO).await;
+    arm_after(&world, "receipt:1", Duration::ZERO).await;
 
     let store = world.store();
     let client = world.client(2, Purpose::Settle);
@@ -73,9 +73,9 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     assert_eq!(loaded.items.len(), 2);
 
     let close = [close_request(&due)];
-    let timer = look(&world, "receipt:1").await;
+    let timer = load_timer(&world, "receipt:1").await;
     let fire = [FireRequest {
-        id: id("receipt:1"),
+        id: timer_id("receipt:1"),
         due: Deadline::at(timer.due_at),
         revision: timer.revision,
     }];
@@ -95,7 +95,7 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
         assert_clock_error(timers.fire(&fire, None).await);
         assert_clock_error(store.return_to_outbox(&early).await);
         assert_clock_error(store.load(&ids, None).await);
-        assert_clock_error(timers.load(&[id("receipt:1")]).await);
+        assert_clock_error(timers.load(&[timer_id("receipt:1")]).await);
         assert_clock_error(store.ready().await);
         assert_clock_error(SweepLock::acquire(&client).await);
         assert_clock_error(register_order_location(&client, OrderLocation::Database).await);
@@ -108,7 +108,7 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
 
         assert_eq!(world.status(&due.id).await, "pending");
         assert_eq!(world.status(&later.id).await, "pending");
-        assert_eq!(look(&world, "receipt:1").await.state, TimerState::Armed);
+        assert_eq!(load_timer(&world, "receipt:1").await.state, TimerState::Armed);
         assert_eq!(world.stock_levels("tea").await, Stock::available(8).reserved(2));
         assert_eq!(world.query_i64("select count(*) from outbox").await, outbox_rows);
     }
@@ -118,7 +118,7 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     let closed = store.settle(&close, &actor, None).await.unwrap();
     assert!(matches!(closed.items[&due.id], ItemReply::Done(_)), "{closed:?}");
     let fired = timers.fire(&fire, None).await.unwrap();
-    assert!(matches!(fired.items[&id("receipt:1")], ItemReply::Done(_)));
+    assert!(matches!(fired.items[&timer_id("receipt:1")], ItemReply::Done(_)));
     assert!(SweepLock::acquire(&client).await.unwrap().is_some());
     let conflict = register_order_location(&client, OrderLocation::Database).await.unwrap();
     assert!(conflict.is_none());
@@ -187,7 +187,7 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     install_fake_clock(&world).await;
     world.add_stock("tea", 10).await;
     let order = world.create_order("tea", HOUR).await;
-    arm(&world, "receipt:1", HOUR).await;
+    arm_after(&world, "receipt:1", HOUR).await;
 
     let process = world.start(&[
         "run",
@@ -232,7 +232,7 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
 
     assert_eq!(world.status(&order.id).await, "pending");
     assert_eq!(world.stock_levels("tea").await, Stock::available(9).reserved(1));
-    assert_eq!(look(&world, "receipt:1").await.state, TimerState::Armed);
+    assert_eq!(load_timer(&world, "receipt:1").await.state, TimerState::Armed);
 
     // The clock is corrected: the process recovers without a restart.
     set_clock_offset(&world, 0).await;

@@ -10,13 +10,11 @@ const EXIT_USAGE: i32 = 2;
 const EXIT_UNREACHABLE: i32 = 3;
 const EXIT_MISMATCH: i32 = 4;
 
-// RENAME: stdout_of
-pub(crate) fn out(output: &Output) -> String {
+pub(crate) fn stdout_of(output: &Output) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-// RENAME: stderr_of
-pub(crate) fn err(output: &Output) -> String {
+pub(crate) fn stderr_of(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
@@ -28,7 +26,7 @@ pub(crate) fn assert_success(output: &Output) {
 /// Asserts that the command exited with `code` and printed `text` to stdout or stderr.
 #[track_caller]
 pub(crate) fn assert_exit(output: &Output, code: i32, text: &str) {
-    let printed = out(output) + &err(output);
+    let printed = stdout_of(output) + &stderr_of(output);
 
     assert_eq!(output.status.code(), Some(code), "{printed}");
     assert!(printed.contains(text), "{text:?} is not in {printed:?}");
@@ -36,11 +34,14 @@ pub(crate) fn assert_exit(output: &Output, code: i32, text: &str) {
 
 /// Asserts that the command exited with `code` and printed `text` to stderr, without panicking.
 #[track_caller]
-// RENAME: assert_fails_with
-pub(crate) fn refused(output: &Output, code: i32, text: &str) {
-    assert_eq!(output.status.code(), Some(code), "{}", err(output));
-    assert!(err(output).contains(text), "{text:?} is not in {:?}", err(output));
-    assert!(!err(output).contains("panicked"), "{}", err(output));
+pub(crate) fn assert_fails_with(output: &Output, code: i32, text: &str) {
+    assert_eq!(output.status.code(), Some(code), "{}", stderr_of(output));
+    assert!(
+        stderr_of(output).contains(text),
+        "{text:?} is not in {:?}",
+        stderr_of(output)
+    );
+    assert!(!stderr_of(output).contains("panicked"), "{}", stderr_of(output));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -51,16 +52,16 @@ async fn a_newer_or_older_schema_is_rejected() {
                             values (9999, 'x', true, '', 0)";
     world.execute(future_migration).await;
     let output = world.run_cli(&["run"]).await;
-    refused(&output, EXIT_MISMATCH, "ahead: it has version 9999");
+    assert_fails_with(&output, EXIT_MISMATCH, "ahead: it has version 9999");
     let output = world.run_cli(&["migrate"]).await;
-    refused(&output, EXIT_MISMATCH, "run a newer overdue");
+    assert_fails_with(&output, EXIT_MISMATCH, "run a newer overdue");
 
     world.execute("delete from overdue_migrations").await;
-    refused(&world.run_cli(&["run"]).await, EXIT_MISMATCH, "run `overdue migrate`");
+    assert_fails_with(&world.run_cli(&["run"]).await, EXIT_MISMATCH, "run `overdue migrate`");
 
     world.execute("drop table overdue_migrations").await;
     let output = world.run_cli(&["audit"]).await;
-    refused(&output, EXIT_MISMATCH, "run `overdue migrate`");
+    assert_fails_with(&output, EXIT_MISMATCH, "run `overdue migrate`");
 
     world.close().await;
 }
@@ -72,9 +73,9 @@ async fn a_migration_with_a_different_checksum_is_rejected() {
         .execute("update overdue_migrations set checksum = '\\x00' where version = 25")
         .await;
 
-    refused(&world.run_cli(&["migrate"]).await, EXIT_MISMATCH, "25");
+    assert_fails_with(&world.run_cli(&["migrate"]).await, EXIT_MISMATCH, "25");
     let output = world.run_cli(&["audit"]).await;
-    refused(&output, EXIT_MISMATCH, "migration 25 has another content");
+    assert_fails_with(&output, EXIT_MISMATCH, "migration 25 has another content");
 
     world.close().await;
 }
@@ -97,12 +98,12 @@ async fn invalid_settings_are_rejected_with_an_explanation() {
         (&["--only", "cook"], "cook"),
     ] {
         let output = world.run_cli(&[&["run"], flags].concat()).await;
-        refused(&output, EXIT_USAGE, message);
+        assert_fails_with(&output, EXIT_USAGE, message);
     }
 
     let mut no_url = world.command(&["audit"]);
     let output = no_url.env_remove("OVERDUE_DATABASE_URL").output().await.unwrap();
-    refused(&output, EXIT_USAGE, "--database-url");
+    assert_fails_with(&output, EXIT_USAGE, "--database-url");
 
     world.close().await;
 }
@@ -117,8 +118,8 @@ async fn unreachable_servers_are_reported_without_their_passwords() {
         (&["topology", "verify"], "--amqp-url", "amqp://u:hidden@127.0.0.1:1/x"),
     ] {
         let output = world.run_cli(&[command, &[flag, url]].concat()).await;
-        refused(&output, EXIT_UNREACHABLE, address);
-        assert!(!err(&output).contains("hidden"));
+        assert_fails_with(&output, EXIT_UNREACHABLE, address);
+        assert!(!stderr_of(&output).contains("hidden"));
 
         // Unlike one-off commands, `run` waits for the server.
         let process = world.start(&["run", flag, url]);
@@ -145,7 +146,7 @@ async fn run_exits_if_a_server_rejects_the_login() {
         ("--database-url", wrong_sql_password, "password authentication failed"),
         ("--database-url", unknown_database, "does not exist"),
     ] {
-        refused(&world.run_cli(&["run", flag, &url]).await, EXIT_UNREACHABLE, message);
+        assert_fails_with(&world.run_cli(&["run", flag, &url]).await, EXIT_UNREACHABLE, message);
     }
 
     world.close().await;
@@ -156,8 +157,8 @@ async fn orders_can_be_created_paid_cancelled_and_shown() {
     let world = World::new().await;
     let run_ok = async |arguments: &[&str]| {
         let output = world.run_cli(arguments).await;
-        assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", err(&output));
-        out(&output)
+        assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", stderr_of(&output));
+        stdout_of(&output)
     };
 
     assert_eq!(
@@ -180,23 +181,23 @@ async fn orders_can_be_created_paid_cancelled_and_shown() {
     };
     assert!(run_ok(&create_args("A-1")).await.contains("order A-1 must be paid by"));
     let output = world.run_cli(&create_args("A-1")).await;
-    refused(&output, EXIT_FAILED, "exists already");
+    assert_fails_with(&output, EXIT_FAILED, "exists already");
     run_ok(&create_args("A-2")).await;
 
     let output = world.run_cli(&create_args("A-3")).await;
-    refused(&output, EXIT_FAILED, "not enough stock of tea: 2 wanted, 1 available");
+    assert_fails_with(&output, EXIT_FAILED, "not enough stock of tea: 2 wanted, 1 available");
     let output = world.run_cli(&["order", "create", "A\t4", "--item", "tea=1"]).await;
-    refused(&output, EXIT_USAGE, "not allowed in an order ID");
+    assert_fails_with(&output, EXIT_USAGE, "not allowed in an order ID");
     let output = world.run_cli(&["order", "create", "A-4", "--item", "tea"]).await;
-    refused(&output, EXIT_USAGE, "SKU=QUANTITY");
+    assert_fails_with(&output, EXIT_USAGE, "SKU=QUANTITY");
 
     run_ok(&["order", "pay", "A-1", "--transaction-id", "wx-7"]).await;
     run_ok(&["order", "cancel", "A-2"]).await;
     let output = world.run_cli(&["order", "pay", "A-2"]).await;
-    refused(&output, EXIT_FAILED, "order A-2 is cancelled already");
+    assert_fails_with(&output, EXIT_FAILED, "order A-2 is cancelled already");
 
     let output = world.run_cli(&["order", "show", "A-9"]).await;
-    refused(&output, EXIT_FAILED, "there is no order A-9");
+    assert_fails_with(&output, EXIT_FAILED, "there is no order A-9");
     let shown = run_ok(&["order", "show", "A-1"]).await;
     assert!(shown.contains("status    paid"), "{shown}");
     assert!(shown.contains("wx-7"), "{shown}");
@@ -218,21 +219,21 @@ async fn the_audit_detects_a_violation_of_each_rule() {
     }
 
     let clean = world.run_cli(&["audit", "--json"]).await;
-    assert_eq!(clean.status.code(), Some(0), "{}", out(&clean));
-    let json: serde_json::Value = serde_json::from_str(&out(&clean)).unwrap();
+    assert_eq!(clean.status.code(), Some(0), "{}", stdout_of(&clean));
+    let json: serde_json::Value = serde_json::from_str(&stdout_of(&clean)).unwrap();
     assert_eq!(json["clean"], true);
     assert_eq!(json["orders"], 5);
 
     world.execute(include_str!("commands/break_every_audit_rule.sql")).await;
 
     let broken = world.run_cli(&["audit", "--json"]).await;
-    let json: serde_json::Value = serde_json::from_str(&out(&broken)).unwrap();
+    let json: serde_json::Value = serde_json::from_str(&stdout_of(&broken)).unwrap();
     for check in json["checks"].as_array().unwrap() {
         assert_eq!(check["violations"], 1, "{check}");
     }
-    refused(&broken, EXIT_FAILED, "21 rules are broken");
+    assert_fails_with(&broken, EXIT_FAILED, "21 rules are broken");
 
-    let table = out(&world.run_cli(&["audit"]).await);
+    let table = stdout_of(&world.run_cli(&["audit"]).await);
     assert!(table.contains("no order is pending past its deadline"), "{table}");
     assert!(table.contains("o-0"), "{table}");
 
@@ -246,8 +247,8 @@ async fn the_audit_reports_every_kind_of_lost_payment() {
     world.execute(include_str!("commands/lost_payments.sql")).await;
 
     let audit = world.run_cli(&["audit", "--json"]).await;
-    assert_eq!(audit.status.code(), Some(1), "{}", err(&audit));
-    let audit: serde_json::Value = serde_json::from_str(&out(&audit)).unwrap();
+    assert_eq!(audit.status.code(), Some(1), "{}", stderr_of(&audit));
+    let audit: serde_json::Value = serde_json::from_str(&stdout_of(&audit)).unwrap();
     let examples_of = |rule: &str| -> Vec<String> {
         let checks = audit["checks"].as_array().unwrap();
         let check = checks.iter().find(|check| check["name"] == rule).expect(rule);
@@ -329,8 +330,8 @@ async fn a_right_to_left_override_in_an_id_is_printed_escaped() {
         &["order", "show", id],
     ] {
         let output = world.run_cli(arguments).await;
-        assert!(out(&output).contains(r"a\u{202e}b"), "{arguments:?}: {output:?}");
-        assert!(!out(&output).contains(id), "{arguments:?}: {output:?}");
+        assert!(stdout_of(&output).contains(r"a\u{202e}b"), "{arguments:?}: {output:?}");
+        assert!(!stdout_of(&output).contains(id), "{arguments:?}: {output:?}");
     }
 
     world.close().await;

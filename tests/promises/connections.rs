@@ -9,7 +9,7 @@ use tests::{World, eventually, management};
 use crate::closing::publish_due;
 use crate::commands::assert_success;
 use crate::events::wait_for_empty_outbox;
-use crate::topology::live;
+use crate::topology::live_topology;
 
 const UNLIMITED: i64 = -1;
 
@@ -107,7 +107,7 @@ async fn the_reduced_topology_fits_a_queue_limit_that_the_default_exceeds() {
     assert!(error.contains("this topology has 52"), "{error}");
     assert!(error.contains("few"), "{error}");
     assert_eq!(
-        live(&world.vhost).await["queues"],
+        live_topology(&world.vhost).await["queues"],
         json!([]),
         "a partial topology would use up the limit"
     );
@@ -120,7 +120,7 @@ async fn the_reduced_topology_fits_a_queue_limit_that_the_default_exceeds() {
     let declared = with_few_lanes(&["topology", "declare"]).output().await.unwrap();
     assert_success(&declared);
     assert_eq!(
-        live(&world.vhost).await["queues"].as_array().unwrap().len(),
+        live_topology(&world.vhost).await["queues"].as_array().unwrap().len(),
         30,
         "docs/operations.md has the number"
     );

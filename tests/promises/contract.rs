@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use gateway_sim::{Call, Mishap, SERVICE_KEY, Simulator};
+use gateway_sim::{Call, InjectedFault, SERVICE_KEY, Simulator};
 use http::{HeaderMap, Method, Request, Response};
 use order::{CloseOutcome, Money, TradeState};
 use parking_lot::Mutex;
-use payment::{GatewayFault, Notification, PaymentGateway, RefundRequest, RefundState, SignedHttp, SignedHttpSettings};
+use payment::{GatewayError, Notification, PaymentGateway, RefundRequest, RefundState, SignedHttp, SignedHttpSettings};
 use serde_json::{Value, json};
-use signed::{Environment, HttpTransport, NoAnswer, Transport, TransportFault, hmac_signature};
+use signed::{Environment, HttpTransport, Transport, TransportError, TransportErrorKind, hmac_signature};
 use tests::{World, read, service_settings, simulator};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;
@@ -31,7 +31,7 @@ struct Recorder {
 
 #[async_trait]
 impl Transport for Recorder {
-    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
+    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportError> {
         let response = self.transport.send(request.clone()).await?;
         self.calls.lock().push((request, response.clone()));
         Ok(response)
@@ -287,7 +287,7 @@ async fn the_old_secret_is_accepted_during_a_rotation() {
     assert!(during_rotation.parse_notification(&headers, &body).await.is_ok());
     assert!(matches!(
         after_rotation.parse_notification(&headers, &body).await,
-        Err(GatewayFault::Protocol(_))
+        Err(GatewayError::Protocol(_))
     ));
 
     let mut forged = body.clone();
@@ -297,7 +297,7 @@ async fn the_old_secret_is_accepted_during_a_rotation() {
     // Requests use the new secret, which the simulator does not have.
     assert!(matches!(
         during_rotation.query("trade-1").await,
-        Err(GatewayFault::Unauthenticated(_))
+        Err(GatewayError::Unauthenticated(_))
     ));
 }
 
@@ -413,11 +413,11 @@ async fn gateway_verify_reports_contract_violations() {
     ledger.open("unsigned", 1999, "CNY");
 
     for number in 1..=6 {
-        ledger.plan("no-refund", Call::Refund(number), Mishap::ForgetRefund);
+        ledger.plan("no-refund", Call::Refund(number), InjectedFault::ForgetRefund);
     }
     for number in 1..=40 {
-        ledger.plan("stays-open", Call::Close(number), Mishap::PretendToClose);
-        ledger.plan("unsigned", Call::Query(number), Mishap::Unsigned);
+        ledger.plan("stays-open", Call::Close(number), InjectedFault::PretendToClose);
+        ledger.plan("unsigned", Call::Query(number), InjectedFault::Unsigned);
     }
 
     let result = verify(&world, &simulator, &["--paid", "lowercase", "--refund", "no-refund"]).await;
@@ -455,7 +455,7 @@ async fn a_response_of_more_than_one_mebibyte_is_rejected() {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let transport = HttpTransport::new(Duration::from_secs(60)).unwrap();
 
-    for (bytes, expected) in [(MIB, Ok(MIB)), (MIB + 1, Err(NoAnswer::TooLarge))] {
+    for (bytes, expected) in [(MIB, Ok(MIB)), (MIB + 1, Err(TransportErrorKind::TooLarge))] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let request = Request::get(format!("http://{}/", listener.local_addr().unwrap()))
             .body(Vec::new())

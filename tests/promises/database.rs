@@ -12,29 +12,26 @@ use tests::{Proxy, World, env, eventually, management};
 use tokio::net::{TcpStream, UnixListener};
 use url::Url;
 
-use crate::commands::{err, refused};
+use crate::commands::{assert_fails_with, stderr_of};
 
-// RENAME: RESPONSE_TIMEOUT
-pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn single_connection(purpose: Purpose) -> PoolSettings {
     PoolSettings {
         connections_max: 1,
-        statement_timeout: ANSWER_TIMEOUT,
+        statement_timeout: RESPONSE_TIMEOUT,
         purpose,
     }
 }
 
 /// Returns the `host:port` of a URL.
-// RENAME: host_and_port
-pub(crate) fn server(url: &str) -> String {
+pub(crate) fn host_and_port(url: &str) -> String {
     let url: Url = url.parse().unwrap();
     format!("{}:{}", url.host_str().unwrap(), url.port().unwrap())
 }
 
 /// Returns the `user:password` of the database URL.
-// RENAME: user_and_password
-pub(crate) fn login(world: &World) -> String {
+pub(crate) fn user_and_password(world: &World) -> String {
     let url: Url = world.database_url.parse().unwrap();
     format!("{}:{}", url.username(), url.password().unwrap())
 }
@@ -59,10 +56,9 @@ fn socket_directory(port: u16, target: String) -> PathBuf {
 }
 
 /// Connects with both drivers, asserts that their session properties are equal, and returns them.
-// RENAME: session_properties
-pub(crate) async fn seen(url: &str) -> Vec<(&'static str, String)> {
+pub(crate) async fn session_properties(url: &str) -> Vec<(&'static str, String)> {
     let parsed = DatabaseUrl::parse(&url.into()).unwrap();
-    let (by_sqlx, by_tokio) = database::session_properties(&parsed, ANSWER_TIMEOUT)
+    let (by_sqlx, by_tokio) = database::session_properties(&parsed, RESPONSE_TIMEOUT)
         .await
         .unwrap_or_else(|error| panic!("{url}: {error}"));
 
@@ -70,8 +66,7 @@ pub(crate) async fn seen(url: &str) -> Vec<(&'static str, String)> {
     by_sqlx.facts
 }
 
-// RENAME: property_value
-pub(crate) fn fact<'a>(facts: &'a [(&'static str, String)], name: &str) -> &'a str {
+pub(crate) fn property_value<'a>(facts: &'a [(&'static str, String)], name: &str) -> &'a str {
     facts
         .iter()
         .find(|(known, _)| *known == name)
@@ -82,9 +77,9 @@ pub(crate) fn fact<'a>(facts: &'a [(&'static str, String)], name: &str) -> &'a s
 #[tokio::test(flavor = "multi_thread")]
 async fn every_form_of_an_address_reaches_the_server_through_both_drivers() {
     let world = World::without_broker().await;
-    let login = login(&world);
+    let login = user_and_password(&world);
     let database = &world.vhost;
-    let target = server(&world.database_url);
+    let target = host_and_port(&world.database_url);
 
     let ipv6_port = Proxy::bind("::1", &target).await.port();
     let dead_proxy = Proxy::to(&target).await;
@@ -103,8 +98,8 @@ async fn every_form_of_an_address_reaches_the_server_through_both_drivers() {
         format!("postgres://{login}@/{database}?host={directory}&port={ipv6_port}"),
         format!("postgres://{login}@{target}/{database}?target_session_attrs=read-write&connect_timeout=3"),
     ] {
-        let properties = seen(&url).await;
-        assert_eq!(fact(&properties, "database"), database, "{url}");
+        let properties = session_properties(&url).await;
+        assert_eq!(property_value(&properties, "database"), database, "{url}");
     }
 
     std::fs::remove_dir_all(directory).unwrap();
@@ -118,8 +113,8 @@ async fn orders_close_over_ipv6_to_both_servers() {
 
     let mut database: Url = world.database_url.parse().unwrap();
     let mut amqp: Url = world.amqp_url.parse().unwrap();
-    let to_database = Proxy::bind("::1", &server(&world.database_url)).await;
-    let to_broker = Proxy::bind("::1", &server(&world.amqp_url)).await;
+    let to_database = Proxy::bind("::1", &host_and_port(&world.database_url)).await;
+    let to_broker = Proxy::bind("::1", &host_and_port(&world.amqp_url)).await;
     for (url, proxy) in [(&mut database, &to_database), (&mut amqp, &to_broker)] {
         url.set_host(Some("[::1]")).unwrap();
         url.set_port(Some(proxy.port())).unwrap();
@@ -222,13 +217,13 @@ async fn unsupported_connection_options_are_rejected_by_name() {
         command.env("OVERDUE_DATABASE_URL", url.as_str());
         let output = command.output().await.unwrap();
 
-        refused(&output, 2, name);
-        assert!(!err(&output).contains(url.password().unwrap()), "{output:?}");
+        assert_fails_with(&output, 2, name);
+        assert!(!stderr_of(&output).contains(url.password().unwrap()), "{output:?}");
     }
 
     for name in ["PGHOSTADDR", "PGSERVICE", "PGSSLCRL", "PGREQUIREAUTH", "PGTZ"] {
         let output = world.command(&["audit"]).env(name, "x").output().await.unwrap();
-        refused(&output, 2, name);
+        assert_fails_with(&output, 2, name);
     }
 
     world.close().await;
@@ -247,7 +242,7 @@ async fn sqlx_backend_pid(pool: &SqlxPool) -> Result<i32, String> {
 /// Like [`sqlx_backend_pid`], for tokio-postgres.
 async fn tokio_backend_pid(client: &Client) -> Result<i32, String> {
     client
-        .within(async |client| client.query_one("select pg_backend_pid()", &[]).await)
+        .with_connection(async |client| client.query_one("select pg_backend_pid()", &[]).await)
         .await
         .map(|row| row.get(0))
         .map_err(|error| error.to_string())
@@ -269,7 +264,7 @@ async fn a_connection_that_becomes_read_only_is_replaced() {
     let set_read_only = "set default_transaction_read_only = on";
     execute(&mut pool.get().await.unwrap(), set_read_only).await;
     client
-        .within(async |client| client.batch_execute(set_read_only).await)
+        .with_connection(async |client| client.batch_execute(set_read_only).await)
         .await
         .unwrap();
     eventually("sqlx reconnects", async || {
@@ -336,8 +331,7 @@ async fn a_dropped_transaction_is_rolled_back_immediately() {
 }
 
 /// Creates an order through the HTTP API, and returns the status code.
-// RENAME: post_order
-pub(crate) async fn create(base: &str, id: &str) -> u16 {
+pub(crate) async fn post_order(base: &str, id: &str) -> u16 {
     let order = serde_json::json!({
         "id": id,
         "items": [{ "sku": "tea", "quantity": 1 }],
@@ -356,8 +350,7 @@ pub(crate) async fn create(base: &str, id: &str) -> u16 {
 }
 
 /// Runs a query that returns one number, on a new connection to `url`.
-// RENAME: query_i64_at
-pub(crate) async fn number(url: &str, query: &str) -> i64 {
+pub(crate) async fn query_i64_at(url: &str, query: &str) -> i64 {
     let mut connection = PgConnection::connect(url).await.unwrap();
     sqlx::query_scalar(AssertSqlSafe(query))
         .fetch_one(&mut connection)

@@ -5,8 +5,8 @@ use std::time::Duration;
 use database::Purpose;
 use tests::World;
 
-use crate::commands::{assert_exit, assert_success, err, out, refused};
-use crate::database::{execute, number};
+use crate::commands::{assert_exit, assert_fails_with, assert_success, stderr_of, stdout_of};
+use crate::database::{execute, query_i64_at};
 
 /// Returns the URL of another database on the same server.
 fn url_of(world: &World, database: &str) -> url::Url {
@@ -38,13 +38,13 @@ async fn a_non_utf8_database_is_rejected_with_a_working_fix() {
         let output = run_cli_on(&latin1, subcommand).await;
         assert_exit(&output, exit_code, "LATIN1, but Overdue needs UTF-8");
 
-        let printed = out(&output) + &err(&output);
+        let printed = stdout_of(&output) + &stderr_of(&output);
         let statement = printed.split('`').find(|part| part.starts_with("create database"));
         fix = statement.unwrap().to_owned();
     }
     let tables = "select count(*) from pg_tables where schemaname = 'public'";
     assert_eq!(
-        number(url_of(&world, &latin1).as_str(), tables).await,
+        query_i64_at(url_of(&world, &latin1).as_str(), tables).await,
         0,
         "nothing is changed"
     );
@@ -79,8 +79,8 @@ async fn a_table_shadowed_through_the_search_path_is_reported_at_startup() {
     };
 
     let output = audit_with("shop,public").await;
-    refused(&output, 4, "resolves to the table shop.payments");
-    refused(&output, 4, "`?search_path=public`");
+    assert_fails_with(&output, 4, "resolves to the table shop.payments");
+    assert_fails_with(&output, 4, "`?search_path=public`");
 
     assert_success(&audit_with("public,shop").await);
 

@@ -10,9 +10,12 @@ use worker::PipelineSettings;
 
 use crate::api::Server;
 use crate::closing::publish_due;
-use crate::commands::{assert_success, out, refused};
+use crate::commands::{assert_fails_with, assert_success, stdout_of};
 use crate::gateway_messages::{deliver_notification, start_gateway_worker, transaction_id};
-use crate::money::{refund_becomes, refunds, scene, start, state, trade_becomes};
+use crate::money::{
+    count_refunds_in_state, gateway_trade_state, start_with_simulator, wait_for_one_refund, wait_for_trade_state,
+    world_with_simulator,
+};
 
 /// Creates an overdue order of 19.99 that was paid with 18.99, and waits until its payment needs an operator.
 async fn create_underpaid_order(world: &World, simulator: &Simulator) -> Order {
@@ -22,7 +25,7 @@ async fn create_underpaid_order(world: &World, simulator: &Simulator) -> Order {
 
     let worker = start_gateway_worker(world, simulator);
     publish_due(world, &order.id).await;
-    refund_becomes(world, &order.id, "needs_person").await;
+    wait_for_one_refund(world, &order.id, "needs_person").await;
     worker.stop().await;
 
     order
@@ -38,19 +41,19 @@ async fn decide(world: &World, action: &str, order: &Order) -> Output {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_underpayment_is_accepted_or_refunded_on_the_command_line() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let accepted = create_underpaid_order(&world, &simulator).await;
     let returned = create_underpaid_order(&world, &simulator).await;
 
     let output = world.run_cli(&["order", "pay", accepted.id.as_str()]).await;
-    refused(&output, 1, "about to be closed");
+    assert_fails_with(&output, 1, "about to be closed");
 
     // Accept the first payment. The decision is logged, and cannot be repeated.
     let output = decide(&world, "accept-payment", &accepted).await;
     assert_success(&output);
-    assert_eq!(out(&output), format!("order {} is paid\n", accepted.id));
+    assert_eq!(stdout_of(&output), format!("order {} is paid\n", accepted.id));
     let output = decide(&world, "accept-payment", &accepted).await;
-    refused(&output, 1, "is paid already");
+    assert_fails_with(&output, 1, "is paid already");
     let log = format!(
         "select count(*) from order_log
          where order_id = '{}' and to_status = 'paid' and operator = 'ann'
@@ -62,9 +65,9 @@ async fn an_underpayment_is_accepted_or_refunded_on_the_command_line() {
     // Refund the second payment, which lets its order close.
     assert_success(&decide(&world, "return-payment", &returned).await);
     let output = decide(&world, "return-payment", &returned).await;
-    refused(&output, 1, "no payment of order");
+    assert_fails_with(&output, 1, "no payment of order");
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     world.wait_for_status(&returned.id, "closed").await;
     assert_eq!(
         world.stock_levels("tea").await,
@@ -72,15 +75,15 @@ async fn an_underpayment_is_accepted_or_refunded_on_the_command_line() {
         "one unit is sold, the other released"
     );
     process.stop().await;
-    assert_eq!(refunds(&world, &accepted.id, "succeeded").await, 1);
-    assert_eq!(state(&simulator, accepted.id.as_str()), State::Paid);
+    assert_eq!(count_refunds_in_state(&world, &accepted.id, "succeeded").await, 1);
+    assert_eq!(gateway_trade_state(&simulator, accepted.id.as_str()), State::Paid);
 
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_http_decision_must_identify_one_payment_and_a_valid_amount() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = create_underpaid_order(&world, &simulator).await;
     let server = Server::start(&world, &[]).await;
     let path = |action: &str| format!("/orders/{}/{action}", order.id);
@@ -145,7 +148,7 @@ async fn an_http_decision_must_identify_one_payment_and_a_valid_amount() {
 /// Gateways repeat notifications for a day, and report our own refunds as well.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refunded_payment_cannot_be_accepted_or_refunded_again() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = create_underpaid_order(&world, &simulator).await;
     world
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
@@ -155,24 +158,24 @@ async fn a_refunded_payment_cannot_be_accepted_or_refunded_again() {
     assert_success(&decide(&world, "return-payment", &order).await);
     let gateways = gateways(&simulator, fast_gateway_settings());
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    trade_becomes(&simulator, order.id.as_str(), State::Refunded).await;
+    wait_for_trade_state(&simulator, order.id.as_str(), State::Refunded).await;
 
     let notification = simulator.notification(order.id.as_str());
     deliver_notification(&world, &gateways, "wechat", notification).await;
-    assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);
+    assert_eq!(count_refunds_in_state(&world, &order.id, "needs_person").await, 0);
     let output = decide(&world, "accept-payment", &order).await;
-    refused(&output, 1, "no payment of order");
+    assert_fails_with(&output, 1, "no payment of order");
 
     // Refunded in the gateway's console.
-    let refunded_order = crate::alipay::order(&world, &simulator, &[]).await;
+    let refunded_order = crate::alipay::create_alipay_order(&world, &simulator, &[]).await;
     assert!(simulator.ledger().pay(refunded_order.id.as_str()));
-    simulator.ledger().return_whole(refunded_order.id.as_str());
+    simulator.ledger().refund_manually(refunded_order.id.as_str());
     publish_due(&world, &refunded_order.id).await;
-    refund_becomes(&world, &refunded_order.id, "needs_person").await;
+    wait_for_one_refund(&world, &refunded_order.id, "needs_person").await;
 
     for action in ["accept-payment", "return-payment"] {
         let output = decide(&world, action, &refunded_order).await;
-        refused(&output, 1, "no payment of order");
+        assert_fails_with(&output, 1, "no payment of order");
     }
 
     worker.stop().await;
@@ -182,7 +185,7 @@ async fn a_refunded_payment_cannot_be_accepted_or_refunded_again() {
 /// One item was out of stock, so the shop returned its price in the gateway's console.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_remainder_of_a_partially_refunded_payment_can_be_accepted() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let worker = start_gateway_worker(&world, &simulator);
 
     // WeChat Pay does not report how much was returned.
@@ -193,9 +196,9 @@ async fn the_remainder_of_a_partially_refunded_payment_can_be_accepted() {
     ] {
         let order = world.order_at(gateway, &simulator, &[]).await;
         assert!(simulator.ledger().pay(order.id.as_str()));
-        assert!(simulator.ledger().return_part(order.id.as_str(), 500));
+        assert!(simulator.ledger().refund_part_manually(order.id.as_str(), 500));
         publish_due(&world, &order.id).await;
-        refund_becomes(&world, &order.id, "needs_person").await;
+        wait_for_one_refund(&world, &order.id, "needs_person").await;
 
         let run_decision = async |action: &str, flags: &[&str]| {
             let decision = [
@@ -208,7 +211,7 @@ async fn the_remainder_of_a_partially_refunded_payment_can_be_accepted() {
             world.run_cli(&[&decision[..], flags].concat()).await
         };
         let output = run_decision("return-payment", &[]).await;
-        refused(&output, 1, "refund it at the gateway");
+        assert_fails_with(&output, 1, "refund it at the gateway");
         let accepted = run_decision("accept-payment", arguments).await;
         assert_success(&accepted);
 
@@ -232,7 +235,7 @@ async fn the_remainder_of_a_partially_refunded_payment_can_be_accepted() {
 /// Marking the order as paid with the payment's transaction ID is not the same as accepting the payment.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_underpayment_still_needs_review_after_the_order_is_marked_as_paid() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = create_underpaid_order(&world, &simulator).await;
     let transaction = transaction_id(&simulator, order.id.as_str());
     world
@@ -243,13 +246,13 @@ async fn an_underpayment_still_needs_review_after_the_order_is_marked_as_paid() 
         .run_cli(&["order", "pay", order.id.as_str(), "--transaction-id", &transaction])
         .await;
     assert_success(&paid);
-    assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
+    assert_eq!(count_refunds_in_state(&world, &order.id, "needs_person").await, 1);
 
     let accepted = world
         .run_cli(&["order", "accept-payment", order.id.as_str(), "--reason", "agreed"])
         .await;
     assert_success(&accepted);
-    assert_eq!(refunds(&world, &order.id, "needs_person").await, 0);
+    assert_eq!(count_refunds_in_state(&world, &order.id, "needs_person").await, 0);
 
     world.close().await;
 }

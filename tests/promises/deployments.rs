@@ -6,7 +6,7 @@ use order::OrderId;
 use tests::{Stock, World, eventually};
 
 use crate::api::Server;
-use crate::commands::{assert_success, out, refused};
+use crate::commands::{assert_fails_with, assert_success, stdout_of};
 
 const SWEEP: [&str; 7] = [
     "run",
@@ -44,14 +44,14 @@ async fn a_virtual_host_belongs_to_one_database() {
     let run_staging = async |arguments: &[&str]| staging_command(arguments).output().await.unwrap();
 
     let output = run_staging(&relay).await;
-    refused(&output, 4, &format!("belongs to the database {}", production.vhost));
-    refused(&output, 4, "topology claim");
+    assert_fails_with(&output, 4, &format!("belongs to the database {}", production.vhost));
+    assert_fails_with(&output, 4, "topology claim");
 
     // Deployment scripts declare the topology every time, so that must not change the owner.
-    refused(&run_staging(&["topology", "declare"]).await, 4, "belongs to");
+    assert_fails_with(&run_staging(&["topology", "declare"]).await, 4, "belongs to");
     assert_eq!(run_staging(&["parked", "list"]).await.status.code(), Some(4));
     assert_eq!(run_staging(&relay).await.status.code(), Some(4));
-    let report = out(&run_staging(&["doctor"]).await);
+    let report = stdout_of(&run_staging(&["doctor"]).await);
     assert!(report.contains("virtual host: the virtual host"), "{report}");
 
     // An explicit claim changes the owner, as is needed after moving a database.
@@ -192,7 +192,7 @@ async fn import_and_close_old_orders(stock_flag: &str, expected_stock: Stock) {
 
     let pending = "select count(*) from orders where status = 'pending'";
     assert_eq!(world.query_i64(pending).await, 3);
-    let report = out(&world.run_cli(&["doctor"]).await);
+    let report = stdout_of(&world.run_cli(&["doctor"]).await);
     assert!(report.contains("3 were overdue before"), "{report}");
 
     // Cancelling an order on hold does not release stock that another order has reserved.

@@ -6,7 +6,7 @@ use tests::DevFolder;
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use crate::commands::refused;
+use crate::commands::assert_fails_with;
 
 async fn assert_rejected(folder: &DevFolder, command: &mut Command, message: &str) {
     let count_files = || std::fs::read_dir(folder.path()).unwrap().count();
@@ -15,7 +15,7 @@ async fn assert_rejected(folder: &DevFolder, command: &mut Command, message: &st
     let output = timeout(Duration::from_mins(1), command.output())
         .await
         .expect("the command exits");
-    refused(&output.unwrap(), 2, message);
+    assert_fails_with(&output.unwrap(), 2, message);
 
     assert_eq!(count_files(), files_before, "nothing is created");
 }
@@ -93,5 +93,5 @@ async fn env_fails_if_nothing_runs() {
     let folder = DevFolder::create();
 
     let output = folder.overdue(&["dev", "env"]).output().await.unwrap();
-    refused(&output, 3, "is not running");
+    assert_fails_with(&output, 3, "is not running");
 }

@@ -1,16 +1,15 @@
 //! `overdue doctor` reports injected problems, and stops reporting them once they are fixed.
 
-use gateway_sim::Mishap;
+use gateway_sim::InjectedFault;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{World, env, eventually, management};
 use tokio::process::Command;
 
 use crate::closing::publish_due;
-use crate::money::{scene, start};
+use crate::money::{start_with_simulator, world_with_simulator};
 
-// RENAME: doctor_command
-pub(crate) fn doctor(world: &World) -> Command {
+pub(crate) fn doctor_command(world: &World) -> Command {
     let mut command = world.command(&["doctor", "--json"]);
     command.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
     command
@@ -19,7 +18,7 @@ pub(crate) fn doctor(world: &World) -> Command {
 /// Runs the doctor, asserts that every finding has advice, and returns `(object, problem)` pairs.
 pub(crate) async fn findings(command: Command) -> Vec<(String, String)> {
     let mut pairs = Vec::new();
-    for [object, problem, advice] in report(command).await {
+    for [object, problem, advice] in run_doctor(command).await {
         assert!(advice.len() > 10, "{object}: {problem} -> {advice}");
         pairs.push((object, problem));
     }
@@ -28,8 +27,7 @@ pub(crate) async fn findings(command: Command) -> Vec<(String, String)> {
 }
 
 /// Runs the doctor, checks its exit code, and returns `[object, problem, advice]` for each finding.
-// RENAME: run_doctor
-pub(crate) async fn report(mut command: Command) -> Vec<[String; 3]> {
+pub(crate) async fn run_doctor(mut command: Command) -> Vec<[String; 3]> {
     let output = command.output().await.unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
     let findings: Vec<[String; 3]> = report["findings"]
@@ -46,10 +44,9 @@ pub(crate) async fn report(mut command: Command) -> Vec<[String; 3]> {
 }
 
 /// Waits until the doctor reports this problem. RabbitMQ updates its queue statistics only periodically.
-// RENAME: wait_for_finding
-pub(crate) async fn finds(world: &World, object: &str, problem: &str) {
+pub(crate) async fn wait_for_finding(world: &World, object: &str, problem: &str) {
     eventually(&format!("the doctor reports {object}: {problem}"), async || {
-        findings(doctor(world))
+        findings(doctor_command(world))
             .await
             .iter()
             .any(|(found_object, found_problem)| found_object == object && found_problem.contains(problem))
@@ -76,7 +73,7 @@ async fn missing_broker_permissions_are_reported() {
     let mut url: url::Url = world.amqp_url.parse().unwrap();
     url.set_username(&user).unwrap();
     url.set_password(Some("secret")).unwrap();
-    let mut command = doctor(&world);
+    let mut command = doctor_command(&world);
     command.env("OVERDUE_AMQP_URL", url.as_str());
     let found = findings(command).await;
 
@@ -107,19 +104,19 @@ async fn missing_broker_permissions_are_reported() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_outage_is_reported_while_an_order_waits_for_it() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
 
-    simulator.outage(Some(Mishap::Html(502)));
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    simulator.set_outage(Some(InjectedFault::Html(502)));
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     publish_due(&world, &order.id).await;
     let gateway = "payment gateway wechat";
-    finds(&world, gateway, "HTTP 502").await;
+    wait_for_finding(&world, gateway, "HTTP 502").await;
 
-    simulator.outage(None);
+    simulator.set_outage(None);
     world.wait_for_status(&order.id, "closed").await;
     eventually("the doctor stops reporting the gateway", async || {
-        findings(doctor(&world))
+        findings(doctor_command(&world))
             .await
             .iter()
             .all(|(object, _)| object != gateway)

@@ -3,14 +3,13 @@
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use tests::{World, eventually};
 
-use crate::doctor::{doctor, finds, report};
+use crate::doctor::{doctor_command, run_doctor, wait_for_finding};
 
 /// Waits until the doctor reports this problem, and returns its advice.
-// RENAME: wait_for_advice
-pub(crate) async fn advice(world: &World, object: &str, problem: &str) -> String {
+pub(crate) async fn wait_for_advice(world: &World, object: &str, problem: &str) -> String {
     let mut found = None;
     eventually(&format!("the doctor reports {object}: {problem}"), async || {
-        found = look(world, object, problem).await;
+        found = find_advice(world, object, problem).await;
         found.is_some()
     })
     .await;
@@ -19,9 +18,8 @@ pub(crate) async fn advice(world: &World, object: &str, problem: &str) -> String
 }
 
 /// Runs the doctor once, and returns its advice if it reports this problem.
-// RENAME: find_advice
-pub(crate) async fn look(world: &World, object: &str, problem: &str) -> Option<String> {
-    for [found_object, found_problem, advice] in report(doctor(world)).await {
+pub(crate) async fn find_advice(world: &World, object: &str, problem: &str) -> Option<String> {
+    for [found_object, found_problem, advice] in run_doctor(doctor_command(world)).await {
         if found_object.contains(object) && found_problem.contains(problem) {
             return Some(advice);
         }
@@ -30,28 +28,26 @@ pub(crate) async fn look(world: &World, object: &str, problem: &str) -> Option<S
     None
 }
 
-// RENAME: wait_until_resolved
-pub(crate) async fn is_gone(world: &World, object: &str, problem: &str) {
+pub(crate) async fn wait_until_resolved(world: &World, object: &str, problem: &str) {
     eventually(&format!("the doctor stops reporting {object}"), async || {
-        look(world, object, problem).await.is_none()
+        find_advice(world, object, problem).await.is_none()
     })
     .await;
 }
 
-// RENAME: query_string
-pub(crate) async fn text(world: &World, query: &'static str) -> String {
+pub(crate) async fn query_string(world: &World, query: &'static str) -> String {
     sqlx::query_scalar(query).fetch_one(&world.pool).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_read_only_database_is_reported() {
     let world = World::new().await;
-    let database = text(&world, "select current_database()::text").await;
+    let database = query_string(&world, "select current_database()::text").await;
     let mut admin = PgConnection::connect(&world.database_url).await.unwrap();
 
     let set = format!("alter database {database} set default_transaction_read_only = on");
     sqlx::query(AssertSqlSafe(set)).execute(&mut admin).await.unwrap();
-    finds(&world, "database", "does not accept writes").await;
+    wait_for_finding(&world, "database", "does not accept writes").await;
     let process = world.start(&["run"]);
     process.wait_for_log("does not accept writes").await;
 
@@ -60,7 +56,7 @@ async fn a_read_only_database_is_reported() {
     sqlx::raw_sql(AssertSqlSafe(reset)).execute(&mut admin).await.unwrap();
     process.wait_for_log("running").await;
     process.stop().await;
-    is_gone(&world, "database", "does not accept writes").await;
+    wait_until_resolved(&world, "database", "does not accept writes").await;
 
     world.close().await;
 }

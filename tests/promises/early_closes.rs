@@ -5,7 +5,7 @@ use store::Actor;
 use tests::{ShopService, World, eventually};
 use time::OffsetDateTime;
 
-use crate::own_tables::{order, world_over};
+use crate::own_tables::{insert_shop_order, world_with_shop_tables};
 use crate::remote_orders::with_service;
 
 const RUN: [&str; 5] = ["run", "--sweep-every", "1s", "--sweep-grace", "1s"];
@@ -75,12 +75,12 @@ async fn a_service_order_is_parked_if_it_is_due_before_its_creation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_behind_a_view_is_parked_if_it_is_due_before_its_creation() {
-    let world = world_over("bigint").await;
+    let world = world_with_shop_tables("bigint").await;
     world
         .execute("insert into order_book (is_elsewhere) values (false)")
         .await;
-    let shifted = order(&world, "1", -7 * 3600).await;
-    let due = order(&world, "2", -60).await;
+    let shifted = insert_shop_order(&world, "1", -7 * 3600).await;
+    let due = insert_shop_order(&world, "2", -60).await;
 
     let actor = Actor::on_timeout("test");
     let closed = world

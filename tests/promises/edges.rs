@@ -5,7 +5,7 @@ use tests::{Proxy, World, simulator};
 use url::Url;
 
 use crate::api::Server;
-use crate::commands::{assert_success, err, refused};
+use crate::commands::{assert_fails_with, assert_success, stderr_of};
 use crate::gateway_messages::start_gateway_worker;
 
 /// Valid order IDs that WeChat Pay does not accept as trade numbers.
@@ -114,7 +114,7 @@ async fn an_ipv6_broker_address_is_used_without_fallback() {
     assert_success(&output);
 
     proxy.cut();
-    refused(&verify().await, 3, &format!("[::1]:{}", proxy.port()));
+    assert_fails_with(&verify().await, 3, &format!("[::1]:{}", proxy.port()));
 
     world.close().await;
 }
@@ -125,7 +125,7 @@ async fn an_empty_virtual_host_name_is_reported() {
     let mut command = world.command(&["topology", "verify"]);
     command.env("OVERDUE_AMQP_URL", "amqp://guest:guest@127.0.0.1:5672/");
 
-    let text = err(&command.output().await.unwrap());
+    let text = stderr_of(&command.output().await.unwrap());
     assert!(text.contains("leave the slash out"), "{text}");
 
     world.close().await;
@@ -170,7 +170,7 @@ async fn an_empty_or_malformed_setting_is_reported_by_name() {
         command.env(name, value);
         let output = command.output().await.unwrap();
 
-        let text = err(&output);
+        let text = stderr_of(&output);
         assert_eq!(output.status.code(), Some(2), "{name}={value:?}: {text}");
         assert!(text.contains(expected), "{name}={value:?}: {text}");
     }
@@ -189,7 +189,7 @@ async fn a_secret_on_the_command_line_causes_a_warning_that_omits_it() {
     ]);
     command.env_remove("OVERDUE_DATABASE_URL");
 
-    let text = err(&command.output().await.unwrap());
+    let text = stderr_of(&command.output().await.unwrap());
     assert!(text.contains("a secret on the command line"), "{text}");
     assert!(!text.contains(url.password().unwrap()), "{text}");
 

@@ -8,13 +8,12 @@ use store::Actor;
 use tests::World;
 use tests::manual::{code_blocks, section};
 
-use crate::events::{assert_message, document, heard, listen};
-use crate::own_tables::{order, world_over};
+use crate::events::{assert_message, asyncapi_document, subscribe_to_events, take_events};
+use crate::own_tables::{insert_shop_order, world_with_shop_tables};
 use crate::rights::DatabaseRoles;
 
 /// Returns the data of the outbox events of this type, including those inside batch rows.
-// RENAME: outbox_events
-pub(crate) async fn written(world: &World, event: &str) -> Vec<Value> {
+pub(crate) async fn outbox_events(world: &World, event: &str) -> Vec<Value> {
     let query = "
         select data::text from (
             select id, event, data from outbox
@@ -35,7 +34,7 @@ async fn closed_and_paid_events_list_their_items_as_documented() {
     let world = World::new().await;
     let unusual_sku = "茶 \"250\\g\"\n";
     let amqp = world.amqp_client().await;
-    listen(&amqp).await;
+    subscribe_to_events(&amqp).await;
     for sku in ["tea", unusual_sku] {
         world.add_stock(sku, 10).await;
     }
@@ -65,7 +64,7 @@ async fn closed_and_paid_events_list_their_items_as_documented() {
         .await;
 
     let relay = world.start_relay();
-    for (kind, event) in heard(&amqp, 3).await {
+    for (kind, event) in take_events(&amqp, 3).await {
         let items = json!([{ "sku": "tea", "quantity": 2 }, { "sku": unusual_sku, "quantity": 1 }]);
         assert_eq!(event["data"]["items"], items, "{event}");
 
@@ -75,7 +74,7 @@ async fn closed_and_paid_events_list_their_items_as_documented() {
             ("OrderClosed", json!(null))
         };
         assert_eq!(event["data"]["revived"], revived);
-        assert_message(&document(), message, "payload", &event);
+        assert_message(&asyncapi_document(), message, "payload", &event);
     }
 
     relay.stop().await;
@@ -140,7 +139,7 @@ async fn oversized_item_lists_are_null_and_outbox_rows_stay_below_one_mebibyte()
     })
     .await;
 
-    let events = written(&world, "order.closed").await;
+    let events = outbox_events(&world, "order.closed").await;
     let counts: Vec<Option<usize>> = events
         .iter()
         .map(|data| data["items"].as_array().map(Vec::len))
@@ -155,7 +154,7 @@ async fn oversized_item_lists_are_null_and_outbox_rows_stay_below_one_mebibyte()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn items_behind_views_are_found_by_their_index() {
-    let world = world_over(r#"varchar(40) collate "und-x-icu""#).await;
+    let world = world_with_shop_tables(r#"varchar(40) collate "und-x-icu""#).await;
     world
         .execute(
             "insert into shop.items select no, 'tea', 1 from shop.orders; analyze shop.items;
@@ -163,8 +162,8 @@ async fn items_behind_views_are_found_by_their_index() {
                  select order_no::text as order_id, sku as sku_id, quantity, 7 as id from shop.items",
         )
         .await;
-    let closed = order(&world, "1", -1).await;
-    let paid = order(&world, "2", 3600).await;
+    let closed = insert_shop_order(&world, "1", -1).await;
+    let paid = insert_shop_order(&world, "2", 3600).await;
 
     let client = world.client(1, database::Purpose::Settle);
     let store = store::PostgresStore::with_time_limit(client.clone(), world.statement_timeout);
@@ -179,7 +178,7 @@ async fn items_behind_views_are_found_by_their_index() {
     world.pay(&paid, None).await.unwrap();
     for event in ["order.closed", "order.paid"] {
         assert_eq!(
-            written(&world, event).await[0]["items"],
+            outbox_events(&world, event).await[0]["items"],
             json!([{ "sku": "tea", "quantity": 1 }])
         );
     }

@@ -9,12 +9,11 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{AmqpClient, World, eventually, management};
 
-use crate::doctor::finds;
-use crate::events::{listen, wait_for_empty_outbox};
+use crate::doctor::wait_for_finding;
+use crate::events::{subscribe_to_events, wait_for_empty_outbox};
 
 /// Drains a queue, and returns the number of copies of each event ID.
-// RENAME: take_event_counts
-pub(crate) async fn copies(amqp: &AmqpClient, queue: &str) -> BTreeMap<String, usize> {
+pub(crate) async fn take_event_counts(amqp: &AmqpClient, queue: &str) -> BTreeMap<String, usize> {
     let mut copies = BTreeMap::new();
     // Further copies may arrive in the meantime.
     let count = amqp.message_count(queue).await;
@@ -58,7 +57,7 @@ async fn archive_rejects_publish(amqp: &AmqpClient) -> bool {
 async fn a_full_queue_catches_up_later_and_other_queues_get_few_duplicates() {
     let world = World::new().await;
     let amqp = world.amqp_client().await;
-    listen(&amqp).await;
+    subscribe_to_events(&amqp).await;
     amqp.subscribe("archive", "#").await;
 
     let limit = json!({
@@ -76,10 +75,13 @@ async fn a_full_queue_catches_up_later_and_other_queues_get_few_duplicates() {
     let waiting = "select coalesce(sum(events), 0)::bigint from outbox where refused_type = 'order.closed'";
     eventually("the events wait", async || world.query_i64(waiting).await == 21).await;
     assert_eq!(
-        copies(&amqp, "listener").await.into_values().collect::<Vec<_>>(),
+        take_event_counts(&amqp, "listener")
+            .await
+            .into_values()
+            .collect::<Vec<_>>(),
         [1; 21]
     );
-    finds(
+    wait_for_finding(
         &world,
         "queue archive",
         "is full (3 of 3 messages) and rejects events; 21 events wait in the outbox",
@@ -101,7 +103,7 @@ async fn a_full_queue_catches_up_later_and_other_queues_get_few_duplicates() {
     insert_events(&world, 23..=23).await;
     wait_for_empty_outbox(&world).await;
 
-    let event_counts = copies(&amqp, "listener").await;
+    let event_counts = take_event_counts(&amqp, "listener").await;
     assert_eq!(event_counts.len(), 23, "{event_counts:?}");
     assert!(event_counts.values().all(|copies| *copies <= 5), "{event_counts:?}");
 

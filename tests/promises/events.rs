@@ -16,8 +16,7 @@ use crate::closing::close_request;
 /// A queue that gets every event.
 const LISTENER: &str = "listener";
 
-// RENAME: subscribe_to_events
-pub(crate) async fn listen(amqp: &AmqpClient) {
+pub(crate) async fn subscribe_to_events(amqp: &AmqpClient) {
     amqp.subscribe(LISTENER, "#").await;
 }
 
@@ -27,8 +26,7 @@ pub(crate) async fn wait_for_empty_outbox(world: &World) {
 }
 
 /// Waits for `count` events, and returns the routing key and body of each.
-// RENAME: take_events
-pub(crate) async fn heard(amqp: &AmqpClient, count: u32) -> Vec<(String, Value)> {
+pub(crate) async fn take_events(amqp: &AmqpClient, count: u32) -> Vec<(String, Value)> {
     amqp.wait_for_message_count(LISTENER, count).await;
     let messages = amqp.take(LISTENER, count as usize).await;
 
@@ -38,8 +36,7 @@ pub(crate) async fn heard(amqp: &AmqpClient, count: u32) -> Vec<(String, Value)>
         .collect()
 }
 
-// RENAME: asyncapi_document
-pub(crate) fn document() -> Value {
+pub(crate) fn asyncapi_document() -> Value {
     serde_json::from_str(&read("docs/asyncapi.json")).unwrap()
 }
 
@@ -80,7 +77,7 @@ async fn events_are_stored_256_per_row_and_published_individually() {
     let world = World::new().await;
     world.add_stock("tea", 1_000).await;
     let amqp = world.amqp_client().await;
-    listen(&amqp).await;
+    subscribe_to_events(&amqp).await;
 
     let mut requests = Vec::new();
     for _ in 0..ORDERS {
@@ -101,7 +98,7 @@ async fn events_are_stored_256_per_row_and_published_individually() {
 
     let relay = world.start_relay();
     let mut event_ids = Vec::new();
-    for (_, event) in heard(&amqp, ORDERS).await {
+    for (_, event) in take_events(&amqp, ORDERS).await {
         assert_eq!(event["data"]["order_id"], event["subject"]);
         event_ids.push(event["id"].as_str().unwrap().to_owned());
     }
@@ -123,10 +120,10 @@ async fn events_are_stored_256_per_row_and_published_individually() {
 async fn order_and_payment_events_match_their_documented_schemas() {
     let world = World::new().await;
     let simulator = simulator().await;
-    let document = document();
+    let document = asyncapi_document();
     world.add_stock("tea", 10).await;
     let amqp = world.amqp_client().await;
-    listen(&amqp).await;
+    subscribe_to_events(&amqp).await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
     let closed = world.overdue_order("tea").await;
@@ -151,7 +148,7 @@ async fn order_and_payment_events_match_their_documented_schemas() {
     }
     let relay = world.start_relay();
 
-    let events = heard(&amqp, 5).await;
+    let events = take_events(&amqp, 5).await;
     for (routing_key, event) in &events {
         assert_eq!(event["type"], *routing_key);
     }
@@ -226,7 +223,7 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
     let world = World::new().await;
     world.add_stock("tea", 1).await;
     let amqp = world.amqp_client().await;
-    listen(&amqp).await;
+    subscribe_to_events(&amqp).await;
     let order = world.overdue_order("tea").await;
     let request = close_request(&order);
     world
@@ -248,7 +245,7 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
     world.expire_leases().await;
 
     let relay = world.start(&["run", "--only", "relay"]);
-    let events = heard(&amqp, 2).await;
+    let events = take_events(&amqp, 2).await;
     assert_eq!(events[0].1, events[1].1, "both copies are identical");
     wait_for_empty_outbox(&world).await;
 
@@ -260,7 +257,7 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
 async fn timeout_gateway_and_parked_messages_match_their_documented_schemas() {
     let world = World::new().await;
     let simulator = simulator().await;
-    let document = document();
+    let document = asyncapi_document();
     world.add_stock("tea", 10).await;
     let amqp = world.amqp_client().await;
 

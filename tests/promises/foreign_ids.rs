@@ -11,8 +11,7 @@ use shop::NewOrder;
 use sqlx::query;
 use tests::World;
 
-// RENAME: UNUSUAL_IDS
-pub(crate) const IDS: [&str; 12] = [
+pub(crate) const UNUSUAL_IDS: [&str; 12] = [
     "#1001",
     "SO/2024/001",
     "订单-1",
@@ -47,7 +46,7 @@ async fn create_overdue_order(world: &World, id: &str) {
 async fn the_sweep_closes_orders_and_fires_timers_with_unusual_ids() {
     let world = World::new().await;
     world.add_stock("tea", 100).await;
-    for id in IDS {
+    for id in UNUSUAL_IDS {
         create_overdue_order(&world, id).await;
         let arm = "select overdue_arm('receipt', $1, now())";
         query(arm).bind(id).execute(&world.pool).await.expect("a valid subject");
@@ -66,12 +65,12 @@ async fn the_sweep_closes_orders_and_fires_timers_with_unusual_ids() {
         "receipt",
     ]);
 
-    for id in IDS {
+    for id in UNUSUAL_IDS {
         world.wait_for_status(&OrderId::new(id).unwrap(), "closed").await;
     }
     let fired = "select count(*) from timers where state = 'fired'";
     tests::eventually("all timers fire", async || {
-        world.query_i64(fired).await == IDS.len() as i64
+        world.query_i64(fired).await == UNUSUAL_IDS.len() as i64
     })
     .await;
 

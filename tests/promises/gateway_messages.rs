@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use database::Purpose;
 use gateway_sim::Call::{Close, Query};
-use gateway_sim::{APPID, MCHID, MINI_PROGRAM_APPID, Mishap, Simulator, State};
+use gateway_sim::{APPID, InjectedFault, MCHID, MINI_PROGRAM_APPID, Simulator, State};
 use http::HeaderMap;
 use order::OrderId;
 use shop::{NewOrder, OrderError};
@@ -16,7 +16,10 @@ use tests::{Roles, World, eventually, fast_gateway_settings, gateways, simulator
 use worker::{Gateways, NotificationError, NotificationOutcome, PipelineSettings};
 
 use crate::closing::publish_due;
-use crate::money::{refund_becomes, refunds, scene, start, state, trade_becomes};
+use crate::money::{
+    count_refunds_in_state, gateway_trade_state, start_with_simulator, wait_for_one_refund, wait_for_trade_state,
+    world_with_simulator,
+};
 
 /// Starts a worker that uses the simulator's gateways.
 pub(crate) fn start_gateway_worker(world: &World, simulator: &Simulator) -> Roles {
@@ -40,7 +43,11 @@ pub(crate) async fn deliver_notification(
     name: &str,
     (headers, body): (HeaderMap, Vec<u8>),
 ) -> NotificationOutcome {
-    world.notifications(gateways).take(name, &headers, &body).await.unwrap()
+    world
+        .notifications(gateways)
+        .handle(name, &headers, &body)
+        .await
+        .unwrap()
 }
 
 /// Returns the gateway's transaction ID for a paid trade.
@@ -51,11 +58,11 @@ pub(crate) fn transaction_id(simulator: &Simulator, trade_no: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unsigned_not_found_responses_do_not_close_a_paid_order() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_without_trade("wechat").await;
     simulator.ledger().open(order.id.as_str(), 1999, "CNY");
     for number in 1..=6 {
-        for fault in [Mishap::NotExist, Mishap::Unsigned] {
+        for fault in [InjectedFault::NotExist, InjectedFault::Unsigned] {
             simulator.ledger().plan(order.id.as_str(), Query(number), fault);
         }
     }
@@ -89,7 +96,7 @@ async fn create_combined_order(world: &World, simulator: &Simulator, combined: &
 
 #[tokio::test(flavor = "multi_thread")]
 async fn combined_payments_are_queried_closed_and_credited_to_each_order() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let (paid, paid_trade) = create_combined_order(&world, &simulator, "P-0001").await;
     let (paid_sibling, _) = create_combined_order(&world, &simulator, "P-0001").await;
     let (unpaid, unpaid_trade) = create_combined_order(&world, &simulator, "P-0002").await;
@@ -122,7 +129,7 @@ async fn combined_payments_are_queried_closed_and_credited_to_each_order() {
     world.wait_for_status(&paid, "paid").await;
     world.wait_for_status(&paid_sibling, "paid").await;
     world.wait_for_status(&unpaid, "closed").await;
-    assert_eq!(state(&simulator, &unpaid_trade), State::Closed);
+    assert_eq!(gateway_trade_state(&simulator, &unpaid_trade), State::Closed);
 
     worker.stop().await;
     world.assert_audit_clean().await;
@@ -175,7 +182,7 @@ async fn adding_an_application_keeps_the_registered_account() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_currency_unsupported_by_the_gateway_is_rejected_at_order_creation() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     register_default_gateway(&world, &simulator, "alipay").await;
     let new_order = |gateway: Option<&str>, currency: &str| {
         let id = OrderId::new(&uuid::Uuid::now_v7().simple().to_string()).unwrap();
@@ -210,7 +217,7 @@ async fn a_currency_unsupported_by_the_gateway_is_rejected_at_order_creation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_before_the_order_commits_fails_so_that_the_gateway_retries() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
     let notifications = world.notifications(&gateways);
     let id = "order-842317";
@@ -220,7 +227,7 @@ async fn a_notification_before_the_order_commits_fails_so_that_the_gateway_retri
     let notify = async || {
         let (headers, body) = simulator.notification(id);
         loop {
-            match notifications.take("wechat", &headers, &body).await {
+            match notifications.handle("wechat", &headers, &body).await {
                 Err(NotificationError::Store(StoreError::Busy(_))) => {}
                 outcome => return outcome,
             }
@@ -259,7 +266,7 @@ async fn a_notification_before_the_order_commits_fails_so_that_the_gateway_retri
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_whose_order_never_appears_needs_an_operator() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let notifications = world.notifications(&gateways(&simulator, fast_gateway_settings()));
     simulator.ledger().open("order-unknown", 1999, "CNY");
     assert!(simulator.ledger().pay("order-unknown"));
@@ -268,7 +275,7 @@ async fn a_payment_whose_order_never_appears_needs_an_operator() {
 
     let (headers, body) = simulator.notification("order-unknown");
     assert_eq!(
-        notifications.take("wechat", &headers, &body).await.unwrap(),
+        notifications.handle("wechat", &headers, &body).await.unwrap(),
         NotificationOutcome::UnknownOrder
     );
     let under_review = "select count(*) from refunds where state = 'needs_person'";
@@ -279,15 +286,15 @@ async fn a_payment_whose_order_never_appears_needs_an_operator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn customers_see_a_generic_refund_reason_in_chinese_by_default() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world
-        .order_at_gateway(&simulator, &[(Close(1), Mishap::PayBefore)])
+        .order_at_gateway(&simulator, &[(Close(1), InjectedFault::PayBefore)])
         .await;
     world.cancel(&order.id).await.unwrap();
 
     let worker = start_gateway_worker(&world, &simulator);
     publish_due(&world, &order.id).await;
-    refund_becomes(&world, &order.id, "succeeded").await;
+    wait_for_one_refund(&world, &order.id, "succeeded").await;
 
     let refund = simulator.ledger().refunds().into_values().next().unwrap();
     assert_eq!(refund.reason, "订单退款");
@@ -299,7 +306,7 @@ async fn customers_see_a_generic_refund_reason_in_chinese_by_default() {
 /// The customer pays in three browser tabs, and the shop marks the order as paid without a transaction ID.
 #[tokio::test(flavor = "multi_thread")]
 async fn payments_made_after_an_order_was_marked_as_paid_are_refunded() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.create_order("tea", Duration::from_hours(1)).await;
     let mut connection = world.connection().await;
     for (gateway, trade_no) in [("wechat", "tab-one"), ("alipay", "tab_two"), ("wechat", "tab-three")] {
@@ -318,9 +325,9 @@ async fn payments_made_after_an_order_was_marked_as_paid_are_refunded() {
             .set_paid_at(trade_no, Some(time::OffsetDateTime::now_utc() + Duration::from_mins(1)));
     }
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     eventually("two of the three payments are refunded", async || {
-        refunds(&world, &order.id, "succeeded").await == 2
+        count_refunds_in_state(&world, &order.id, "succeeded").await == 2
     })
     .await;
     process.stop().await;
@@ -344,7 +351,7 @@ async fn payments_made_after_an_order_was_marked_as_paid_are_refunded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_became_free_has_its_trade_closed_or_its_payment_reviewed() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let paid = world.order_at_gateway(&simulator, &[]).await;
     let unpaid = world.order_at_gateway(&simulator, &[]).await;
     world.execute("update orders set amount_minor = 0").await;
@@ -356,8 +363,8 @@ async fn an_order_that_became_free_has_its_trade_closed_or_its_payment_reviewed(
         amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
 
-    refund_becomes(&world, &paid.id, "needs_person").await;
-    trade_becomes(&simulator, unpaid.id.as_str(), State::Closed).await;
+    wait_for_one_refund(&world, &paid.id, "needs_person").await;
+    wait_for_trade_state(&simulator, unpaid.id.as_str(), State::Closed).await;
     let mut reasons: Vec<String> = amqp
         .take_parked(2)
         .await
@@ -377,7 +384,7 @@ async fn an_order_that_became_free_has_its_trade_closed_or_its_payment_reviewed(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_order_has_its_trade_closed_or_its_payment_reviewed() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     register_default_gateway(&world, &simulator, "wechat").await;
     let paid = world.order_at_gateway(&simulator, &[]).await;
     let unpaid = world.order_at_gateway(&simulator, &[]).await;
@@ -406,11 +413,11 @@ async fn a_deleted_order_has_its_trade_closed_or_its_payment_reviewed() {
         .execute("update payments set created_at = created_at - interval '1 minute'")
         .await;
 
-    let process = start(&world, &simulator, "worker,sweep", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "worker,sweep", &[]).await;
     for order in [&paid, &unrecorded] {
-        refund_becomes(&world, &order.id, "needs_person").await;
+        wait_for_one_refund(&world, &order.id, "needs_person").await;
     }
-    trade_becomes(&simulator, unpaid.id.as_str(), State::Closed).await;
+    wait_for_trade_state(&simulator, unpaid.id.as_str(), State::Closed).await;
     eventually("no payment is left open", async || {
         let open_trades = "select count(*) from payments where state = 'open'";
         world.query_i64(open_trades).await == 0

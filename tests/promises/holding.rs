@@ -8,12 +8,10 @@ use tests::{Roles, Stock, World, eventually};
 use crate::helpers::count_rows;
 
 /// How long before its deadline an order is buffered in these tests.
-// RENAME: BUFFER_WINDOW
-pub(crate) const MINUTES: Duration = Duration::from_mins(12);
+pub(crate) const BUFFER_WINDOW: Duration = Duration::from_mins(12);
 
 /// Creates timeouts for orders that do not exist. A worker does not notice that until they are due.
-// RENAME: arm_unknown_orders
-pub(crate) async fn arm_unknown(world: &World, count: u32, due_in: &str) {
+pub(crate) async fn arm_unknown_orders(world: &World, count: u32, due_in: &str) {
     let arm = format!(
         "insert into outbox (order_id, due_at)
          select 'unknown-' || n, clock_timestamp() + interval '{due_in}' from generate_series(1, {count}) n"
@@ -22,10 +20,9 @@ pub(crate) async fn arm_unknown(world: &World, count: u32, due_in: &str) {
 }
 
 /// Creates a world whose workers buffer orders that are due in several minutes.
-// RENAME: world_with_long_buffer
-pub(crate) async fn patient_world() -> World {
+pub(crate) async fn world_with_long_buffer() -> World {
     let mut world = World::new().await;
-    world.lanes = world.lanes.clone().with_margin(MINUTES);
+    world.lanes = world.lanes.clone().with_margin(BUFFER_WINDOW);
     world.add_stock("tea", 1_000_000).await;
     world
 }
@@ -68,8 +65,8 @@ async fn orders_with_irregular_deadlines_are_loaded_once_and_close_when_due() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn buffered_messages_are_requeued_when_the_worker_stops() {
-    let world = patient_world().await;
-    arm_unknown(&world, 1_000, "10 minutes").await;
+    let world = world_with_long_buffer().await;
+    arm_unknown_orders(&world, 1_000, "10 minutes").await;
 
     let relay = world.start_relay();
     let worker = world.start_worker();
@@ -89,14 +86,14 @@ async fn buffered_messages_are_requeued_when_the_worker_stops() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn changes_to_a_buffered_order_take_effect() {
-    let world = patient_world().await;
+    let world = world_with_long_buffer().await;
     let relay = world.start_relay();
     let worker = world.start_worker();
 
     let soon = Duration::from_secs(8);
     let paid = world.create_order("tea", soon).await;
     let extended = world.create_order("tea", soon).await;
-    let shortened = world.create_order("tea", MINUTES).await;
+    let shortened = world.create_order("tea", BUFFER_WINDOW).await;
     let untouched = world.create_order("tea", soon).await;
     wait_for_buffered_orders(&worker, 4).await;
 

@@ -13,10 +13,10 @@ use tests::{ShopService, Stock, World, eventually, fast_gateway_command, simulat
 use time::OffsetDateTime;
 
 use crate::api::Server;
-use crate::event_items::written;
+use crate::event_items::outbox_events;
 use crate::helpers::{EXIT_USAGE, count_rows, run_ok, wait_for_rows};
-use crate::own_tables::{order, world_over};
-use crate::remote_orders::{id, load};
+use crate::own_tables::{insert_shop_order, world_with_shop_tables};
+use crate::remote_orders::{id, load_close_requests};
 use crate::rights::DatabaseRoles;
 
 use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};
@@ -67,8 +67,7 @@ pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
 }
 
 /// Records payments in one batch, and retries those whose rows are locked.
-// RENAME: record_payments
-pub(crate) async fn pay(store: &dyn OrderStore, payments: &[Payment]) -> Vec<PaymentOutcome> {
+pub(crate) async fn record_payments(store: &dyn OrderStore, payments: &[Payment]) -> Vec<PaymentOutcome> {
     let mut outcomes = vec![None; payments.len()];
     eventually("the payments are recorded", async || {
         let remaining: Vec<Payment> = payments
@@ -105,14 +104,20 @@ async fn the_first_late_payment_revives_the_order_and_the_second_is_refunded() {
     let store = store::PostgresStore::with_time_limit(roles.client("worker", Purpose::Settle), world.statement_timeout);
 
     // Late payments are refunded by default, and changing the rule does not undo a refund that has started.
-    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [Late]);
+    assert_eq!(record_payments(&store, &[payment(&refunded, 0)]).await, [Late]);
     accept_late_payments(&world).await;
-    assert_eq!(pay(&store, &[payment(&refunded, 0)]).await, [AlreadyRecorded]);
+    assert_eq!(
+        record_payments(&store, &[payment(&refunded, 0)]).await,
+        [AlreadyRecorded]
+    );
 
     // The other order gets a payment, the same payment again, and a second one.
-    assert_eq!(pay(&store, &[payment(&revived, 0)]).await, [Revived]);
-    assert_eq!(pay(&store, &[payment(&revived, 0)]).await, [AlreadyRecorded]);
-    assert_eq!(pay(&store, &[payment(&revived, 1)]).await, [Duplicate]);
+    assert_eq!(record_payments(&store, &[payment(&revived, 0)]).await, [Revived]);
+    assert_eq!(
+        record_payments(&store, &[payment(&revived, 0)]).await,
+        [AlreadyRecorded]
+    );
+    assert_eq!(record_payments(&store, &[payment(&revived, 1)]).await, [Duplicate]);
     assert_eq!(world.status(&refunded).await, "closed");
     assert_eq!(world.status(&revived).await, "paid");
 
@@ -121,12 +126,12 @@ async fn the_first_late_payment_revives_the_order_and_the_second_is_refunded() {
         .unwrap();
     assert_eq!(world.stock_levels("tea").await, Stock::available(3));
 
-    let [paid] = &written(&world, "order.paid").await[..] else {
+    let [paid] = &outbox_events(&world, "order.paid").await[..] else {
         panic!("expected exactly one order.paid event")
     };
     assert_eq!(paid["revived"], json!(true));
     assert_eq!(paid["items"], json!([{ "sku": "tea", "quantity": 2 }]));
-    assert_eq!(written(&world, "payment.late").await.len(), 2);
+    assert_eq!(outbox_events(&world, "payment.late").await.len(), 2);
     world.assert_audit_clean().await;
 
     // The audit detects a revived order that has no payment.
@@ -171,7 +176,7 @@ async fn revived_orders_get_all_their_stock_or_none_in_order_of_payment() {
         payment(&small, 3),
         payment(&pending, 0),
     ];
-    let outcomes = pay(&*world.store(), &payments).await;
+    let outcomes = record_payments(&*world.store(), &payments).await;
 
     assert_eq!(outcomes, [Late, Late, Revived, Revived, PaymentOutcome::Paid]);
     assert_eq!(world.stock_levels("tea").await, Stock::available(0));
@@ -280,7 +285,7 @@ async fn only_timed_out_orders_are_revived_and_only_within_the_grace_period() {
         payment(&too_late, 61),
         payment(&in_time, 50),
     ];
-    let outcomes = pay(&*world.store(), &payments).await;
+    let outcomes = record_payments(&*world.store(), &payments).await;
 
     assert_eq!(outcomes, [Late, Late, Late, Late, Late, Late, Revived]);
     assert_eq!(world.stock_levels("tea").await, Stock::available(9));
@@ -330,15 +335,15 @@ async fn a_payment_found_by_a_query_revives_an_order_that_opted_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_behind_views_are_revived() {
-    let world = world_over("bigint").await;
+    let world = world_with_shop_tables("bigint").await;
     let more_columns = "select sku as sku_id, available, reserved, 1 as batch, 2 as taken from shop.stock";
     world
         .execute(&format!("create or replace view inventory as {more_columns}"))
         .await;
     accept_late_payments(&world).await;
 
-    let id = order(&world, "1", -1).await;
-    let closed_again = order(&world, "2", -1).await;
+    let id = insert_shop_order(&world, "1", -1).await;
+    let closed_again = insert_shop_order(&world, "2", -1).await;
     close(&world, &id).await;
     close(&world, &closed_again).await;
 
@@ -348,7 +353,7 @@ async fn orders_behind_views_are_revived() {
         .await;
 
     assert_eq!(
-        pay(&*world.store(), &[payment(&id, 0), payment(&closed_again, 0)]).await,
+        record_payments(&*world.store(), &[payment(&id, 0), payment(&closed_again, 0)]).await,
         [Revived, Late]
     );
     let revived = "shop.orders where no = 1 and state = 'paid' and closed_at is null";
@@ -364,7 +369,7 @@ async fn orders_behind_views_are_revived() {
 async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     let world = World::new().await;
     let shop = ShopService::default();
-    let store = crate::remote_orders::store(&world, &shop);
+    let store = crate::remote_orders::new_remote_store(&world, &shop);
     store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
         .await
         .unwrap();
@@ -372,24 +377,31 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     for name in ["default", "revived", "too-late"] {
         shop.add_order(name, -1);
         store
-            .settle(&load(&*store, &[name]).await, &Actor::on_timeout("worker"), None)
+            .settle(
+                &load_close_requests(&*store, &[name]).await,
+                &Actor::on_timeout("worker"),
+                None,
+            )
             .await
             .unwrap();
     }
 
-    assert_eq!(pay(&*store, &[payment(&id("default"), 0)]).await, [Late]);
+    assert_eq!(record_payments(&*store, &[payment(&id("default"), 0)]).await, [Late]);
 
     accept_late_payments(&world).await;
-    let outcomes = pay(&*store, &[payment(&id("revived"), 0), payment(&id("too-late"), 61)]).await;
+    let outcomes = record_payments(&*store, &[payment(&id("revived"), 0), payment(&id("too-late"), 61)]).await;
     assert_eq!(outcomes, [Revived, Late]);
-    assert_eq!(pay(&*store, &[payment(&id("revived"), 1)]).await, [Duplicate]);
+    assert_eq!(
+        record_payments(&*store, &[payment(&id("revived"), 1)]).await,
+        [Duplicate]
+    );
 
     assert_eq!(shop.status("default"), "closed");
     assert_eq!(shop.status("revived"), "paid");
     assert_eq!(shop.status("too-late"), "closed");
     assert_eq!(shop.stock(), Stock::available(2));
 
-    let [paid] = &written(&world, "order.paid").await[..] else {
+    let [paid] = &outbox_events(&world, "order.paid").await[..] else {
         panic!("expected exactly one order.paid event")
     };
     assert_eq!(paid["revived"], json!(true));
@@ -404,7 +416,7 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
 async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop_keeps() {
     let world = World::new().await;
     let shop = ShopService::default();
-    let store = crate::remote_orders::store(&world, &shop);
+    let store = crate::remote_orders::new_remote_store(&world, &shop);
     let payments = [payment(&id("raced"), 0)];
     store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
         .await
@@ -413,7 +425,11 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
 
     shop.add_order("raced", -1);
     store
-        .settle(&load(&*store, &["raced"]).await, &Actor::on_timeout("worker"), None)
+        .settle(
+            &load_close_requests(&*store, &["raced"]).await,
+            &Actor::on_timeout("worker"),
+            None,
+        )
         .await
         .unwrap();
 
@@ -429,7 +445,7 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
         )
         .await;
 
-    assert_eq!(pay(&*store, &payments).await, [Revived]);
+    assert_eq!(record_payments(&*store, &payments).await, [Revived]);
     assert_eq!(shop.status("raced"), "paid");
     assert_eq!(count_rows(&world, "refunds").await, 0);
     world.close().await;

@@ -81,7 +81,6 @@ mod unfinished_trades;
 mod upgrades;
 mod views;
 mod watch;
-mod watching;
 mod webhook_attempts;
 mod webhooks;
 mod wechat;

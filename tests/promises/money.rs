@@ -19,8 +19,7 @@ use worker::{Gateways, NotificationError, NotificationOutcome};
 use crate::helpers::count_rows;
 
 /// Creates a world with 1,000 units of tea, and a gateway simulator.
-// RENAME: world_with_simulator
-pub(crate) async fn scene() -> (World, Simulator) {
+pub(crate) async fn world_with_simulator() -> (World, Simulator) {
     let world = World::new().await;
     let simulator = simulator().await;
     world.add_stock("tea", 1_000).await;
@@ -28,8 +27,7 @@ pub(crate) async fn scene() -> (World, Simulator) {
 }
 
 /// Starts `overdue run` with the comma-separated `roles`, connected to the simulator.
-// RENAME: start_with_simulator
-pub(crate) async fn start(world: &World, simulator: &Simulator, roles: &str, flags: &[&str]) -> Process {
+pub(crate) async fn start_with_simulator(world: &World, simulator: &Simulator, roles: &str, flags: &[&str]) -> Process {
     let mut command = fast_gateway_command(world, simulator, roles);
     command.args(flags);
 
@@ -62,37 +60,32 @@ async fn create_payable_order(world: &World, simulator: &Simulator) -> Order {
     order
 }
 
-// RENAME: gateway_trade_state
-pub(crate) fn state(simulator: &Simulator, trade_no: &str) -> State {
+pub(crate) fn gateway_trade_state(simulator: &Simulator, trade_no: &str) -> State {
     simulator.ledger().trade(trade_no).expect("the trade").state
 }
 
-// RENAME: wait_for_trade_state
-pub(crate) async fn trade_becomes(simulator: &Simulator, trade_no: &str, expected: State) {
+pub(crate) async fn wait_for_trade_state(simulator: &Simulator, trade_no: &str, expected: State) {
     eventually(&format!("trade {trade_no} is {expected:?}"), async || {
-        state(simulator, trade_no) == expected
+        gateway_trade_state(simulator, trade_no) == expected
     })
     .await;
 }
 
 /// Counts the order's refunds that are in `state`.
-// RENAME: count_refunds_in_state
-pub(crate) async fn refunds(world: &World, id: &OrderId, state: &str) -> i64 {
+pub(crate) async fn count_refunds_in_state(world: &World, id: &OrderId, state: &str) -> i64 {
     count_rows(world, &format!("refunds where order_id = '{id}' and state = '{state}'")).await
 }
 
 /// Waits until exactly one of the order's refunds is in `state`.
-// RENAME: wait_for_one_refund
-pub(crate) async fn refund_becomes(world: &World, id: &OrderId, state: &str) {
+pub(crate) async fn wait_for_one_refund(world: &World, id: &OrderId, state: &str) {
     eventually(&format!("a refund of {id} is {state}"), async || {
-        refunds(world, id, state).await == 1
+        count_refunds_in_state(world, id, state).await == 1
     })
     .await;
 }
 
 /// Returns the headers and body of the payment service's signed notification about `trade`.
-// RENAME: signed_trade_notification
-pub(crate) fn told(trade: Value) -> (HeaderMap, Vec<u8>) {
+pub(crate) fn signed_trade_notification(trade: Value) -> (HeaderMap, Vec<u8>) {
     let body = json!({ "event": "trade", "data": trade }).to_string().into_bytes();
     let timestamp = time::OffsetDateTime::now_utc().unix_timestamp().to_string();
     let nonce = uuid::Uuid::now_v7().simple().to_string();
@@ -111,13 +104,16 @@ pub(crate) fn told(trade: Value) -> (HeaderMap, Vec<u8>) {
 }
 
 /// Delivers a signed notification about `trade`. Like a real gateway, it retries while the store is busy.
-// RENAME: deliver_trade_notification
-pub(crate) async fn take(world: &World, gateways: &Gateways, trade: Value) -> NotificationOutcome {
-    let (headers, body) = told(trade);
+pub(crate) async fn deliver_trade_notification(
+    world: &World,
+    gateways: &Gateways,
+    trade: Value,
+) -> NotificationOutcome {
+    let (headers, body) = signed_trade_notification(trade);
     let notifications = world.notifications(gateways);
 
     loop {
-        match notifications.take("http", &headers, &body).await {
+        match notifications.handle("http", &headers, &body).await {
             Err(NotificationError::Store(StoreError::Busy(_))) => {}
             outcome => return outcome.unwrap(),
         }
@@ -128,5 +124,5 @@ pub(crate) async fn take(world: &World, gateways: &Gateways, trade: Value) -> No
 async fn notify_from_wechat(world: &World, simulator: &Simulator, id: &OrderId) -> NotificationOutcome {
     let (headers, body) = simulator.notification(id.as_str());
     let notifications = world.notifications(&gateways(simulator, fast_gateway_settings()));
-    notifications.take("wechat", &headers, &body).await.unwrap()
+    notifications.handle("wechat", &headers, &body).await.unwrap()
 }

@@ -7,8 +7,7 @@ use tests::World;
 use crate::helpers::{EXIT_INCOMPATIBLE, run_failing, run_ok, wait_for_rows};
 
 /// Returns the SQL of a trigger that raises SQLSTATE `code` when an order marked as bad changes its status.
-// RENAME: failing_trigger_sql
-pub(crate) fn trigger(code: &str) -> String {
+pub(crate) fn failing_trigger_sql(code: &str) -> String {
     format!(
         "create function shop_rule() returns trigger language plpgsql as $$
          begin raise exception 'no goods for this one' using errcode = '{code}'; end $$;
@@ -18,8 +17,7 @@ pub(crate) fn trigger(code: &str) -> String {
 }
 
 /// Gives the order the amount 666, on which the triggers of these tests fire.
-// RENAME: mark_as_bad
-pub(crate) async fn make_bad(world: &World, order: &shop::Order) {
+pub(crate) async fn mark_as_bad(world: &World, order: &shop::Order) {
     let sql = "update orders set amount_minor = 666 where id = $1";
     sqlx::query(sql)
         .bind(order.id.as_str())
@@ -29,8 +27,7 @@ pub(crate) async fn make_bad(world: &World, order: &shop::Order) {
 }
 
 /// Runs `locks` in a transaction that stays open until the returned connection is dropped.
-// RENAME: session_with_locks
-pub(crate) async fn session(world: &World, locks: &str) -> PgConnection {
+pub(crate) async fn session_with_locks(world: &World, locks: &str) -> PgConnection {
     let mut session = PgConnection::connect(&world.database_url).await.unwrap();
     sqlx::raw_sql(AssertSqlSafe(format!("begin; {locks}")))
         .execute(&mut session)
@@ -55,7 +52,7 @@ async fn one_call_closes_unlocked_orders_and_reports_locked_ones() {
         "select from inventory where sku_id = 'salt' for update; select from orders where id = '{}' for update",
         locked.id
     );
-    let lock_holder = session(&world, &locks).await;
+    let lock_holder = session_with_locks(&world, &locks).await;
 
     let requests = [&first_free, &first_salt, &second_free, &second_salt, &locked].map(|order| CloseRequest {
         id: order.id.clone(),
@@ -92,7 +89,7 @@ async fn a_slow_trigger_on_one_order_does_not_delay_others() {
         .await;
 
     let slow = world.overdue_order("tea").await;
-    make_bad(&world, &slow).await;
+    mark_as_bad(&world, &slow).await;
     let amqp = world.amqp_client().await;
     amqp.publish_due(slow.id.as_str().as_bytes()).await;
 

@@ -6,7 +6,7 @@ use order::OrderId;
 use sqlx::postgres::PgDatabaseError;
 use tests::World;
 
-use crate::schema::plan;
+use crate::schema::explain_statement;
 
 const CREATE_ORDERS_VIEW: &str = "create view orders as
     select no::text as id, state as status, cents as amount_minor, currency,
@@ -14,8 +14,7 @@ const CREATE_ORDERS_VIEW: &str = "create view orders as
     from shop.orders";
 
 /// Creates a world whose orders and stock are views of the shop's tables. `id_type` is the SQL type of order numbers.
-// RENAME: world_with_shop_tables
-pub(crate) async fn world_over(id_type: &str) -> World {
+pub(crate) async fn world_with_shop_tables(id_type: &str) -> World {
     let world = World::new().await;
     let tables = format!(
         "drop table order_items, orders, inventory cascade;
@@ -45,8 +44,7 @@ pub(crate) async fn world_over(id_type: &str) -> World {
 }
 
 /// Inserts an order for one unit of tea into the shop's tables.
-// RENAME: insert_shop_order
-pub(crate) async fn order(world: &World, number: &str, due_in_s: i32) -> OrderId {
+pub(crate) async fn insert_shop_order(world: &World, number: &str, due_in_s: i32) -> OrderId {
     let insert = format!(
         "insert into shop.orders (no, cents, pay_until)
              values ('{number}', 1999, now() at time zone 'UTC' + interval '{due_in_s} s');
@@ -61,8 +59,8 @@ pub(crate) async fn order(world: &World, number: &str, due_in_s: i32) -> OrderId
 #[tokio::test(flavor = "multi_thread")]
 async fn order_lookups_use_the_shops_index() {
     for id_type in ["bigint", "varchar(40)", r#"varchar(40) collate "und-x-icu""#] {
-        let world = world_over(id_type).await;
-        let id = order(&world, "842317", 3600).await;
+        let world = world_with_shop_tables(id_type).await;
+        let id = insert_shop_order(&world, "842317", 3600).await;
 
         let mut transaction = world.pool.begin().await.unwrap();
         let begin_payment = async |connection: &mut sqlx::PgConnection| {
@@ -81,7 +79,7 @@ async fn order_lookups_use_the_shops_index() {
             ("lock", "array['842317']"),
             ("open_payments", "10"),
         ] {
-            let plan = plan(&world, name, arguments).await;
+            let plan = explain_statement(&world, name, arguments).await;
             assert!(!plan.contains("Seq Scan on orders"), "{name} with {id_type}: {plan}");
         }
         world.close().await;
@@ -92,14 +90,14 @@ async fn order_lookups_use_the_shops_index() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_whose_id_is_no_valid_trade_number_closes_without_a_gateway_query() {
     for id_type in ["bigint", r#"varchar(40) collate "und-x-icu""#] {
-        let world = world_over(id_type).await;
+        let world = world_with_shop_tables(id_type).await;
         let register = "insert into gateways (name, trade_nos, is_default, default_since)
                         values ('wechat', '^.{6,32}$', true, now())";
         world.execute(register).await;
-        let id = order(&world, "842", -1).await;
+        let id = insert_shop_order(&world, "842", -1).await;
 
         // The audit also gets an order with a valid trade number to check.
-        order(&world, "842317", 3600).await;
+        insert_shop_order(&world, "842317", 3600).await;
 
         let worker = world.start_worker();
         world.amqp_client().await.publish_due(b"842").await;
@@ -114,9 +112,9 @@ async fn an_order_whose_id_is_no_valid_trade_number_closes_without_a_gateway_que
 /// A shop's application may write back a row that it read before the close.
 #[tokio::test(flavor = "multi_thread")]
 async fn saving_a_stale_row_does_not_release_stock_twice() {
-    let world = world_over("bigint").await;
-    order(&world, "842316", 3600).await;
-    let id = order(&world, "842317", -60).await;
+    let world = world_with_shop_tables("bigint").await;
+    insert_shop_order(&world, "842316", 3600).await;
+    let id = insert_shop_order(&world, "842317", -60).await;
     let worker = world.start_worker();
     let amqp = world.amqp_client().await;
 
@@ -140,7 +138,7 @@ async fn saving_a_stale_row_does_not_release_stock_twice() {
 /// Two stores use the same order number, and two warehouses have the same SKU.
 #[tokio::test(flavor = "multi_thread")]
 async fn duplicate_rows_in_a_view_are_reported_and_left_unchanged() {
-    let world = world_over("bigint").await;
+    let world = world_with_shop_tables("bigint").await;
     let allow_duplicates = "
         alter table shop.orders drop constraint orders_pkey,
             add column store int not null default 1, add primary key (store, no);
@@ -165,11 +163,11 @@ async fn assert_duplicate_order_is_unchanged(world: &World) {
     const AVAILABLE: &str = "select sum(available) from inventory";
     const RESERVED: &str = "select sum(reserved) from inventory";
 
-    let duplicate = order(world, "842317", -60).await;
+    let duplicate = insert_shop_order(world, "842317", -60).await;
     let in_second_store = "insert into shop.orders (store, no, cents, pay_until, state, paid_at)
                            values (2, 842317, 1999, now(), 'paid', now())";
     world.execute(in_second_store).await;
-    let unique = order(world, "842318", -60).await;
+    let unique = insert_shop_order(world, "842318", -60).await;
     let available_before = world.query_i64(AVAILABLE).await;
     let reserved_before = world.query_i64(RESERVED).await;
 
@@ -207,7 +205,7 @@ async fn assert_guard_function_explains_duplicates(world: &World) {
 
 async fn assert_order_with_duplicate_sku_is_parked(world: &World) {
     world.execute("insert into shop.stock values ('tea', 5, 0, 2)").await;
-    let id = order(world, "842319", -60).await;
+    let id = insert_shop_order(world, "842319", -60).await;
 
     let amqp = world.amqp_client().await;
     amqp.publish_due(b"842319").await;
@@ -219,7 +217,7 @@ async fn assert_order_with_duplicate_sku_is_parked(world: &World) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn other_statuses_and_orders_without_a_deadline_are_left_alone() {
-    let world = world_over("bigint").await;
+    let world = world_with_shop_tables("bigint").await;
     let relax_columns = format!(
         "drop view orders;
          alter table shop.orders alter column state drop default, alter column state type text,

@@ -16,8 +16,7 @@ use crate::parking::{headers, park_unknown_orders_immediately, text};
 
 /// Parks three messages, with the reasons `unknown_order`, `illegal_order_id` and `unroutable`. The first and the last
 /// name the order `o-0`.
-// RENAME: park_three_messages
-pub(crate) async fn park_three(world: &World) -> AmqpClient {
+pub(crate) async fn park_three_messages(world: &World) -> AmqpClient {
     let amqp = world.amqp_client().await;
     let worker = world.start_worker_with(park_unknown_orders_immediately());
 
@@ -31,8 +30,7 @@ pub(crate) async fn park_three(world: &World) -> AmqpClient {
 }
 
 /// Returns the output of `overdue parked list` with these arguments.
-// RENAME: list_parked
-pub(crate) async fn list(world: &World, arguments: &[&str]) -> Vec<Value> {
+pub(crate) async fn list_parked(world: &World, arguments: &[&str]) -> Vec<Value> {
     let json = run_ok(world, &[&["parked", "list", "--json"], arguments].concat()).await;
     serde_json::from_str(&json).unwrap()
 }
@@ -56,7 +54,7 @@ fn host_and_port(url: &str) -> String {
 async fn requeued_messages_are_settled_and_the_others_stay_parked() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let amqp = park_three(&world).await;
+    let amqp = park_three_messages(&world).await;
 
     // The command needs a filter, and the filter must match.
     run_failing(&world, &["parked", "requeue"], EXIT_USAGE).await;
@@ -74,13 +72,13 @@ async fn requeued_messages_are_settled_and_the_others_stay_parked() {
     );
     world.wait_for_status(&order.id, "closed").await;
     eventually("both messages are handled", async || worker.counters().messages == 2).await;
-    assert_eq!(reasons(&list(&world, &[]).await), ["illegal_order_id"]);
+    assert_eq!(reasons(&list_parked(&world, &[]).await), ["illegal_order_id"]);
 
     // A message that is still invalid is parked again.
     run_ok(&world, &["parked", "requeue", "--all"]).await;
     eventually("the message is parked again", async || worker.counters().parked == 1).await;
     amqp.wait_for_message_count("overdue.v1.parked", 1).await;
-    let again = list(&world, &[]).await;
+    let again = list_parked(&world, &[]).await;
     assert_eq!(again.len(), 1);
     assert_eq!(again[0]["body"], "not an\tID");
 
@@ -91,7 +89,7 @@ async fn requeued_messages_are_settled_and_the_others_stay_parked() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_that_cannot_be_requeued_stays_parked() {
     let world = World::new().await;
-    let amqp = park_three(&world).await;
+    let amqp = park_three_messages(&world).await;
 
     // Requeued messages go through this lane, so unbinding it makes them unroutable.
     let arguments = FieldTable::default();
@@ -102,7 +100,7 @@ async fn a_message_that_cannot_be_requeued_stays_parked() {
         .unwrap();
 
     run_failing(&world, &["parked", "requeue", "--all"], EXIT_INCOMPATIBLE).await;
-    assert_eq!(list(&world, &[]).await.len(), 3);
+    assert_eq!(list_parked(&world, &[]).await.len(), 3);
     world.close().await;
 }
 
@@ -127,7 +125,7 @@ async fn a_message_of_an_unknown_kind_is_not_requeued() {
         stderr.contains("receipt") && stderr.contains("Deploy a version"),
         "{stderr}"
     );
-    assert_eq!(reasons(&list(&world, &[]).await), ["unknown_kind"]);
+    assert_eq!(reasons(&list_parked(&world, &[]).await), ["unknown_kind"]);
     amqp.wait_for_message_count("overdue.v1.due.payment", 1).await;
     world.close().await;
 }
@@ -135,7 +133,7 @@ async fn a_message_of_an_unknown_kind_is_not_requeued() {
 #[tokio::test(flavor = "multi_thread")]
 async fn dropping_requires_confirmation_and_can_be_undone() {
     let world = World::new().await;
-    let amqp = park_three(&world).await;
+    let amqp = park_three_messages(&world).await;
 
     // Without a terminal, the command cannot prompt for confirmation.
     let output = world
@@ -146,7 +144,7 @@ async fn dropping_requires_confirmation_and_can_be_undone() {
         .unwrap();
     assert_eq!(output.status.code(), Some(EXIT_USAGE));
     assert!(String::from_utf8_lossy(&output.stderr).contains("confirm with --yes"));
-    assert_eq!(list(&world, &[]).await.len(), 3);
+    assert_eq!(list_parked(&world, &[]).await.len(), 3);
 
     // Let the messages become old enough for `--older-than`.
     tokio::time::sleep(Duration::from_millis(1100)).await;
@@ -162,12 +160,15 @@ async fn dropping_requires_confirmation_and_can_be_undone() {
         ])
         .await;
     assert_eq!(String::from_utf8_lossy(&dropped.stdout), "1 message dropped\n");
-    assert_eq!(reasons(&list(&world, &[]).await), ["illegal_order_id", "unroutable"]);
+    assert_eq!(
+        reasons(&list_parked(&world, &[]).await),
+        ["illegal_order_id", "unroutable"]
+    );
 
     // A dropped message can be restored for a day.
-    assert_eq!(reasons(&list(&world, &["--dropped"]).await), ["unknown_order"]);
+    assert_eq!(reasons(&list_parked(&world, &["--dropped"]).await), ["unknown_order"]);
     run_ok(&world, &["parked", "restore", "--reason", "unknown_order"]).await;
-    assert_eq!(list(&world, &[]).await.len(), 3);
+    assert_eq!(list_parked(&world, &[]).await.len(), 3);
     amqp.wait_for_message_count("overdue.v1.parked", 0).await;
     world.close().await;
 }
@@ -239,7 +240,7 @@ async fn parked_messages_are_stored_whole_shown_escaped_and_not_trusted() {
     let total = "select coalesce(sum(times), 0)::bigint from parked";
     eventually("all messages are stored", async || world.query_i64(total).await == 3).await;
 
-    let all = list(&world, &[]).await;
+    let all = list_parked(&world, &[]).await;
     assert_eq!(
         reasons(&all),
         ["illegal_order_id", "unroutable"],
@@ -290,7 +291,7 @@ async fn parked_messages_are_stored_whole_shown_escaped_and_not_trusted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn messages_stay_queued_while_the_table_rejects_inserts() {
     let world = World::new().await;
-    let amqp = park_three(&world).await;
+    let amqp = park_three_messages(&world).await;
     world
         .execute(
             "create function full_up() returns trigger language plpgsql as $$
@@ -330,7 +331,7 @@ async fn a_message_of_unknown_orders_is_parked_as_one() {
         .await;
 
     amqp.wait_for_message_count("overdue.v1.parked", 1).await;
-    let parked = list(&world, &["--order", "nobody-200"]).await;
+    let parked = list_parked(&world, &["--order", "nobody-200"]).await;
     assert_eq!(parked[0]["orders"].as_array().unwrap().len(), 256);
 
     worker.stop().await;

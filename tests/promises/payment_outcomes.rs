@@ -6,11 +6,11 @@ use tests::Stock;
 use worker::PipelineSettings;
 
 use crate::helpers::wait_for_rows;
-use crate::refunds::{late_payment, notify, refund_becomes, refund_no, refund_state, scene};
+use crate::refunds::{create_order_paid_late, notify, refund_no, refund_state, set_up, wait_for_refund_state};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operator() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     let notified = world.order_at_gateway(&simulator, &[]).await;
     let queried = world.order_at_gateway(&simulator, &[]).await;
 
@@ -26,7 +26,7 @@ async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operat
     // The notifications fail, but their payments are stored. The audit reports them once they are overdue.
     for trade_no in [notified.id.as_str(), "no-order"] {
         let (headers, body) = simulator.notification(trade_no);
-        let result = world.notifications(&gateways).take("wechat", &headers, &body).await;
+        let result = world.notifications(&gateways).handle("wechat", &headers, &body).await;
         assert!(result.is_err());
     }
     world
@@ -57,7 +57,7 @@ async fn a_payment_whose_order_cannot_be_changed_is_stored_and_goes_to_an_operat
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_notification_pays_all_orders_of_its_trade() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     for _ in 0..3 {
         let order = world.create_order("tea", Duration::from_hours(1)).await;
         shop::begin_prepay(&mut *world.connection().await, &order.id, "wechat", Some("joint-1"))
@@ -78,11 +78,11 @@ async fn one_notification_pays_all_orders_of_its_trade() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refund_follows_the_gateways_current_status_and_not_a_stale_notification() {
-    let (world, simulator, gateways) = scene().await;
-    let order = late_payment(&world, &simulator, &[]).await;
+    let (world, simulator, gateways) = set_up().await;
+    let order = create_order_paid_late(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    refund_becomes(&world, &order.id, "succeeded").await;
+    wait_for_refund_state(&world, &order.id, "succeeded").await;
     worker.stop().await;
     let number = refund_no(&world, &order.id).await;
 

@@ -1,7 +1,7 @@
 //! Before an order with a trade closes, a worker queries the trade, closes it at the gateway, and confirms the close
 //! with a second query. A paid order never closes.
 //!
-//! Tests force each interleaving with a plan: `(Query(1), Mishap::PayBefore)` makes the customer pay just before the
+//! Tests force each interleaving with a plan: `(Query(1), InjectedFault::PayBefore)` makes the customer pay just before the
 //! trade's first query.
 
 mod responses;
@@ -9,7 +9,7 @@ mod responses;
 use std::time::Duration;
 
 use gateway_sim::Call::{Close, Query};
-use gateway_sim::{Call, Mishap, Simulator, State};
+use gateway_sim::{Call, InjectedFault, Simulator, State};
 use order::{CloseRules, OrderId};
 use shop::Order;
 use tests::{AmqpClient, Roles, Stock, World, eventually, fast_gateway_settings, gateways, simulator};
@@ -35,23 +35,19 @@ struct CallCounts {
 }
 
 /// A running worker with a simulated gateway and 100,000 units of tea.
-// RENAME: PaymentFixture
-pub(crate) struct Scene {
+pub(crate) struct PaymentFixture {
     pub(crate) world: World,
     pub(crate) simulator: Simulator,
-    // RENAME: amqp
-    pub(crate) foreign: AmqpClient,
+    pub(crate) amqp: AmqpClient,
     pub(crate) worker: Roles,
 }
 
-impl Scene {
-    // RENAME: start
-    pub(crate) async fn open() -> Self {
-        Self::asking(fast_gateway_settings()).await
+impl PaymentFixture {
+    pub(crate) async fn start() -> Self {
+        Self::with_settings(fast_gateway_settings()).await
     }
 
-    // RENAME: with_settings
-    pub(crate) async fn asking(settings: GatewaySettings) -> Self {
+    pub(crate) async fn with_settings(settings: GatewaySettings) -> Self {
         let world = World::new().await;
         let simulator = simulator().await;
         world.add_stock("tea", 100_000).await;
@@ -60,20 +56,18 @@ impl Scene {
         Self {
             world,
             simulator,
-            foreign: amqp,
+            amqp,
             worker,
         }
     }
 
     /// Creates an overdue order with an open trade that follows `plan`.
-    // RENAME: create_order
-    pub(crate) async fn order(&self, plan: &[(Call, Mishap)]) -> Order {
+    pub(crate) async fn create_order(&self, plan: &[(Call, InjectedFault)]) -> Order {
         self.world.order_at_gateway(&self.simulator, plan).await
     }
 
-    // RENAME: publish_due
-    pub(crate) async fn due(&self, order: &Order) {
-        self.foreign.publish_due(order.id.as_str().as_bytes()).await;
+    pub(crate) async fn publish_due(&self, order: &Order) {
+        self.amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
 
     /// Returns the trade's state, and its numbers of queries, closes, refunds and refund queries.
@@ -122,51 +116,61 @@ impl Scene {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_at_any_step_of_a_close_is_found_or_rejected_by_the_gateway() {
-    let fixture = Scene::open().await;
+    let fixture = PaymentFixture::start().await;
 
     // When the customer pays, the plan that forces it, and the expected status.
     let cases = [
         ("never", vec![], "closed"),
-        ("before the query", vec![(Query(1), Mishap::PayBefore)], "paid"),
-        ("between query and close", vec![(Query(1), Mishap::PayAfter)], "paid"),
+        ("before the query", vec![(Query(1), InjectedFault::PayBefore)], "paid"),
+        (
+            "between query and close",
+            vec![(Query(1), InjectedFault::PayAfter)],
+            "paid",
+        ),
         (
             "between close and confirm, at a gateway that did not close",
-            vec![(Close(1), Mishap::PretendToClose), (Query(2), Mishap::PayBefore)],
+            vec![
+                (Close(1), InjectedFault::PretendToClose),
+                (Query(2), InjectedFault::PayBefore),
+            ],
             "paid",
         ),
         (
             "between close and confirm: too late",
-            vec![(Close(1), Mishap::PayAfter)],
+            vec![(Close(1), InjectedFault::PayAfter)],
             "closed",
         ),
         (
             "after the confirm: too late",
-            vec![(Query(2), Mishap::PayAfter)],
+            vec![(Query(2), InjectedFault::PayAfter)],
             "closed",
         ),
         (
             "never, and the gateway only pretended to close",
-            vec![(Close(1), Mishap::PretendToClose)],
+            vec![(Close(1), InjectedFault::PretendToClose)],
             "closed",
         ),
         (
             "never, and the confirm is a stale read",
-            vec![(Query(2), Mishap::StaleRead)],
+            vec![(Query(2), InjectedFault::StaleRead)],
             "closed",
         ),
         (
             "before the query, which is a stale read",
-            vec![(Query(1), Mishap::PayBefore), (Query(1), Mishap::StaleRead)],
+            vec![
+                (Query(1), InjectedFault::PayBefore),
+                (Query(1), InjectedFault::StaleRead),
+            ],
             "paid",
         ),
     ];
 
     let mut orders = Vec::new();
     for (_, plan, _) in &cases {
-        orders.push(fixture.order(plan).await);
+        orders.push(fixture.create_order(plan).await);
     }
     for order in &orders {
-        fixture.due(order).await;
+        fixture.publish_due(order).await;
     }
 
     for ((when, _, status), order) in cases.iter().zip(&orders) {
@@ -191,17 +195,17 @@ async fn a_payment_at_any_step_of_a_close_is_found_or_rejected_by_the_gateway() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_closes_only_after_a_query_a_close_and_a_confirm() {
-    let fixture = Scene::open().await;
-    let order = fixture.order(&[]).await;
+    let fixture = PaymentFixture::start().await;
+    let order = fixture.create_order(&[]).await;
 
-    fixture.due(&order).await;
+    fixture.publish_due(&order).await;
     fixture.world.wait_for_status(&order.id, "closed").await;
     assert_eq!(fixture.trade_state(&order.id), State::Closed);
     assert_eq!(fixture.calls(&order.id), CALLS_OF_A_CLOSE);
     wait_for_rows(&fixture.world, "payments where state = 'closed'", 1).await;
 
     // A duplicate message causes no further calls.
-    fixture.due(&order).await;
+    fixture.publish_due(&order).await;
     eventually("the duplicate is handled", async || {
         fixture.worker.counters().unchanged == 1
     })
@@ -214,11 +218,11 @@ async fn an_order_closes_only_after_a_query_a_close_and_a_confirm() {
 /// The order was loaded as one without a payment; the customer goes to the gateway before it is closed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_started_between_load_and_close_is_queried() {
-    let fixture = Scene::open().await;
+    let fixture = PaymentFixture::start().await;
     let order = fixture.world.overdue_order("tea").await;
 
     let mut transaction = fixture.world.lock_order(&order.id).await;
-    fixture.due(&order).await;
+    fixture.publish_due(&order).await;
     wait_for_lock_waiters(&fixture.world, 1).await;
 
     // The order's ID is too short to be a WeChat Pay trade number.
@@ -241,16 +245,22 @@ async fn a_payment_started_between_load_and_close_is_queried() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_is_not_closed_while_the_customer_is_paying() {
-    let fixture = Scene::open().await;
+    let fixture = PaymentFixture::start().await;
     let order = fixture
-        .order(&[(Query(1), Mishap::UserPaying), (Query(2), Mishap::UserPaying)])
+        .create_order(&[
+            (Query(1), InjectedFault::UserPaying),
+            (Query(2), InjectedFault::UserPaying),
+        ])
         .await;
     let paying = fixture
-        .order(&[(Query(1), Mishap::UserPaying), (Query(2), Mishap::PayBefore)])
+        .create_order(&[
+            (Query(1), InjectedFault::UserPaying),
+            (Query(2), InjectedFault::PayBefore),
+        ])
         .await;
 
-    fixture.due(&order).await;
-    fixture.due(&paying).await;
+    fixture.publish_due(&order).await;
+    fixture.publish_due(&paying).await;
     fixture.world.wait_for_status(&order.id, "closed").await;
     fixture.world.wait_for_status(&paying.id, "paid").await;
 
@@ -271,7 +281,7 @@ async fn a_trade_that_is_too_young_is_closed_later() {
         ..fast_gateway_settings().rules
     };
     let later_max = Duration::from_hours(1);
-    let fixture = Scene::asking(GatewaySettings {
+    let fixture = PaymentFixture::with_settings(GatewaySettings {
         rules,
         attempts_max: 1,
         later_max,
@@ -279,8 +289,8 @@ async fn a_trade_that_is_too_young_is_closed_later() {
     })
     .await;
 
-    let order = fixture.order(&[]).await;
-    fixture.due(&order).await;
+    let order = fixture.create_order(&[]).await;
+    fixture.publish_due(&order).await;
 
     // Waiting does not use up the only attempt.
     fixture.world.wait_for_status(&order.id, "closed").await;
@@ -292,13 +302,13 @@ async fn a_trade_that_is_too_young_is_closed_later() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_was_cancelled_is_closed_at_the_gateway_too() {
-    let fixture = Scene::open().await;
-    let unpaid = fixture.order(&[]).await;
-    let paid = fixture.order(&[(Query(1), Mishap::PayBefore)]).await;
+    let fixture = PaymentFixture::start().await;
+    let unpaid = fixture.create_order(&[]).await;
+    let paid = fixture.create_order(&[(Query(1), InjectedFault::PayBefore)]).await;
 
     for order in [&unpaid, &paid] {
         fixture.world.cancel(&order.id).await.unwrap();
-        fixture.due(order).await;
+        fixture.publish_due(order).await;
     }
 
     eventually("the trade is closed", async || {
@@ -313,7 +323,7 @@ async fn an_order_that_was_cancelled_is_closed_at_the_gateway_too() {
 
     // A duplicate message does not close the trade again.
     let calls = fixture.simulator.statistics().calls;
-    fixture.due(&unpaid).await;
+    fixture.publish_due(&unpaid).await;
     eventually("the duplicate is handled", async || {
         fixture.worker.counters().unchanged >= 2
     })
@@ -325,10 +335,10 @@ async fn an_order_that_was_cancelled_is_closed_at_the_gateway_too() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_extension_during_a_gateway_query_keeps_the_order_pending() {
-    let fixture = Scene::open().await;
-    let order = fixture.order(&[(Query(1), Mishap::Slow(1_000))]).await;
+    let fixture = PaymentFixture::start().await;
+    let order = fixture.create_order(&[(Query(1), InjectedFault::Slow(1_000))]).await;
 
-    fixture.due(&order).await;
+    fixture.publish_due(&order).await;
     eventually("the query has started", async || fixture.calls(&order.id).queries == 1).await;
     fixture.world.set_deadline(&order.id, 3600.0).await;
 
@@ -345,10 +355,10 @@ async fn an_extension_during_a_gateway_query_keeps_the_order_pending() {
 /// While one trade is being queried, the shop extends the order and starts another trade, which is paid.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_response_about_one_trade_does_not_apply_to_its_replacement() {
-    let fixture = Scene::open().await;
-    let order = fixture.order(&[(Query(2), Mishap::Slow(1_500))]).await;
+    let fixture = PaymentFixture::start().await;
+    let order = fixture.create_order(&[(Query(2), InjectedFault::Slow(1_500))]).await;
 
-    fixture.due(&order).await;
+    fixture.publish_due(&order).await;
     eventually("the first trade is being confirmed", async || {
         fixture.calls(&order.id).queries == 2
     })
@@ -378,11 +388,11 @@ async fn a_response_about_one_trade_does_not_apply_to_its_replacement() {
 /// The gateway has confirmed the close, but the shop records a cash payment before the order is closed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_between_confirm_and_settle_wins() {
-    let fixture = Scene::open().await;
-    let order = fixture.order(&[]).await;
+    let fixture = PaymentFixture::start().await;
+    let order = fixture.create_order(&[]).await;
 
     let mut payment = fixture.world.lock_order(&order.id).await;
-    fixture.due(&order).await;
+    fixture.publish_due(&order).await;
     wait_for_lock_waiters(&fixture.world, 1).await;
     assert_eq!(fixture.trade_state(&order.id), State::Closed);
     assert_eq!(fixture.calls(&order.id), CALLS_OF_A_CLOSE);
@@ -410,22 +420,22 @@ async fn a_payment_between_confirm_and_settle_wins() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_signed_http_payment_service_is_queried_like_a_gateway() {
-    let fixture = Scene::open().await;
+    let fixture = PaymentFixture::start().await;
     let world = &fixture.world;
     let unpaid = world.order_at("http", &fixture.simulator, &[]).await;
     let paid = world
-        .order_at("http", &fixture.simulator, &[(Query(1), Mishap::PayBefore)])
+        .order_at("http", &fixture.simulator, &[(Query(1), InjectedFault::PayBefore)])
         .await;
     let paid_before_close = world
-        .order_at("http", &fixture.simulator, &[(Close(1), Mishap::PayBefore)])
+        .order_at("http", &fixture.simulator, &[(Close(1), InjectedFault::PayBefore)])
         .await;
     let request_lost = world
-        .order_at("http", &fixture.simulator, &[(Query(1), Mishap::LoseRequest)])
+        .order_at("http", &fixture.simulator, &[(Query(1), InjectedFault::LoseRequest)])
         .await;
     let without_trade = world.order_without_trade("http").await;
 
     for order in [&unpaid, &paid, &paid_before_close, &request_lost, &without_trade] {
-        fixture.due(order).await;
+        fixture.publish_due(order).await;
     }
 
     for (order, status) in [

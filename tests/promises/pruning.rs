@@ -6,11 +6,11 @@ use ::store::{OrderStore as _, PaymentOutcome};
 use serde_json::{Value, json};
 use tests::{ShopService, Stock, World};
 
-use crate::event_items::written;
+use crate::event_items::outbox_events;
 use crate::helpers::{EXIT_USAGE, count_rows};
-use crate::late_payments::{pay, payment};
-use crate::own_tables::world_over;
-use crate::remote_orders::{id, store};
+use crate::late_payments::{payment, record_payments};
+use crate::own_tables::world_with_shop_tables;
+use crate::remote_orders::{id, new_remote_store};
 use crate::rights::DatabaseRoles;
 
 /// Tables whose rows are deleted together with their order.
@@ -195,7 +195,7 @@ async fn the_sweep_prunes_all_partitions_and_skips_orders_that_cannot_be_deleted
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pruning_behind_views_keeps_the_shops_rows_and_causes_no_refund() {
-    let world = world_over("bigint").await;
+    let world = world_with_shop_tables("bigint").await;
     world
         .execute(
             "insert into order_book (is_elsewhere, registered_at) values (false, now() - interval '1 year');
@@ -221,7 +221,10 @@ async fn pruning_behind_views_keeps_the_shops_rows_and_causes_no_refund() {
 
     // If a worker finds the pruned payment again, it goes to an operator instead of being refunded.
     let old = payment(&"1".parse().unwrap(), -100 * 24 * 60);
-    assert_eq!(pay(&*world.store(), &[old]).await, [PaymentOutcome::Disputed]);
+    assert_eq!(
+        record_payments(&*world.store(), &[old]).await,
+        [PaymentOutcome::Disputed]
+    );
     world.close().await;
 }
 
@@ -276,7 +279,7 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
 async fn a_pruned_remote_order_is_not_announced_as_paid_again() {
     let world = World::new().await;
     let shop = ShopService::default();
-    let store = store(&world, &shop);
+    let store = new_remote_store(&world, &shop);
     let old = payment(&id("old"), -100 * 24 * 60);
     shop.add_order("old", -100 * 86_400);
     shop.change("old", |order| order.status = "paid".to_owned());
@@ -286,8 +289,11 @@ async fn a_pruned_remote_order_is_not_announced_as_paid_again() {
         .await;
 
     store.load(&[id("old")], None).await.unwrap();
-    assert_eq!(pay(&*store, &[old]).await, [PaymentOutcome::AlreadyRecorded]);
-    assert_eq!(written(&world, "order.paid").await.len(), 0);
+    assert_eq!(
+        record_payments(&*store, &[old]).await,
+        [PaymentOutcome::AlreadyRecorded]
+    );
+    assert_eq!(outbox_events(&world, "order.paid").await.len(), 0);
     world.close().await;
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use database::Purpose;
 use gateway_sim::Call::{Query, Refund};
-use gateway_sim::{Mishap, Simulator};
+use gateway_sim::{InjectedFault, Simulator};
 use http::HeaderMap;
 use order::{Money, OrderId, PaymentFacts, PaymentState, Prepay};
 use shop::Order;
@@ -13,11 +13,14 @@ use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{Gateways, NotificationError, NotificationOutcome, Notifications, PipelineSettings};
 
 /// Creates an order, closes it while its trade is still open, and then pays the trade.
-// RENAME: create_order_paid_late
-pub(crate) async fn late_payment(world: &World, simulator: &Simulator, plan: &[(gateway_sim::Call, Mishap)]) -> Order {
+pub(crate) async fn create_order_paid_late(
+    world: &World,
+    simulator: &Simulator,
+    plan: &[(gateway_sim::Call, InjectedFault)],
+) -> Order {
     let order = world.order_at_gateway(simulator, plan).await;
     let store = world.store();
-    let requests = [closing(&order)];
+    let requests = [close_request(&order)];
     let actor = Actor::on_timeout("test");
 
     loop {
@@ -25,7 +28,7 @@ pub(crate) async fn late_payment(world: &World, simulator: &Simulator, plan: &[(
             // A concurrent close has locked the same stock.
             Ok(settled) if settled.items.values().any(|item| matches!(item, ItemReply::Locked(_))) => {}
             Ok(_) => break,
-            Err(error) => assert!(is_passing(&error), "{error:?}"),
+            Err(error) => assert!(is_transient(&error), "{error:?}"),
         }
     }
 
@@ -34,8 +37,7 @@ pub(crate) async fn late_payment(world: &World, simulator: &Simulator, plan: &[(
 }
 
 /// Returns whether a retry can succeed. On a busy machine, any statement may time out.
-// RENAME: is_transient
-pub(crate) fn is_passing(error: &StoreError) -> bool {
+pub(crate) fn is_transient(error: &StoreError) -> bool {
     matches!(
         error,
         StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_)
@@ -59,8 +61,7 @@ fn open_payment(order: &Order) -> PaymentFacts {
     }
 }
 
-// RENAME: close_request
-pub(crate) fn closing(order: &Order) -> CloseRequest {
+pub(crate) fn close_request(order: &Order) -> CloseRequest {
     CloseRequest {
         id: order.id.clone(),
         deadline: order.deadline,
@@ -70,8 +71,7 @@ pub(crate) fn closing(order: &Order) -> CloseRequest {
     }
 }
 
-// RENAME: set_up
-pub(crate) async fn scene() -> (World, Simulator, Gateways) {
+pub(crate) async fn set_up() -> (World, Simulator, Gateways) {
     let world = World::new().await;
     let simulator = simulator().await;
     world.add_stock("tea", 1_000).await;
@@ -93,8 +93,8 @@ pub(crate) async fn deliver(
     (headers, body): (HeaderMap, Vec<u8>),
 ) -> NotificationOutcome {
     loop {
-        match notifications.take("wechat", &headers, &body).await {
-            Err(NotificationError::Store(error)) if is_passing(&error) => {}
+        match notifications.handle("wechat", &headers, &body).await {
+            Err(NotificationError::Store(error)) if is_transient(&error) => {}
             result => return result.unwrap(),
         }
     }
@@ -111,8 +111,7 @@ pub(crate) async fn refund_no(world: &World, id: &OrderId) -> String {
     number.fetch_one(&world.pool).await.unwrap()
 }
 
-// RENAME: wait_for_refund_state
-pub(crate) async fn refund_becomes(world: &World, id: &OrderId, state: &str) {
+pub(crate) async fn wait_for_refund_state(world: &World, id: &OrderId, state: &str) {
     eventually(&format!("the refund of {id} is {state}"), async || {
         refund_state(world, id).await == state
     })
@@ -121,7 +120,7 @@ pub(crate) async fn refund_becomes(world: &World, id: &OrderId, state: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn forged_and_stale_notifications_change_nothing() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
     let (headers, body) = simulator.notification(order.id.as_str());
@@ -150,19 +149,19 @@ async fn forged_and_stale_notifications_change_nothing() {
         ("an unknown key", headers_with("wechatpay-serial", "FFFF"), body.clone()),
         ("tampered with", headers.clone(), tampered),
     ] {
-        let result = world.notifications(&gateways).take("wechat", &headers, &body).await;
+        let result = world.notifications(&gateways).handle("wechat", &headers, &body).await;
         assert!(
-            matches!(result, Err(NotificationError::Refused(_))),
+            matches!(result, Err(NotificationError::Rejected(_))),
             "{case}: {result:?}"
         );
         assert_eq!(world.status(&order.id).await, "pending", "{case}");
     }
 
     let notifications = world.notifications(&gateways);
-    let at_wrong_gateway = notifications.take("alipay", &headers, &body).await;
+    let at_wrong_gateway = notifications.handle("alipay", &headers, &body).await;
     assert!(at_wrong_gateway.is_err());
 
-    let genuine = notifications.take("wechat", &headers, &body).await.unwrap();
+    let genuine = notifications.handle("wechat", &headers, &body).await.unwrap();
     assert_eq!(
         genuine,
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Paid)
@@ -172,7 +171,7 @@ async fn forged_and_stale_notifications_change_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn payments_with_an_unknown_order_or_a_wrong_amount_are_recorded_once_for_an_operator() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     simulator.ledger().open("of-another-shop", 5, "CNY");
     simulator.ledger().pay("of-another-shop");
 
@@ -200,7 +199,7 @@ async fn payments_with_an_unknown_order_or_a_wrong_amount_are_recorded_once_for_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_signed_notification_from_a_payment_service_pays_the_order() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     let order = world.order_at("http", &simulator, &[]).await;
     simulator.ledger().pay(order.id.as_str());
     let (headers, body) = simulator.service_notification(order.id.as_str());
@@ -209,12 +208,12 @@ async fn a_signed_notification_from_a_payment_service_pays_the_order() {
         .unwrap()
         .replace("1999", "1998")
         .into_bytes();
-    let result = world.notifications(&gateways).take("http", &headers, &forged).await;
+    let result = world.notifications(&gateways).handle("http", &headers, &forged).await;
     assert!(result.is_err());
 
     let outcome = world
         .notifications(&gateways)
-        .take("http", &headers, &body)
+        .handle("http", &headers, &body)
         .await
         .unwrap();
     assert_eq!(outcome, NotificationOutcome::Credited(order.id, PaymentOutcome::Paid));
@@ -223,8 +222,8 @@ async fn a_signed_notification_from_a_payment_service_pays_the_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_crash_at_any_step_refunds_once() {
-    let (world, simulator, gateways) = scene().await;
-    let order = late_payment(&world, &simulator, &[(Refund(1), Mishap::LoseAnswer)]).await;
+    let (world, simulator, gateways) = set_up().await;
+    let order = create_order_paid_late(&world, &simulator, &[(Refund(1), InjectedFault::LoseResponse)]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     assert_eq!(
         refund_state(&world, &order.id).await,
@@ -261,7 +260,7 @@ async fn a_crash_at_any_step_refunds_once() {
     world.execute("update refunds set next_attempt_at = now()").await;
 
     let third = world.start_worker_with_gateways(gateways, PipelineSettings::default());
-    refund_becomes(&world, &order.id, "succeeded").await;
+    wait_for_refund_state(&world, &order.id, "succeeded").await;
 
     let refunds = simulator.ledger().refunds();
     assert_eq!(refunds.len(), 1, "{refunds:?}");
@@ -278,8 +277,8 @@ async fn a_crash_at_any_step_refunds_once() {
 /// The worker's claim lasts two minutes, during which no other worker would continue the refund.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_briefly_locked_refund_is_retried_immediately() {
-    let (world, simulator, gateways) = scene().await;
-    let order = late_payment(&world, &simulator, &[]).await;
+    let (world, simulator, gateways) = set_up().await;
+    let order = create_order_paid_late(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
 
     let gate = world.block_at("update of attempts on refunds").await;
@@ -292,7 +291,7 @@ async fn a_briefly_locked_refund_is_retried_immediately() {
     }
 
     gate.open().await;
-    refund_becomes(&world, &order.id, "succeeded").await;
+    wait_for_refund_state(&world, &order.id, "succeeded").await;
 
     worker.stop().await;
     world.assert_audit_clean().await;
@@ -301,8 +300,8 @@ async fn a_briefly_locked_refund_is_retried_immediately() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_completed_refund_is_counted_once_whether_queried_or_notified() {
-    let (world, simulator, gateways) = scene().await;
-    let order = late_payment(&world, &simulator, &[]).await;
+    let (world, simulator, gateways) = set_up().await;
+    let order = create_order_paid_late(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
 
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
@@ -328,11 +327,14 @@ async fn a_completed_refund_is_counted_once_whether_queried_or_notified() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_for_an_order_paid_in_cash_needs_an_operator() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     let order = world
         .order_at_gateway(
             &simulator,
-            &[(Query(1), Mishap::PayBefore), (Query(1), Mishap::Slow(1_000))],
+            &[
+                (Query(1), InjectedFault::PayBefore),
+                (Query(1), InjectedFault::Slow(1_000)),
+            ],
         )
         .await;
 
@@ -387,7 +389,7 @@ async fn a_stale_retry_does_not_take_a_refund_back_from_an_operator() {
     let refunds = Refunds::new(world.client(1, Purpose::Shop));
     let state = async || refunds.get("overdue-1").await.unwrap().unwrap().state;
 
-    let handover = RefundProgress::NeedsPerson("gone".to_owned());
+    let handover = RefundProgress::NeedsOperator("gone".to_owned());
     assert!(refunds.record("overdue-1", &handover).await.unwrap());
     assert_eq!(state().await, "needs_person");
 

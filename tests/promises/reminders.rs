@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use database::Purpose;
-use gateway_sim::{Call, Mishap};
+use gateway_sim::{Call, InjectedFault};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 use store::{ReminderAction, ReminderSearch, Reminders};
 use tests::{EndpointFile, Receiver, ShopService, World, endpoint, eventually, fast_gateway_command, simulator};
 
 use crate::api::Server;
-use crate::event_items::written;
-use crate::events::{assert_message, document, heard, listen};
-use crate::own_tables::world_over;
+use crate::event_items::outbox_events;
+use crate::events::{assert_message, asyncapi_document, subscribe_to_events, take_events};
+use crate::own_tables::world_with_shop_tables;
 use crate::remote_orders::with_service;
 use crate::rights::DatabaseRoles;
 
@@ -32,7 +32,7 @@ async fn insert_order(world: &World, id: &str, age: &str, due_in: &str) {
 /// Returns the reminders in the outbox, each as `<order ID> <seconds before the deadline>`.
 async fn sent_reminders(world: &World) -> Vec<String> {
     let name = |data: &Value| format!("{} {}", data["order_id"].as_str().unwrap(), data["remind_before_s"]);
-    written(world, "order.expiring").await.iter().map(name).collect()
+    outbox_events(world, "order.expiring").await.iter().map(name).collect()
 }
 
 /// Waits until exactly `count` reminders exist, and all of them are done.
@@ -69,15 +69,15 @@ async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_early() {
         .await;
     assert!(output.status.success());
     let amqp = world.amqp_client().await;
-    listen(&amqp).await;
+    subscribe_to_events(&amqp).await;
 
     let start = || world.start(&["run", "--remind-before", "1h, 10m", "--webhooks", endpoints.path()]);
     let processes = [start(), start()];
     processes[0].wait_for_log("running").await;
 
     insert_order(&world, "soon", "20 min", "603 s").await;
-    let (_, event) = heard(&amqp, 1).await.remove(0);
-    assert_message(&document(), "OrderExpiring", "payload", &event);
+    let (_, event) = take_events(&amqp, 1).await.remove(0);
+    assert_message(&asyncapi_document(), "OrderExpiring", "payload", &event);
 
     let data = &event["data"];
     assert_eq!(data["remind_before_s"], 600);
@@ -97,7 +97,7 @@ async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_early() {
 
     // An order also gets its reminder if it appears after the search has passed its reminder time.
     insert_order(&world, "behind", "25 min", "5 min").await;
-    assert_eq!(heard(&amqp, 1).await[0].1["subject"], "behind");
+    assert_eq!(take_events(&amqp, 1).await[0].1["subject"], "behind");
 
     for process in processes {
         process.stop().await;
@@ -305,10 +305,12 @@ async fn a_customer_who_has_paid_or_is_paying_is_not_reminded() {
     assert!(simulator.ledger().pay("paid-there"));
     assert!(simulator.ledger().pay("unanswered"));
     for call in 1..10 {
-        simulator.ledger().plan("paying", Call::Query(call), Mishap::UserPaying);
+        simulator
+            .ledger()
+            .plan("paying", Call::Query(call), InjectedFault::UserPaying);
     }
     for id in ["not-paid", "unanswered"] {
-        simulator.ledger().plan(id, Call::Query(1), Mishap::Html(502));
+        simulator.ledger().plan(id, Call::Query(1), InjectedFault::Html(502));
     }
 
     let mut command = fast_gateway_command(&world, &simulator, "worker");
@@ -332,7 +334,7 @@ async fn a_customer_who_has_paid_or_is_paying_is_not_reminded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_behind_views_are_reminded_without_a_table_scan() {
-    let world = world_over(r#"varchar(40) collate "und-x-icu""#).await;
+    let world = world_with_shop_tables(r#"varchar(40) collate "und-x-icu""#).await;
     world
         .execute(
             "create index on shop.orders (state, (pay_until at time zone 'UTC'), (no::text));
@@ -412,6 +414,6 @@ async fn remote_orders_are_reminded_except_in_watch_mode() {
     wait_for_done_reminders(&world, 2).await;
     process.stop().await;
     assert_eq!(sent_reminders(&world).await, ["unpaid 600"]);
-    assert_eq!(written(&world, "order.expiring").await[0]["items"], json!(null));
+    assert_eq!(outbox_events(&world, "order.expiring").await[0]["items"], json!(null));
     world.close().await;
 }

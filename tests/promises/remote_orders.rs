@@ -49,25 +49,21 @@ pub(crate) fn with_service(mut command: Command, server: &Receiver) -> Command {
 }
 
 /// Creates a store for the shop's orders with no in-memory state, like that of a newly started process.
-// RENAME: new_remote_store
-pub(crate) fn store(world: &World, shop: &ShopService) -> Arc<RemoteStore> {
-    store_by(world.client(8, Purpose::Settle), shop)
+pub(crate) fn new_remote_store(world: &World, shop: &ShopService) -> Arc<RemoteStore> {
+    remote_store_with_client(world.client(8, Purpose::Settle), shop)
 }
 
 /// Creates a store for the shop's orders that uses this database client.
-// RENAME: remote_store_with_client
-pub(crate) fn store_by(client: Client, shop: &ShopService) -> Arc<RemoteStore> {
+pub(crate) fn remote_store_with_client(client: Client, shop: &ShopService) -> Arc<RemoteStore> {
     let service = remote::ShopService::new(&settings(), environment(shop)).unwrap();
     Arc::new(RemoteStore::new(Arc::new(service), RemoteOrderTable::new(client)))
 }
 
 /// A fake shop service, and a running worker that settles its orders.
-// RENAME: RemoteFixture
-pub(crate) struct Scene {
+pub(crate) struct RemoteFixture {
     pub(crate) world: World,
     pub(crate) shop: ShopService,
-    // RENAME: amqp
-    pub(crate) foreign: AmqpClient,
+    pub(crate) amqp: AmqpClient,
     pub(crate) worker: Roles,
 }
 
@@ -85,8 +81,7 @@ impl RunningSweep {
 }
 
 /// Starts a sweep of this shop's orders.
-// RENAME: start_remote_sweep
-pub(crate) fn sweeping(world: &World, shop: &ShopService, gateways: &Gateways) -> RunningSweep {
+pub(crate) fn start_remote_sweep(world: &World, shop: &ShopService, gateways: &Gateways) -> RunningSweep {
     let shutdown = CancellationToken::new();
     let client = world.client(2, Purpose::Settle);
     let timers = SharedTimers::new(
@@ -95,7 +90,7 @@ pub(crate) fn sweeping(world: &World, shop: &ShopService, gateways: &Gateways) -
         gateways.metrics(),
         shutdown.clone(),
     );
-    let shared = SharedStore::new(store(world, shop));
+    let shared = SharedStore::new(new_remote_store(world, shop));
     let settings = SweepSettings {
         every: Duration::from_millis(100),
         grace: Duration::from_secs(1),
@@ -109,14 +104,12 @@ pub(crate) fn sweeping(world: &World, shop: &ShopService, gateways: &Gateways) -
     }
 }
 
-impl Scene {
-    // RENAME: start
-    pub(crate) async fn open() -> Self {
-        Self::asking(Gateways::none()).await
+impl RemoteFixture {
+    pub(crate) async fn start() -> Self {
+        Self::start_with_gateways(Gateways::none()).await
     }
 
-    // RENAME: start_with_gateways
-    pub(crate) async fn asking(gateways: Gateways) -> Self {
+    pub(crate) async fn start_with_gateways(gateways: Gateways) -> Self {
         let world = World::new().await;
         let shop = ShopService::default();
         let client = world.amqp_client().await;
@@ -129,23 +122,21 @@ impl Scene {
             unknown,
             ..PipelineSettings::default()
         };
-        let worker = world.start_worker_with_store(store(&world, &shop), gateways, settings);
+        let worker = world.start_worker_with_store(new_remote_store(&world, &shop), gateways, settings);
 
         Self {
             world,
             shop,
-            foreign: client,
+            amqp: client,
             worker,
         }
     }
 
-    // RENAME: publish_due
-    pub(crate) async fn due(&self, id: &str) {
-        self.foreign.publish_due(id.as_bytes()).await;
+    pub(crate) async fn publish_due(&self, id: &str) {
+        self.amqp.publish_due(id.as_bytes()).await;
     }
 
-    // RENAME: wait_for_shop_status
-    pub(crate) async fn is(&self, id: &str, status: &str) {
+    pub(crate) async fn wait_for_shop_status(&self, id: &str, status: &str) {
         eventually(&format!("{id} is {status}"), async || self.shop.status(id) == status).await;
     }
 
@@ -154,8 +145,7 @@ impl Scene {
     }
 
     /// Counts the order's events of this type in the outbox, including those in batches.
-    // RENAME: event_count
-    pub(crate) async fn announced(&self, event: &str, id: &str) -> i64 {
+    pub(crate) async fn event_count(&self, event: &str, id: &str) -> i64 {
         let single = format!("select count(*) from outbox where event = '{event}' and order_id = '{id}'");
         let batched = format!(
             "select count(*) from outbox, json_array_elements(data) e
@@ -177,8 +167,7 @@ pub(crate) fn id(text: &str) -> OrderId {
 }
 
 /// Loads the orders, and returns the requests that would close them in their current state.
-// RENAME: load_close_requests
-pub(crate) async fn load(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseRequest> {
+pub(crate) async fn load_close_requests(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseRequest> {
     let ids: Vec<OrderId> = ids.iter().map(|text| id(text)).collect();
     let loaded = store.load(&ids, None).await.unwrap();
 
@@ -200,7 +189,7 @@ pub(crate) async fn load(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseReque
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_thousand_orders_are_closed_in_the_shop_and_recorded_locally() {
-    let fixture = Scene::open().await;
+    let fixture = RemoteFixture::start().await;
     let ids: Vec<String> = (0..1000).map(|number| format!("SO/{number}")).collect();
     for id in &ids {
         fixture.shop.add_order(id, -1);
@@ -213,7 +202,7 @@ async fn a_thousand_orders_are_closed_in_the_shop_and_recorded_locally() {
     for part in ids.chunks(250) {
         let body = json!({ "v": 1, "orders": part }).to_string();
         fixture
-            .foreign
+            .amqp
             .publish(
                 "overdue.due",
                 "30m.payment",
@@ -222,7 +211,7 @@ async fn a_thousand_orders_are_closed_in_the_shop_and_recorded_locally() {
             )
             .await;
     }
-    fixture.due("nobody-knows-me").await;
+    fixture.publish_due("nobody-knows-me").await;
 
     let closed = "select count(*) from orders where status = 'closed'";
     eventually("all are closed", async || fixture.count(closed).await == 998).await;
@@ -240,18 +229,18 @@ async fn a_thousand_orders_are_closed_in_the_shop_and_recorded_locally() {
         "the shop manages the stock"
     );
 
-    assert_eq!(fixture.announced("order.closed", "SO/9").await, 1);
-    assert_eq!(fixture.announced("order.closed", "SO/7").await, 0);
+    assert_eq!(fixture.event_count("order.closed", "SO/9").await, 1);
+    assert_eq!(fixture.event_count("order.closed", "SO/7").await, 0);
 
     let paid = "select count(*) from orders where id = 'SO/7' and status = 'paid'";
     assert_eq!(fixture.count(paid).await, 1);
-    assert_eq!(fixture.foreign.take_parked(1).await[0].reason(), "unknown_order");
+    assert_eq!(fixture.amqp.take_parked(1).await[0].reason(), "unknown_order");
     fixture.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_paid_after_the_load_is_not_closed() {
-    let fixture = Scene::open().await;
+    let fixture = RemoteFixture::start().await;
     fixture.shop.add_order("paid", -1);
     fixture.shop.before_settle(|orders| {
         let order = orders.get_mut("paid").unwrap();
@@ -259,7 +248,7 @@ async fn an_order_that_is_paid_after_the_load_is_not_closed() {
         order.revision += 1;
     });
 
-    fixture.due("paid").await;
+    fixture.publish_due("paid").await;
 
     let paid = "select count(*) from orders where id = 'paid' and status = 'paid'";
     eventually("the local copy is paid", async || fixture.count(paid).await == 1).await;
@@ -269,7 +258,7 @@ async fn an_order_that_is_paid_after_the_load_is_not_closed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_extended_after_the_load_is_not_closed() {
-    let fixture = Scene::open().await;
+    let fixture = RemoteFixture::start().await;
     fixture.shop.add_order("extended", -1);
     fixture.shop.before_settle(|orders| {
         let order = orders.get_mut("extended").unwrap();
@@ -277,7 +266,7 @@ async fn an_order_that_is_extended_after_the_load_is_not_closed() {
         order.revision += 1;
     });
 
-    fixture.due("extended").await;
+    fixture.publish_due("extended").await;
     let later =
         "select count(*) from orders where id = 'extended' and payment_deadline > now() + interval '50 minutes'";
     eventually("the local copy is extended", async || fixture.count(later).await == 1).await;
@@ -287,20 +276,19 @@ async fn an_order_that_is_extended_after_the_load_is_not_closed() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_still_closes_if_only_its_revision_changes_after_the_load() {
-    let fixture = Scene::open().await;
+    let fixture = RemoteFixture::start().await;
     fixture.shop.add_order("touched", -1);
     fixture
         .shop
         .before_settle(|orders| orders.get_mut("touched").unwrap().revision += 1);
 
-    fixture.due("touched").await;
-    fixture.is("touched", "closed").await;
+    fixture.publish_due("touched").await;
+    fixture.wait_for_shop_status("touched", "closed").await;
     fixture.close().await;
 }
 
 /// Asserts that all requests and responses, and the document's own examples, match the OpenAPI document.
-// RENAME: assert_calls_match_openapi
-pub(crate) fn as_described(shop: &ShopService) {
+pub(crate) fn assert_calls_match_openapi(shop: &ShopService) {
     let document: Value = serde_json::from_str(&read("docs/order-service.openapi.json")).unwrap();
     let assert_valid = |schema: &Value, value: &Value| {
         let whole = json!({ "$ref": schema["$ref"], "components": document["components"] });
@@ -357,7 +345,7 @@ async fn a_malformed_order_in_a_sweep_page_does_not_block_the_others() {
     }
     shop.inject_fault("/orders/overdue", Fault::MissingDeadline("o-4".to_owned()), usize::MAX);
 
-    let sweep = sweeping(&world, &shop, &Gateways::none());
+    let sweep = start_remote_sweep(&world, &shop, &Gateways::none());
     eventually("all are closed", async || shop.stock() == Stock::available(9)).await;
 
     sweep.stop().await;

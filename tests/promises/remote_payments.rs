@@ -12,18 +12,18 @@ use tests::{Fault, ShopService, Stock, World, eventually, fast_gateway_settings,
 use time::OffsetDateTime;
 use worker::{NotificationError, NotificationOutcome, Notifications, SharedStore};
 
-use crate::remote_orders::{Scene, as_described, id, load, store, sweeping};
+use crate::remote_orders::{
+    RemoteFixture, assert_calls_match_openapi, id, load_close_requests, new_remote_store, start_remote_sweep,
+};
 
-// RENAME: start_with_gateway
-pub(crate) async fn with_gateway() -> (Scene, Simulator) {
+pub(crate) async fn start_with_gateway() -> (RemoteFixture, Simulator) {
     let simulator = simulator().await;
-    let fixture = Scene::asking(gateways(&simulator, fast_gateway_settings())).await;
+    let fixture = RemoteFixture::start_with_gateways(gateways(&simulator, fast_gateway_settings())).await;
     (fixture, simulator)
 }
 
 /// Adds an overdue order to the shop, with the open WeChat Pay trade `trade-<id>`.
-// RENAME: add_order_with_trade
-pub(crate) fn trade(shop: &ShopService, simulator: &Simulator, id: &str) {
+pub(crate) fn add_order_with_trade(shop: &ShopService, simulator: &Simulator, id: &str) {
     shop.add_order(id, -1);
     let trade_no = format!("trade-{id}");
     shop.change(id, |order| {
@@ -32,9 +32,9 @@ pub(crate) fn trade(shop: &ShopService, simulator: &Simulator, id: &str) {
     simulator.ledger().open(&trade_no, 1999, "CNY");
 }
 
-pub(crate) fn notifications(fixture: &Scene, simulator: &Simulator) -> Notifications {
+pub(crate) fn notifications(fixture: &RemoteFixture, simulator: &Simulator) -> Notifications {
     let client = fixture.world.client(4, Purpose::Settle);
-    let shared = SharedStore::new(store(&fixture.world, &fixture.shop));
+    let shared = SharedStore::new(new_remote_store(&fixture.world, &fixture.shop));
     let trades = store::Trades::new(client.clone());
     let refunds = store::Refunds::new(client);
     Notifications::new(gateways(simulator, fast_gateway_settings()), shared, trades, refunds)
@@ -48,7 +48,7 @@ async fn register_remote_store(world: &World) {
 }
 
 /// Registers WeChat Pay as the default gateway, as a process does at startup.
-async fn register_default_gateway(fixture: &Scene) {
+async fn register_default_gateway(fixture: &RemoteFixture) {
     let register = "insert into gateways (name, trade_nos, rule, is_default, default_since)
                     values ('wechat', '^[A-Za-z0-9_|*-]{6,32}$', 'six or more', true, now())";
     fixture.world.execute(register).await;
@@ -56,9 +56,9 @@ async fn register_default_gateway(fixture: &Scene) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_trade_is_queried_and_closed_before_a_remote_order_closes() {
-    let (fixture, simulator) = with_gateway().await;
+    let (fixture, simulator) = start_with_gateway().await;
     for id in ["unpaid", "paid"] {
-        trade(&fixture.shop, &simulator, id);
+        add_order_with_trade(&fixture.shop, &simulator, id);
     }
     simulator.ledger().pay("trade-paid");
     fixture
@@ -66,15 +66,15 @@ async fn the_trade_is_queried_and_closed_before_a_remote_order_closes() {
         .change("unpaid", |order| order.payments = json!([order.payment]));
 
     for id in ["unpaid", "paid"] {
-        fixture.due(id).await;
+        fixture.publish_due(id).await;
     }
-    fixture.is("unpaid", "closed").await;
-    fixture.is("paid", "paid").await;
+    fixture.wait_for_shop_status("unpaid", "closed").await;
+    fixture.wait_for_shop_status("paid", "paid").await;
 
     let paid = "select count(*) from orders where id = 'paid' and status = 'paid' and transaction_id is not null";
     eventually("the payment is recorded", async || fixture.count(paid).await == 1).await;
     assert_eq!(simulator.ledger().trade("trade-unpaid").unwrap().state, State::Closed);
-    assert_eq!(fixture.announced("order.paid", "paid").await, 1);
+    assert_eq!(fixture.event_count("order.paid", "paid").await, 1);
 
     eventually("the shop is notified of the closed trade", async || {
         fixture
@@ -91,14 +91,17 @@ async fn the_trade_is_queried_and_closed_before_a_remote_order_closes() {
         after: None,
         orders_max: 10,
     };
-    store(&fixture.world, &fixture.shop).overdue(&page).await.unwrap();
-    as_described(&fixture.shop);
+    new_remote_store(&fixture.world, &fixture.shop)
+        .overdue(&page)
+        .await
+        .unwrap();
+    assert_calls_match_openapi(&fixture.shop);
     fixture.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_is_not_applied_to_another_order_whose_id_equals_its_trade_number() {
-    let (fixture, simulator) = with_gateway().await;
+    let (fixture, simulator) = start_with_gateway().await;
     register_remote_store(&fixture.world).await;
     let payments_with = |trade_no: &str| json!([{ "gateway": "wechat", "trade_no": trade_no, "prepay": "created" }]);
     for (id, trade_no) in [("order-950", "order-842317"), ("order-842317", "trade-1")] {
@@ -112,12 +115,16 @@ async fn a_payment_is_not_applied_to_another_order_whose_id_equals_its_trade_num
     simulator.ledger().pay("order-842317");
     let notifications = notifications(&fixture, &simulator);
     let (headers, body) = simulator.notification("order-842317");
-    let result = notifications.take("wechat", &headers, &body).await;
+    let result = notifications.handle("wechat", &headers, &body).await;
     assert!(matches!(result, Err(NotificationError::NotSeenYet(_))), "{result:?}");
 
     // Load both orders, as the worker does when they are due.
-    load(&*store(&fixture.world, &fixture.shop), &["order-950", "order-842317"]).await;
-    let credited = notifications.take("wechat", &headers, &body).await.unwrap();
+    load_close_requests(
+        &*new_remote_store(&fixture.world, &fixture.shop),
+        &["order-950", "order-842317"],
+    )
+    .await;
+    let credited = notifications.handle("wechat", &headers, &body).await.unwrap();
     assert_eq!(
         credited,
         NotificationOutcome::Credited(id("order-950"), store::PaymentOutcome::Paid)
@@ -131,13 +138,13 @@ async fn a_payment_is_not_applied_to_another_order_whose_id_equals_its_trade_num
 /// WeChat Pay rejects trade numbers with these characters, so no payment can exist under the order's ID.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_without_trades_closes_if_its_id_is_not_a_valid_trade_number() {
-    let (fixture, _simulator) = with_gateway().await;
+    let (fixture, _simulator) = start_with_gateway().await;
     register_default_gateway(&fixture).await;
 
     for id in ["#1001", "订单-1"] {
         fixture.shop.add_order(id, -1);
-        fixture.due(id).await;
-        fixture.is(id, "closed").await;
+        fixture.publish_due(id).await;
+        fixture.wait_for_shop_status(id, "closed").await;
     }
 
     assert_eq!(fixture.count("select count(*) from parked").await, 0);
@@ -146,7 +153,7 @@ async fn an_order_without_trades_closes_if_its_id_is_not_a_valid_trade_number() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_with_an_unknown_gateway_is_reported_and_closes_once_corrected() {
-    let (fixture, _simulator) = with_gateway().await;
+    let (fixture, _simulator) = start_with_gateway().await;
     register_default_gateway(&fixture).await;
     register_remote_store(&fixture.world).await;
 
@@ -166,7 +173,7 @@ async fn an_order_with_an_unknown_gateway_is_reported_and_closes_once_corrected(
         order.payments = json!([{ "gateway": "paypal", "trade_no": "P-1" }])
     });
 
-    fixture.due("order-1001").await;
+    fixture.publish_due("order-1001").await;
     let open_payments = "select count(*) from payments where gateway = 'paypal' and state = 'open'";
     eventually("it waits for its gateway", async || {
         fixture.count(open_payments).await == 1
@@ -180,20 +187,20 @@ async fn an_order_with_an_unknown_gateway_is_reported_and_closes_once_corrected(
     fixture
         .shop
         .change("order-1001", |order| order.payments = json!([{ "gateway": "none" }]));
-    fixture.due("order-1001").await;
-    fixture.is("order-1001", "closed").await;
+    fixture.publish_due("order-1001").await;
+    fixture.wait_for_shop_status("order-1001", "closed").await;
     fixture.close().await;
 }
 
 /// The shop reports no trade, so the default gateway is queried with the order's ID.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_default_gateway_is_queried_again_for_a_reopened_order() {
-    let (fixture, simulator) = with_gateway().await;
+    let (fixture, simulator) = start_with_gateway().await;
     register_default_gateway(&fixture).await;
 
     fixture.shop.add_order("order-1001", -1);
-    fixture.due("order-1001").await;
-    fixture.is("order-1001", "closed").await;
+    fixture.publish_due("order-1001").await;
+    fixture.wait_for_shop_status("order-1001", "closed").await;
     let recorded = "select count(*) from payments where order_id = 'order-1001'";
     eventually("the missing trade is recorded", async || {
         fixture.count(recorded).await == 1
@@ -213,16 +220,16 @@ async fn the_default_gateway_is_queried_again_for_a_reopened_order() {
     simulator.ledger().open("order-1001", 1999, "CNY");
     simulator.ledger().pay("order-1001");
 
-    fixture.due("order-1001").await;
-    fixture.is("order-1001", "paid").await;
+    fixture.publish_due("order-1001").await;
+    fixture.wait_for_shop_status("order-1001", "paid").await;
     fixture.close().await;
 }
 
 /// The customer starts two payments, and completes the first.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_trade_that_the_shop_reports_is_queried() {
-    let (fixture, simulator) = with_gateway().await;
-    trade(&fixture.shop, &simulator, "several");
+    let (fixture, simulator) = start_with_gateway().await;
+    add_order_with_trade(&fixture.shop, &simulator, "several");
     simulator.ledger().open("first-try", 1999, "CNY");
     simulator.ledger().pay("first-try");
     fixture.shop.change("several", |order| {
@@ -233,8 +240,8 @@ async fn every_trade_that_the_shop_reports_is_queried() {
         ]);
     });
 
-    fixture.due("several").await;
-    fixture.is("several", "paid").await;
+    fixture.publish_due("several").await;
+    fixture.wait_for_shop_status("several", "paid").await;
     eventually("the other trade is closed", async || {
         simulator.ledger().trade("trade-several").unwrap().state == State::Closed
     })
@@ -245,20 +252,20 @@ async fn every_trade_that_the_shop_reports_is_queried() {
 /// Otherwise the payment would be applied endlessly, because the shop ignores its repeated idempotency key.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_paid_order_that_becomes_pending_again_is_parked() {
-    let (fixture, simulator) = with_gateway().await;
-    trade(&fixture.shop, &simulator, "paid");
+    let (fixture, simulator) = start_with_gateway().await;
+    add_order_with_trade(&fixture.shop, &simulator, "paid");
     simulator.ledger().pay("trade-paid");
 
-    fixture.due("paid").await;
-    fixture.is("paid", "paid").await;
+    fixture.publish_due("paid").await;
+    fixture.wait_for_shop_status("paid", "paid").await;
     let paid = "select count(*) from orders where id = 'paid' and status = 'paid' and transaction_id is not null";
     eventually("the payment is recorded", async || fixture.count(paid).await == 1).await;
 
     fixture.shop.change("paid", |order| order.status = "pending".to_owned());
-    fixture.due("paid").await;
-    assert_eq!(fixture.foreign.take_parked(1).await[0].reason(), "unreadable_order");
+    fixture.publish_due("paid").await;
+    assert_eq!(fixture.amqp.take_parked(1).await[0].reason(), "unreadable_order");
     assert_eq!(fixture.count(paid).await, 1);
-    assert_eq!(fixture.announced("order.paid", "paid").await, 1);
+    assert_eq!(fixture.event_count("order.paid", "paid").await, 1);
     fixture.close().await;
 }
 
@@ -274,8 +281,8 @@ async fn the_age_of_a_missing_trade_is_measured_with_one_clock() {
     let ahead = time::Duration::seconds(100);
     shop.clock_ahead(ahead);
 
-    let store = store(&world, &shop);
-    load(&*store, &["a"]).await;
+    let store = new_remote_store(&world, &shop);
+    load_close_requests(&*store, &["a"]).await;
 
     let note = TradeNote {
         id: id("a"),
@@ -298,15 +305,15 @@ async fn the_age_of_a_missing_trade_is_measured_with_one_clock() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_close_even_if_the_service_rate_limits_notes() {
-    let (fixture, simulator) = with_gateway().await;
+    let (fixture, simulator) = start_with_gateway().await;
     fixture
         .shop
         .inject_fault("/orders/note", Fault::RateLimited, usize::MAX);
 
     for id in ["one", "two"] {
-        trade(&fixture.shop, &simulator, id);
-        fixture.due(id).await;
-        fixture.is(id, "closed").await;
+        add_order_with_trade(&fixture.shop, &simulator, id);
+        fixture.publish_due(id).await;
+        fixture.wait_for_shop_status(id, "closed").await;
         eventually("only one note is sent", async || {
             fixture.shop.calls("/orders/note") == 1
         })
@@ -317,16 +324,16 @@ async fn orders_close_even_if_the_service_rate_limits_notes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_is_recorded_once_if_the_shops_response_is_lost() {
-    let (fixture, simulator) = with_gateway().await;
-    trade(&fixture.shop, &simulator, "paid");
+    let (fixture, simulator) = start_with_gateway().await;
+    add_order_with_trade(&fixture.shop, &simulator, "paid");
     simulator.ledger().pay("trade-paid");
     fixture.shop.inject_fault("/orders/settle", Fault::ResponseLost, 2);
 
-    fixture.due("paid").await;
+    fixture.publish_due("paid").await;
     let paid = "select count(*) from orders where id = 'paid' and status = 'paid' and transaction_id is not null";
     eventually("the payment is recorded", async || fixture.count(paid).await == 1).await;
 
-    assert_eq!(fixture.announced("order.paid", "paid").await, 1);
+    assert_eq!(fixture.event_count("order.paid", "paid").await, 1);
     assert_eq!(fixture.shop.status("paid"), "paid");
     assert_eq!(fixture.shop.stock(), Stock::available(0));
     assert_eq!(fixture.count("select count(*) from refunds").await, 0);
@@ -340,13 +347,13 @@ async fn the_sweep_closes_the_trades_of_orders_that_the_shop_has_ended() {
     let shop = ShopService::default();
     let simulator = simulator().await;
     shop.without_sweep();
-    trade(&shop, &simulator, "ended");
+    add_order_with_trade(&shop, &simulator, "ended");
 
-    load(&*store(&world, &shop), &["ended"]).await;
+    load_close_requests(&*new_remote_store(&world, &shop), &["ended"]).await;
     shop.change("ended", |order| order.status = "cancelled".to_owned());
-    load(&*store(&world, &shop), &["ended"]).await;
+    load_close_requests(&*new_remote_store(&world, &shop), &["ended"]).await;
 
-    let sweep = sweeping(&world, &shop, &gateways(&simulator, fast_gateway_settings()));
+    let sweep = start_remote_sweep(&world, &shop, &gateways(&simulator, fast_gateway_settings()));
     eventually("its trade is closed", async || {
         simulator.ledger().trade("trade-ended").unwrap().state == State::Closed
     })

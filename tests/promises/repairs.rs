@@ -15,8 +15,7 @@ fn commands(heading: &str) -> Vec<String> {
 }
 
 /// Runs the CLI commands and SQL statements of a runbook section, with `order` in place of the example ID.
-// RENAME: run_runbook_section
-pub(crate) async fn type_in(world: &World, heading: &str, order: &str) {
+pub(crate) async fn run_runbook_section(world: &World, heading: &str, order: &str) {
     for command in commands(heading) {
         let command = command.replace("O-1", order);
         match command.strip_prefix("overdue ") {
@@ -67,7 +66,7 @@ async fn a_closed_order_can_be_reopened_and_closes_again() {
     amqp.publish_due(order.id.as_str().as_bytes()).await;
     world.wait_for_status(&order.id, "closed").await;
 
-    type_in(&world, "Reopen a closed order", order.id.as_str()).await;
+    run_runbook_section(&world, "Reopen a closed order", order.id.as_str()).await;
     assert_eq!(world.status(&order.id).await, "pending");
     assert_eq!(world.stock_levels("tea").await, Stock::available(9).reserved(1));
     world.assert_audit_clean().await;
@@ -116,7 +115,7 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
     world.add_stock("tea", 10).await;
     let order = world.create_order("tea", Duration::from_secs(3600)).await;
 
-    type_in(&world, "Move deadlines", order.id.as_str()).await;
+    run_runbook_section(&world, "Move deadlines", order.id.as_str()).await;
     let relay = world.start_relay();
     let worker = world.start_worker();
 
@@ -181,7 +180,7 @@ async fn changes_made_with_plain_sql_can_be_repaired() {
 
     // Running the repair twice releases the stock once.
     for _ in 0..2 {
-        type_in(&world, "An order was closed by plain SQL", closed_by_sql.id.as_str()).await;
+        run_runbook_section(&world, "An order was closed by plain SQL", closed_by_sql.id.as_str()).await;
         assert_eq!(world.stock_levels("tea").await, Stock::available(10));
     }
 
@@ -189,10 +188,10 @@ async fn changes_made_with_plain_sql_can_be_repaired() {
     let imported = world.create_order("tea", Duration::from_secs(2)).await;
     let purged = world.create_order("tea", Duration::from_secs(2)).await;
     world.execute("delete from outbox").await;
-    type_in(&world, "Orders were inserted without", imported.id.as_str()).await;
+    run_runbook_section(&world, "Orders were inserted without", imported.id.as_str()).await;
     assert_eq!(world.query_i64("select count(*) from outbox").await, 1);
 
-    type_in(&world, "A queue with waiting messages", "").await;
+    run_runbook_section(&world, "A queue with waiting messages", "").await;
     let find_locks = commands("A session holds rows locked").remove(0);
     sqlx::raw_sql(AssertSqlSafe(find_locks))
         .execute(&world.pool)

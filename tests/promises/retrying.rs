@@ -126,7 +126,7 @@ async fn a_batch_is_requeued_during_a_long_database_outage_and_settled_afterward
         pipelines: 1,
         gateway_pipelines: 0,
         timer_pipelines: 0,
-        hold_max: Duration::from_millis(600),
+        batch_time_max: Duration::from_millis(600),
         ..PipelineSettings::default()
     });
     eventually("the worker consumes both due queues", async || {

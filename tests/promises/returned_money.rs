@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use gateway_sim::Call::Refund;
-use gateway_sim::{Mishap, Simulator, State};
+use gateway_sim::{InjectedFault, Simulator, State};
 use order::OrderId;
 use payment::PaymentGateway as _;
 use shop::{NewOrder, Order};
@@ -12,9 +12,12 @@ use store::PaymentOutcome;
 use tests::{Roles, World, eventually, fast_gateway_settings, gateways, simulator, wechat};
 use worker::{NotificationOutcome, PipelineSettings};
 
-use crate::alipay::order as order_at_alipay;
+use crate::alipay::create_alipay_order as order_at_alipay;
 use crate::beside_overdue::{add_trade, refund_request};
-use crate::money::{refund_becomes, refunds, scene, start, state, trade_becomes};
+use crate::money::{
+    count_refunds_in_state, gateway_trade_state, start_with_simulator, wait_for_one_refund, wait_for_trade_state,
+    world_with_simulator,
+};
 use crate::refunds::refund_no;
 
 fn transaction_id(simulator: &Simulator, order: &Order) -> String {
@@ -35,7 +38,7 @@ async fn notify_trade(world: &World, simulator: &Simulator, trade_no: &str) -> N
     let (headers, body) = simulator.notification(trade_no);
     world
         .notifications(&gateways(simulator, fast_gateway_settings()))
-        .take("wechat", &headers, &body)
+        .handle("wechat", &headers, &body)
         .await
         .unwrap()
 }
@@ -75,7 +78,7 @@ async fn assert_audit_check_passes(world: &World, name: &str) {
 /// The customer pays in time, and gets a voucher when the shop cancels. Then the gateway repeats its notification.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_payment_of_an_order_that_the_shop_cancels_later_is_left_to_the_shop() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
     assert_eq!(
@@ -102,13 +105,13 @@ async fn the_payment_of_an_order_that_the_shop_cancels_later_is_left_to_the_shop
 /// The shop refunds the payment before Overdue learns of it.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cancelled_order_that_the_shop_has_refunded_needs_no_operator() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at("http", &simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
-    simulator.ledger().return_whole(order.id.as_str());
+    simulator.ledger().refund_manually(order.id.as_str());
     world.cancel(&order.id).await.unwrap();
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     let open = "select count(*) from payments where state = 'open'";
     eventually("the gateway was queried", async || world.query_i64(open).await == 0).await;
     process.stop().await;
@@ -120,7 +123,7 @@ async fn a_cancelled_order_that_the_shop_has_refunded_needs_no_operator() {
 /// This happens if staging and production share a merchant account, and generate the same order IDs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_older_than_its_order_is_refunded_only_by_an_operator() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
     world.cancel(&order.id).await.unwrap();
@@ -138,7 +141,7 @@ async fn a_payment_older_than_its_order_is_refunded_only_by_an_operator() {
     let arguments = ["order", "return-payment", order.id.as_str(), "--reason", "it is ours"];
     assert!(world.run_cli(&arguments).await.status.success());
     let worker = start_worker(&world, &simulator);
-    trade_becomes(&simulator, order.id.as_str(), State::Refunded).await;
+    wait_for_trade_state(&simulator, order.id.as_str(), State::Refunded).await;
 
     worker.stop().await;
     world.close().await;
@@ -147,7 +150,7 @@ async fn a_payment_older_than_its_order_is_refunded_only_by_an_operator() {
 /// As above, but the order's real customer pays with a second trade, whose notification arrives last.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_older_than_its_order_is_not_refunded_as_a_duplicate() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     let own_trade = format!("{}-2", order.id);
     simulator.ledger().open(&own_trade, 1999, "CNY");
@@ -172,7 +175,7 @@ async fn a_payment_older_than_its_order_is_not_refunded_as_a_duplicate() {
     );
 
     notify_trade(&world, &simulator, &own_trade).await;
-    assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
+    assert_eq!(count_refunds_in_state(&world, &order.id, "needs_person").await, 1);
     world.close().await;
 }
 
@@ -180,8 +183,8 @@ async fn a_payment_older_than_its_order_is_not_refunded_as_a_duplicate() {
 /// refunds the third manually.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deferred_refund_is_not_sent_if_the_shop_has_accepted_or_refunded_the_payment() {
-    let (world, simulator) = scene().await;
-    let insufficient_funds: Vec<_> = (1..200).map(|call| (Refund(call), Mishap::NotEnough)).collect();
+    let (world, simulator) = world_with_simulator().await;
+    let insufficient_funds: Vec<_> = (1..200).map(|call| (Refund(call), InjectedFault::NotEnough)).collect();
     let with_transaction = world.order_at_gateway(&simulator, &insufficient_funds).await;
     let without_transaction = world.order_at_gateway(&simulator, &insufficient_funds).await;
     let returned = order_at_alipay(&world, &simulator, &insufficient_funds).await;
@@ -190,7 +193,7 @@ async fn a_deferred_refund_is_not_sent_if_the_shop_has_accepted_or_refunded_the_
         assert!(simulator.ledger().pay(order.id.as_str()));
     }
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     let delayed = "select count(*) from refunds where state = 'requested' and problem is not null";
     eventually("all refunds are deferred", async || world.query_i64(delayed).await == 3).await;
 
@@ -200,17 +203,17 @@ async fn a_deferred_refund_is_not_sent_if_the_shop_has_accepted_or_refunded_the_
     );
     update_order(&world, &with_transaction, &paid_with).await;
     update_order(&world, &without_transaction, "status = 'paid', paid_at = now()").await;
-    simulator.ledger().return_whole(returned.id.as_str());
+    simulator.ledger().refund_manually(returned.id.as_str());
 
-    refund_becomes(&world, &returned.id, "succeeded").await;
+    wait_for_one_refund(&world, &returned.id, "succeeded").await;
     for order in [&with_transaction, &without_transaction] {
-        refund_becomes(&world, &order.id, "needs_person").await;
+        wait_for_one_refund(&world, &order.id, "needs_person").await;
         let refund_no = refund_no(&world, &order.id).await;
         let resolved = world
             .run_cli(&["refunds", "resolve", &refund_no, "--note", "the customer keeps it"])
             .await;
         assert!(resolved.status.success());
-        assert_eq!(state(&simulator, order.id.as_str()), State::Paid);
+        assert_eq!(gateway_trade_state(&simulator, order.id.as_str()), State::Paid);
     }
     process.stop().await;
 
@@ -222,14 +225,14 @@ async fn a_deferred_refund_is_not_sent_if_the_shop_has_accepted_or_refunded_the_
 /// The order was cancelled and its payment refunded after the backup was made, so it is pending again.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_closes_if_a_restored_database_has_lost_the_refund_of_its_payment() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let mut orders = Vec::new();
     for uses_legacy_number in [true, false] {
         let order = world.order_at_gateway(&simulator, &[]).await;
         assert!(simulator.ledger().pay(order.id.as_str()));
 
         let refund_no = if uses_legacy_number {
-            payment::earlier_refund_no(&order.id)
+            payment::legacy_refund_no(&order.id)
         } else {
             payment::refund_no(&order.id, "wechat", &transaction_id(&simulator, &order))
         };
@@ -240,7 +243,7 @@ async fn an_order_closes_if_a_restored_database_has_lost_the_refund_of_its_payme
         orders.push(order);
     }
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     for order in &orders {
         world.wait_for_status(&order.id, "closed").await;
     }
@@ -270,9 +273,9 @@ async fn a_refund_gets_a_new_number_if_another_shop_has_used_its_legacy_number()
         // Give the refund its legacy number.
         world.execute("update refunds set refund_no = 'overdue-100123'").await;
         let worker = start_worker(&world, &simulator);
-        refund_becomes(&world, &order.id, "succeeded").await;
+        wait_for_one_refund(&world, &order.id, "succeeded").await;
         worker.stop().await;
-        assert_eq!(state(&simulator, shop), State::Refunded);
+        assert_eq!(gateway_trade_state(&simulator, shop), State::Refunded);
         shops.push(world);
     }
 
@@ -285,7 +288,7 @@ async fn a_refund_gets_a_new_number_if_another_shop_has_used_its_legacy_number()
 /// The shop marks the order as paid without a transaction ID, and the gateway reports the second payment first.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_payment_is_refunded_once_the_first_is_known() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at_gateway(&simulator, &[]).await;
     let second = format!("{}-2", order.id);
@@ -307,10 +310,10 @@ async fn a_second_payment_is_refunded_once_the_first_is_known() {
         let (headers, body) = simulator.notification(trade_no);
         world
             .notifications(&gateways)
-            .take("wechat", &headers, &body)
+            .handle("wechat", &headers, &body)
             .await
             .unwrap();
-        assert_eq!(refunds(&world, &order.id, state).await, 1, "{trade_no}");
+        assert_eq!(count_refunds_in_state(&world, &order.id, state).await, 1, "{trade_no}");
     }
     world.close().await;
 }
@@ -318,15 +321,15 @@ async fn a_second_payment_is_refunded_once_the_first_is_known() {
 /// The operator resolves the refund entry first, and only then notices that the order is still pending.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_partly_refunded_payment_can_be_accepted_after_its_entry_was_resolved() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at("http", &simulator, &[]).await;
     assert!(simulator.ledger().pay(order.id.as_str()));
-    assert!(simulator.ledger().return_part(order.id.as_str(), 500));
+    assert!(simulator.ledger().refund_part_manually(order.id.as_str(), 500));
 
     let worker = start_worker(&world, &simulator);
     let amqp = world.amqp_client().await;
     amqp.publish_due(order.id.as_str().as_bytes()).await;
-    refund_becomes(&world, &order.id, "needs_person").await;
+    wait_for_one_refund(&world, &order.id, "needs_person").await;
 
     let refund_no: String = sqlx::query_scalar("select refund_no from refunds")
         .fetch_one(&world.pool)
@@ -356,7 +359,7 @@ async fn a_partly_refunded_payment_can_be_accepted_after_its_entry_was_resolved(
 /// Alipay sends `TRADE_FINISHED` for an order that the shop cancelled and refunded before it installed Overdue.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_for_an_order_that_ended_long_ago_is_ignored() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = create_order_with_id(&world, "SO1").await;
     update_order(
         &world,
@@ -373,7 +376,7 @@ async fn a_notification_for_an_order_that_ended_long_ago_is_ignored() {
     let (headers, body) = simulator.alipay_notification("SO1");
     let outcome = world
         .notifications(&gateways(&simulator, fast_gateway_settings()))
-        .take("alipay", &headers, &body)
+        .handle("alipay", &headers, &body)
         .await
         .unwrap();
 

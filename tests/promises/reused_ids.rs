@@ -8,7 +8,7 @@ use tests::{ShopService, World, eventually, fast_gateway_command, fast_gateway_s
 use time::{Duration, OffsetDateTime};
 use worker::{NotificationOutcome, Notifications, SharedStore};
 
-use crate::remote_orders::{store, sweeping};
+use crate::remote_orders::{new_remote_store, start_remote_sweep};
 use crate::returned_money::notify;
 
 /// Creates or replaces an order of the service, with one trade.
@@ -59,7 +59,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     let simulator = simulator().await;
     let shop = ShopService::default();
     let gateways = gateways(&simulator, fast_gateway_settings());
-    let orders = store(&world, &shop);
+    let orders = new_remote_store(&world, &shop);
     world
         .execute("insert into order_book (is_elsewhere) values (true)")
         .await;
@@ -80,10 +80,10 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     let refunds = Refunds::new(client);
     let notifications = Notifications::new(gateways.clone(), SharedStore::new(orders.clone()), trades, refunds);
     let (headers, body) = simulator.notification("old-paid");
-    assert!(notifications.take("wechat", &headers, &body).await.is_err());
+    assert!(notifications.handle("wechat", &headers, &body).await.is_err());
     orders.load(&ids, None).await.unwrap();
 
-    let sweep = sweeping(&world, &shop, &gateways);
+    let sweep = start_remote_sweep(&world, &shop, &gateways);
     let state = |trade_no| simulator.ledger().trade(trade_no).unwrap().state;
     eventually("the unpaid trade is closed", async || {
         state("old-unpaid") == State::Closed
@@ -108,7 +108,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
 async fn a_paid_order_without_a_known_transaction_is_not_reopened() {
     let world = World::new().await;
     let shop = ShopService::default();
-    let orders = store(&world, &shop);
+    let orders = new_remote_store(&world, &shop);
     let ids = [OrderId::new("1").unwrap()];
 
     shop.add_order("1", -1);
@@ -117,7 +117,7 @@ async fn a_paid_order_without_a_known_transaction_is_not_reopened() {
 
     shop.change("1", |order| order.status = "pending".to_owned());
     let reply = orders.load(&ids, None).await.unwrap();
-    assert!(matches!(reply.items[&ids[0]], ItemReply::Refused(_)), "{reply:?}");
+    assert!(matches!(reply.items[&ids[0]], ItemReply::Rejected(_)), "{reply:?}");
     assert_eq!(world.status(&ids[0]).await, "paid");
     world.close().await;
 }

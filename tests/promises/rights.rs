@@ -11,8 +11,8 @@ use tests::{Process, ShopService, World, eventually, fast_gateway_settings, gate
 use url::Url;
 use worker::PipelineSettings;
 
-use crate::remote_orders::store_by;
-use crate::remote_payments::trade;
+use crate::remote_orders::remote_store_with_client;
+use crate::remote_payments::add_order_with_trade;
 
 const PASSWORD: &str = "secret-of-a-test";
 
@@ -20,8 +20,7 @@ const PASSWORD: &str = "secret-of-a-test";
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
 
 /// Revokes every privilege from PUBLIC, as hardening guides recommend.
-// RENAME: REVOKE_ALL_FROM_PUBLIC
-pub(crate) const NOTHING_FOR_PUBLIC: &str = "
+pub(crate) const REVOKE_ALL_FROM_PUBLIC: &str = "
     revoke execute on all functions in schema public from public;
     revoke all on all tables in schema public from public;
     revoke all on schema public from public;
@@ -58,7 +57,7 @@ impl<'a> DatabaseRoles<'a> {
     ];
 
     pub(crate) async fn create(world: &'a World) -> Self {
-        world.execute(NOTHING_FOR_PUBLIC).await;
+        world.execute(REVOKE_ALL_FROM_PUBLIC).await;
 
         // Roles are shared by all databases of a server, so each test needs unique names.
         let mut script = include_str!("../../docs/database-roles.sql").to_owned();
@@ -111,8 +110,7 @@ impl<'a> DatabaseRoles<'a> {
     }
 
     /// Returns whether the role lacks a privilege for the statement, whose changes are rolled back.
-    // RENAME: is_denied
-    pub(crate) async fn is_refused(&self, role: &str, statement: &str) -> bool {
+    pub(crate) async fn is_denied(&self, role: &str, statement: &str) -> bool {
         let mut connection = PgConnection::connect(&self.url(role)).await.unwrap();
         let mut transaction = connection.begin().await.unwrap();
 
@@ -185,7 +183,7 @@ async fn remote_orders_need_only_the_worker_and_mirror_roles() {
     let shop = ShopService::default();
     let roles = DatabaseRoles::create(&world).await;
 
-    let store = store_by(roles.client("worker", Purpose::Settle), &shop);
+    let store = remote_store_with_client(roles.client("worker", Purpose::Settle), &shop);
     let result = store.ready().await;
     let Err(StoreError::Misconfigured(reason)) = &result else {
         panic!("{result:?}")
@@ -205,7 +203,7 @@ async fn remote_orders_need_only_the_worker_and_mirror_roles() {
 
     // Orders are closed, paid, paid late, and cancelled by the shop.
     for id in ["closed", "paid", "late", "cancelled"] {
-        trade(&shop, &simulator, id);
+        add_order_with_trade(&shop, &simulator, id);
     }
     simulator.ledger().pay("trade-paid");
     shop.change("late", |order| order.status = "closed".to_owned());
@@ -245,10 +243,7 @@ async fn remote_orders_need_only_the_worker_and_mirror_roles() {
         "delete from orders",
         "insert into order_items select * from order_items",
     ] {
-        assert!(
-            roles.is_refused("worker", statement).await,
-            "the worker may {statement}"
-        );
+        assert!(roles.is_denied("worker", statement).await, "the worker may {statement}");
     }
 
     roles.drop().await;

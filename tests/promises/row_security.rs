@@ -5,15 +5,17 @@ use std::time::Duration;
 use database::{CallError, Client, Purpose, SqlxPool};
 use tests::{World, eventually};
 
-use crate::database::ANSWER_TIMEOUT;
-use crate::doctor::{doctor, findings};
+use crate::database::RESPONSE_TIMEOUT;
+use crate::doctor::{doctor_command, findings};
 use crate::rights::DatabaseRoles;
 
 const COUNT: &str = "select count(*) from payments join orders on id = order_id";
 
 /// Returns the number of rows, or the reason why they cannot be read.
 async fn count_rows(client: &Client) -> Result<i64, String> {
-    let row = client.within(async |client| client.query_one(COUNT, &[]).await).await;
+    let row = client
+        .with_connection(async |client| client.query_one(COUNT, &[]).await)
+        .await;
     match row {
         Ok(row) => Ok(row.get(0)),
         Err(CallError::Unreachable(error)) => Err(error.to_string()),
@@ -48,7 +50,7 @@ async fn a_session_sees_all_rows_or_names_the_table_that_hides_them() {
     let url = database::DatabaseUrl::parse(&roles.url("worker").as_str().into()).unwrap();
     let settings = database::PoolSettings {
         connections_max: 1,
-        statement_timeout: ANSWER_TIMEOUT,
+        statement_timeout: RESPONSE_TIMEOUT,
         purpose: Purpose::Relay,
     };
     let pool = SqlxPool::new(&url, &settings).unwrap();
@@ -181,7 +183,7 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     assert_eq!(new_process.wait_for_exit().await.code(), Some(3));
     assert!(new_process.log_text().contains(message), "{}", new_process.log_text());
 
-    let mut command = doctor(&world);
+    let mut command = doctor_command(&world);
     command.env("OVERDUE_DATABASE_URL", roles.url("worker"));
     let found = findings(command).await;
     assert!(

@@ -13,8 +13,7 @@ use tests::World;
 
 /// The database's records of one order.
 #[derive(Default)]
-// RENAME: OrderRecords
-pub(crate) struct Books {
+pub(crate) struct OrderRecords {
     /// `None` if the order was deleted.
     pub(crate) status: Option<String>,
     pub(crate) transaction_id: Option<String>,
@@ -42,9 +41,8 @@ const KEPT_PAYMENTS: &str = "
                         and coalesce(r.problem, '') not like '%accepted by hand%')";
 
 /// Returns the records of all orders by order ID.
-// RENAME: load_order_records
-pub(crate) async fn books(world: &World) -> HashMap<String, Books> {
-    let mut records: HashMap<String, Books> = HashMap::new();
+pub(crate) async fn load_order_records(world: &World) -> HashMap<String, OrderRecords> {
+    let mut records: HashMap<String, OrderRecords> = HashMap::new();
 
     for row in sqlx::query(ORDERS).fetch_all(&world.pool).await.unwrap() {
         let order = records.entry(row.get("id")).or_default();

@@ -54,8 +54,7 @@ async fn constraints_reject_invalid_data() {
 }
 
 /// Returns the plan of a statement that the worker runs for every order, on a connection of the worker.
-// RENAME: explain_statement
-pub(crate) async fn plan(world: &World, name: &str, arguments: &str) -> String {
+pub(crate) async fn explain_statement(world: &World, name: &str, arguments: &str) -> String {
     let statements = store::order_statements();
     let (_, statement) = statements
         .iter()
@@ -63,7 +62,7 @@ pub(crate) async fn plan(world: &World, name: &str, arguments: &str) -> String {
         .expect("a statement with this name");
 
     let client = world.client(1, Purpose::Settle);
-    let rows = client.within(async |client| {
+    let rows = client.with_connection(async |client| {
         client
             .batch_execute(&format!("prepare statement as {statement}"))
             .await?;
@@ -101,7 +100,7 @@ async fn assert_plans_use_keys(world: &World, when: &str) {
     ];
 
     for (name, arguments) in statements {
-        let plan = plan(world, name, arguments).await;
+        let plan = explain_statement(world, name, arguments).await;
         let key = if name == "refunded_or_shared" {
             "payments_by_transaction"
         } else {

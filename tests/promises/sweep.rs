@@ -8,8 +8,7 @@ use tests::{Process, Stock, WorkerCounters, World, eventually, fast_gateway_sett
 use tokio_util::sync::CancellationToken;
 use worker::{GatewaySettings, Gateways, SharedTimers, Sweep, SweepSettings, WorkerMetrics};
 
-// RENAME: FAST_SWEEP
-pub(crate) const AT_ONCE: SweepSettings = SweepSettings {
+pub(crate) const FAST_SWEEP: SweepSettings = SweepSettings {
     every: Duration::from_millis(50),
     grace: Duration::ZERO,
     page_orders: 100,
@@ -17,15 +16,18 @@ pub(crate) const AT_ONCE: SweepSettings = SweepSettings {
 };
 
 /// A sweep that runs in the test's process.
-// RENAME: RunningSweep
-pub(crate) struct Sweeping {
+pub(crate) struct RunningSweep {
     pub(crate) metrics: WorkerMetrics,
     pub(crate) shutdown: CancellationToken,
     pub(crate) task: tokio::task::JoinHandle<()>,
 }
 
-// RENAME: new_sweep
-pub(crate) fn sweep(world: &World, gateways: &Gateways, settings: SweepSettings, shutdown: CancellationToken) -> Sweep {
+pub(crate) fn new_sweep(
+    world: &World,
+    gateways: &Gateways,
+    settings: SweepSettings,
+    shutdown: CancellationToken,
+) -> Sweep {
     let client = world.client(2, Purpose::Settle);
     let timers = SharedTimers::new(Timers::new(client.clone()), None, gateways.metrics(), shutdown.clone());
     Sweep::new(
@@ -38,10 +40,10 @@ pub(crate) fn sweep(world: &World, gateways: &Gateways, settings: SweepSettings,
     )
 }
 
-impl Sweeping {
+impl RunningSweep {
     pub(crate) fn start(world: &World, gateways: Gateways, settings: SweepSettings) -> Self {
         let shutdown = CancellationToken::new();
-        let sweep = sweep(world, &gateways, settings, shutdown.clone());
+        let sweep = new_sweep(world, &gateways, settings, shutdown.clone());
         Self {
             metrics: gateways.metrics(),
             shutdown,
@@ -49,8 +51,7 @@ impl Sweeping {
         }
     }
 
-    // RENAME: counters
-    pub(crate) fn counted(&self) -> WorkerCounters {
+    pub(crate) fn counters(&self) -> WorkerCounters {
         WorkerCounters::from_metrics(&self.metrics)
     }
 
@@ -61,11 +62,10 @@ impl Sweeping {
 }
 
 /// Waits until `count` more rounds have finished.
-// RENAME: wait_for_rounds
-pub(crate) async fn rounds(sweep: &Sweeping, count: u64) {
-    let initial = sweep.counted().sweep_rounds;
+pub(crate) async fn wait_for_rounds(sweep: &RunningSweep, count: u64) {
+    let initial = sweep.counters().sweep_rounds;
     eventually("more rounds have ended", async || {
-        sweep.counted().sweep_rounds >= initial + count
+        sweep.counters().sweep_rounds >= initial + count
     })
     .await;
 }
@@ -89,13 +89,13 @@ async fn orders_without_a_message_are_closed_page_by_page() {
         )
         .await;
 
-    let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
+    let sweep = RunningSweep::start(&world, Gateways::none(), FAST_SWEEP);
     let closed = "select count(*) from orders where status = 'closed'";
     eventually("all are closed", async || world.query_i64(closed).await == 500).await;
-    rounds(&sweep, 1).await;
+    wait_for_rounds(&sweep, 1).await;
 
-    assert_eq!(sweep.counted().rescued, 500);
-    assert_eq!(sweep.counted().stuck, 0);
+    assert_eq!(sweep.counters().rescued, 500);
+    assert_eq!(sweep.counters().stuck, 0);
     assert_eq!(world.status(&not_due.id).await, "pending");
     let closed_by_sweep = "select count(*) from order_log where actor = 'sweep'";
     assert_eq!(world.query_i64(closed_by_sweep).await, 500);
@@ -114,10 +114,10 @@ async fn an_order_is_not_swept_during_the_grace_period() {
 
     let settings = SweepSettings {
         grace: Duration::from_secs(600),
-        ..AT_ONCE
+        ..FAST_SWEEP
     };
-    let sweep = Sweeping::start(&world, Gateways::none(), settings);
-    rounds(&sweep, 3).await;
+    let sweep = RunningSweep::start(&world, Gateways::none(), settings);
+    wait_for_rounds(&sweep, 3).await;
     assert_eq!(world.status(&order.id).await, "pending");
 
     world.set_deadline(&order.id, -601.0).await;
@@ -170,8 +170,8 @@ async fn one_process_sweeps_at_a_time_and_another_takes_over_when_it_is_killed()
 async fn the_sweep_regains_leadership_after_losing_its_connection() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
-    rounds(&sweep, 1).await;
+    let sweep = RunningSweep::start(&world, Gateways::none(), FAST_SWEEP);
+    wait_for_rounds(&sweep, 1).await;
 
     world.terminate_database_sessions().await;
     let new = world.new_order(&[("tea", 1)], Duration::from_millis(1));
@@ -192,7 +192,7 @@ async fn the_recheck_of_a_missing_trade_is_armed_in_the_closing_transaction() {
     // Block the step that follows the close, and crash the sweep there.
     let gate = world.block_at("update on payments").await;
     let gateways = gateways(&simulator, fast_gateway_settings());
-    let task = tokio::spawn(sweep(&world, &gateways, AT_ONCE, CancellationToken::new()).run());
+    let task = tokio::spawn(new_sweep(&world, &gateways, FAST_SWEEP, CancellationToken::new()).run());
     world.wait_for_status(&order.id, "closed").await;
     task.abort();
 
@@ -218,7 +218,7 @@ async fn pages_of_foreign_rows_do_not_block_the_sweep() {
         )
         .await;
 
-    let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
+    let sweep = RunningSweep::start(&world, Gateways::none(), FAST_SWEEP);
     world.wait_for_status(&order.id, "closed").await;
 
     sweep.stop().await;
@@ -231,13 +231,13 @@ async fn a_slow_gateway_does_not_delay_the_sweep_of_other_orders() {
     let simulator = simulator().await;
     world.add_stock("tea", 500).await;
     let slow = world.order_at_gateway(&simulator, &[]).await;
-    simulator.delay(Duration::from_secs(20));
+    simulator.set_delay(Duration::from_secs(20));
     let settings = GatewaySettings {
         call_timeout: Duration::from_secs(30),
         ..fast_gateway_settings()
     };
 
-    let sweep = Sweeping::start(&world, gateways(&simulator, settings), AT_ONCE);
+    let sweep = RunningSweep::start(&world, gateways(&simulator, settings), FAST_SWEEP);
     eventually("the slow query has started", async || simulator.statistics().calls == 1).await;
 
     let plain = world.overdue_order("tea").await;

@@ -10,26 +10,23 @@ use serde_json::{Value, json};
 use tests::{AmqpClient, World, eventually};
 use worker::{Gateways, OutcomeKind};
 
-use crate::api::{Server, problem};
-use crate::sweep::{AT_ONCE, Sweeping};
+use crate::api::{Server, assert_problem};
+use crate::sweep::{FAST_SWEEP, RunningSweep};
 
-// RENAME: FAR_FUTURE
-pub(crate) const AT: &str = "2100-01-01T00:00:00Z";
+pub(crate) const FAR_FUTURE: &str = "2100-01-01T00:00:00Z";
 
 const RECEIPT: &str = "/timers/receipt/842317";
 const SMS: &str = "/timers/sms/842317";
 
-// RENAME: find_timer
-pub(crate) async fn look(world: &World, name: &str) -> Option<Timer> {
+pub(crate) async fn find_timer(world: &World, name: &str) -> Option<Timer> {
     timer(&mut *world.connection().await, &name.parse().unwrap())
         .await
         .unwrap()
 }
 
-// RENAME: wait_for_timer_state
-pub(crate) async fn becomes(world: &World, name: &str, state: TimerState) {
+pub(crate) async fn wait_for_timer_state(world: &World, name: &str, state: TimerState) {
     eventually(&format!("{name} is {state}"), async || {
-        look(world, name).await.is_some_and(|timer| timer.state == state)
+        find_timer(world, name).await.is_some_and(|timer| timer.state == state)
     })
     .await;
 }
@@ -68,13 +65,13 @@ async fn timers_are_armed_moved_fired_and_cancelled_over_http() {
 }
 
 async fn assert_arming_is_idempotent(server: &Server) {
-    let request = json!({ "due_at": AT, "data": { "to": ["a", 1.0] } });
+    let request = json!({ "due_at": FAR_FUTURE, "data": { "to": ["a", 1.0] } });
 
     let (status, created) = put(server, RECEIPT, &[], request.clone()).await;
     assert_eq!(status, StatusCode::CREATED);
     assert_eq!(created["state"], "armed");
     assert_eq!(created["revision"], 1);
-    assert_eq!(created["due_at"], AT);
+    assert_eq!(created["due_at"], FAR_FUTURE);
     assert_eq!(created["data"], request["data"]);
 
     assert_eq!(put(server, RECEIPT, &[], request).await, (StatusCode::OK, created));
@@ -87,7 +84,7 @@ async fn assert_moving_checks_preconditions(server: &Server) {
         ("/timers/receipt/none", ("If-Match", "*")),
     ] {
         let response = put(server, path, &[precondition], json!({ "after_s": 1 })).await;
-        problem(&response, 412, "precondition-failed");
+        assert_problem(&response, 412, "precondition-failed");
     }
 
     let (status, moved) = put(server, RECEIPT, &[("If-Match", "\"1\"")], json!({ "after_s": 3600 })).await;
@@ -113,22 +110,22 @@ async fn assert_firing_publishes_one_event(world: &World, server: &Server) {
     assert_eq!(fire(server, RECEIPT).await, (StatusCode::OK, fired));
     let events = "select sum(events) from outbox where event is not null";
     assert_eq!(world.query_i64(events).await, 1);
-    problem(&cancel(server, RECEIPT, &[]).await, 409, "timer-not-armed");
+    assert_problem(&cancel(server, RECEIPT, &[]).await, 409, "timer-not-armed");
 }
 
 async fn assert_cancelling_is_idempotent(server: &Server) {
-    let (status, _) = put(server, SMS, &[], json!({ "due_at": AT })).await;
+    let (status, _) = put(server, SMS, &[], json!({ "due_at": FAR_FUTURE })).await;
     assert_eq!(status, StatusCode::CREATED);
 
     let wrong_revision = cancel(server, SMS, &[("If-Match", "\"9\"")]).await;
-    problem(&wrong_revision, 412, "precondition-failed");
+    assert_problem(&wrong_revision, 412, "precondition-failed");
 
     for _ in 0..2 {
         let (status, cancelled) = cancel(server, SMS, &[("If-Match", "\"1\"")]).await;
         assert_eq!(status, StatusCode::OK);
         assert_eq!(cancelled["state"], "cancelled");
     }
-    problem(&fire(server, SMS).await, 409, "timer-not-armed");
+    assert_problem(&fire(server, SMS).await, 409, "timer-not-armed");
 }
 
 async fn assert_list_is_filtered(server: &Server) {
@@ -168,12 +165,12 @@ async fn invalid_timer_requests_are_rejected_with_a_specific_problem() {
         ("/timers/receipt/a%09b", "illegal-timer"),
         ("/timers/recipt/1", "unexpected-timer"),
     ] {
-        problem(&put(&server, path, &[], json!({ "after_s": 60 })).await, 422, name);
+        assert_problem(&put(&server, path, &[], json!({ "after_s": 60 })).await, 422, name);
     }
 
     for (body, status, name) in [
         (json!({}), 422, "invalid-request"),
-        (json!({ "due_at": AT, "after_s": 1 }), 422, "invalid-request"),
+        (json!({ "due_at": FAR_FUTURE, "after_s": 1 }), 422, "invalid-request"),
         (json!({ "due_at": "tomorrow" }), 422, "invalid-request"),
         (json!({ "due_at": "9999-12-31T23:59:59Z" }), 422, "invalid-request"),
         (json!({ "due_at": "9999-12-31T23:59:59-23:59" }), 422, "invalid-request"),
@@ -188,15 +185,15 @@ async fn invalid_timer_requests_are_rejected_with_a_specific_problem() {
         (json!({ "after_s": "1" }), 400, "malformed-body"),
         (json!({ "after": 1 }), 400, "malformed-body"),
     ] {
-        problem(&put(&server, "/timers/receipt/1", &[], body).await, status, name);
+        assert_problem(&put(&server, "/timers/receipt/1", &[], body).await, status, name);
     }
 
-    problem(&server.get("/timers/receipt/1").await, 404, "unknown-timer");
-    problem(&cancel(&server, "/timers/receipt/1", &[]).await, 404, "unknown-timer");
-    problem(&fire(&server, "/timers/receipt/1").await, 404, "unknown-timer");
+    assert_problem(&server.get("/timers/receipt/1").await, 404, "unknown-timer");
+    assert_problem(&cancel(&server, "/timers/receipt/1", &[]).await, 404, "unknown-timer");
+    assert_problem(&fire(&server, "/timers/receipt/1").await, 404, "unknown-timer");
 
     for query in ["/timers", "/timers?subject=1&state=gone", "/timers?subject=1&limit=9"] {
-        problem(&server.get(query).await, 422, "invalid-request");
+        assert_problem(&server.get(query).await, 422, "invalid-request");
     }
     assert_eq!(world.query_i64("select count(*) from timers").await, 0);
 
@@ -229,18 +226,18 @@ async fn a_command_for_a_locked_timer_does_not_delay_other_commands() {
     let both = json!({
         "v": 1,
         "cancel": [{ "kind": "locked", "subject": "1" }],
-        "arm": [{ "kind": "free", "subject": "1", "due": AT }],
+        "arm": [{ "kind": "free", "subject": "1", "due": FAR_FUTURE }],
     });
     publish_command(&amqp, &both).await;
-    becomes(&world, "free:1", TimerState::Armed).await;
+    wait_for_timer_state(&world, "free:1", TimerState::Armed).await;
 
     let free = json!({ "v": 1, "cancel": [{ "kind": "free", "subject": "1" }] });
     publish_command(&amqp, &free).await;
-    becomes(&world, "free:1", TimerState::Cancelled).await;
-    assert_eq!(look(&world, "locked:1").await.unwrap().state, TimerState::Armed);
+    wait_for_timer_state(&world, "free:1", TimerState::Cancelled).await;
+    assert_eq!(find_timer(&world, "locked:1").await.unwrap().state, TimerState::Armed);
 
     transaction.rollback().await.unwrap();
-    becomes(&world, "locked:1", TimerState::Cancelled).await;
+    wait_for_timer_state(&world, "locked:1", TimerState::Cancelled).await;
     assert_eq!(world.query_i64("select count(*) from parked").await, 0);
 
     worker.kill().await;
@@ -268,7 +265,7 @@ async fn the_sweep_fires_timers_without_a_message_and_deletes_old_ones() {
         )
         .await;
 
-    let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
+    let sweep = RunningSweep::start(&world, Gateways::none(), FAST_SWEEP);
     let armed = "select count(*) from timers where state = 'armed'";
     eventually("the overdue timers fire", async || world.query_i64(armed).await == 1).await;
     eventually("the old timers are deleted", async || {

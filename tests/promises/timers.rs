@@ -14,66 +14,67 @@ use tests::{AmqpClient, Roles, World, eventually};
 use time::OffsetDateTime;
 use worker::OutcomeKind;
 
-use crate::events::{assert_message, document};
+use crate::events::{assert_message, asyncapi_document};
 
 const SUBSCRIBER: &str = "timers";
 
-// RENAME: timer_id
-pub(crate) fn id(name: &str) -> TimerId {
+pub(crate) fn timer_id(name: &str) -> TimerId {
     name.parse().unwrap()
 }
 
-// RENAME: arm_after
-pub(crate) async fn arm(world: &World, name: &str, after: Duration) {
-    arm_timer(&mut *world.connection().await, &id(name), TimerDue::After(after), None)
+pub(crate) async fn arm_after(world: &World, name: &str, after: Duration) {
+    arm_timer(
+        &mut *world.connection().await,
+        &timer_id(name),
+        TimerDue::After(after),
+        None,
+    )
+    .await
+    .unwrap();
+}
+
+pub(crate) async fn load_timer(world: &World, name: &str) -> Timer {
+    timer(&mut *world.connection().await, &timer_id(name))
         .await
-        .unwrap();
+        .unwrap()
+        .unwrap()
 }
 
-// RENAME: load_timer
-pub(crate) async fn look(world: &World, name: &str) -> Timer {
-    timer(&mut *world.connection().await, &id(name)).await.unwrap().unwrap()
-}
-
-// RENAME: wait_until_fired
-pub(crate) async fn fires(world: &World, name: &str) -> Timer {
+pub(crate) async fn wait_until_fired(world: &World, name: &str) -> Timer {
     eventually(&format!("{name} fires"), async || {
-        look(world, name).await.state == TimerState::Fired
+        load_timer(world, name).await.state == TimerState::Fired
     })
     .await;
-    look(world, name).await
+    load_timer(world, name).await
 }
 
-// RENAME: outbox_count
-pub(crate) async fn outbox(world: &World) -> i64 {
+pub(crate) async fn outbox_count(world: &World) -> i64 {
     world.query_i64("select count(*) from outbox").await
 }
 
 /// Loads a timer as the worker does, and returns the request that would fire it in its current state.
 async fn load_fire_request(timers: &Timers, name: &str) -> FireRequest {
-    let loaded = timers.load(&[id(name)]).await.unwrap();
-    let ItemReply::Done(facts) = loaded.items[&id(name)] else {
+    let loaded = timers.load(&[timer_id(name)]).await.unwrap();
+    let ItemReply::Done(facts) = loaded.items[&timer_id(name)] else {
         panic!("{name} cannot be loaded")
     };
 
     FireRequest {
-        id: id(name),
+        id: timer_id(name),
         due: facts.due,
         revision: facts.revision,
     }
 }
 
 /// Returns a client that subscribes to all timer events.
-// RENAME: subscribe_to_timers
-pub(crate) async fn listening(world: &World) -> AmqpClient {
+pub(crate) async fn subscribe_to_timers(world: &World) -> AmqpClient {
     let amqp = world.amqp_client().await;
     amqp.subscribe(SUBSCRIBER, "timer.*").await;
     amqp
 }
 
 /// Takes the next `count` timer events.
-// RENAME: take_timer_events
-pub(crate) async fn events(amqp: &AmqpClient, count: usize) -> Vec<Value> {
+pub(crate) async fn take_timer_events(amqp: &AmqpClient, count: usize) -> Vec<Value> {
     let messages = amqp.take(SUBSCRIBER, count).await;
     messages
         .iter()
@@ -86,8 +87,7 @@ pub(crate) struct RelayAndWorker {
     worker: Roles,
 }
 
-// RENAME: start_relay_and_worker
-pub(crate) fn working(world: &World) -> RelayAndWorker {
+pub(crate) fn start_relay_and_worker(world: &World) -> RelayAndWorker {
     RelayAndWorker {
         relay: world.start_relay(),
         worker: world.start_worker(),
@@ -108,24 +108,24 @@ impl RelayAndWorker {
 #[tokio::test]
 async fn a_due_timer_fires_and_publishes_one_event() {
     let world = World::new().await;
-    let amqp = listening(&world).await;
-    let roles = working(&world);
+    let amqp = subscribe_to_timers(&world).await;
+    let roles = start_relay_and_worker(&world);
 
     let data = r#"{"to":"+31 6","text":"two \u0000 and €"}"#;
     let due = Deadline::at(OffsetDateTime::now_utc() + Duration::from_millis(1_500));
     let mut connection = world.connection().await;
-    let revision = arm_timer(&mut connection, &id("sms:842317"), TimerDue::At(due), Some(data))
+    let revision = arm_timer(&mut connection, &timer_id("sms:842317"), TimerDue::At(due), Some(data))
         .await
         .unwrap();
     assert_eq!(revision, 1);
 
-    let fired = fires(&world, "sms:842317").await;
+    let fired = wait_until_fired(&world, "sms:842317").await;
     assert!(fired.fired_at.unwrap() >= due.instant(), "the timer fired early");
 
-    let [event] = &events(&amqp, 1).await[..] else {
+    let [event] = &take_timer_events(&amqp, 1).await[..] else {
         panic!("one event")
     };
-    assert_message(&document(), "TimerFired", "payload", event);
+    assert_message(&asyncapi_document(), "TimerFired", "payload", event);
     assert_eq!(event["type"], "timer.sms");
     assert_eq!(event["id"], "timer:sms:842317:1");
     assert_eq!(event["subject"], "842317");
@@ -151,7 +151,7 @@ async fn a_due_timer_fires_and_publishes_one_event() {
     .await;
     assert!(roles.timers(OutcomeKind::Unchanged) > 0);
     assert_eq!(roles.timers(OutcomeKind::Fired), 1);
-    assert_eq!(outbox(&world).await, 0);
+    assert_eq!(outbox_count(&world).await, 0);
 
     roles.stop().await;
     drop(connection);
@@ -164,12 +164,12 @@ async fn the_timeout_message_of_a_timer_matches_its_documented_schema() {
     let amqp = world.amqp_client().await;
     let relay = world.start_relay();
 
-    arm(&world, "sms:1", Duration::from_secs(1800)).await;
+    arm_after(&world, "sms:1", Duration::from_secs(1800)).await;
     amqp.wait_for_message_count("overdue.v1.delay.30m", 1).await;
 
     let timeout = amqp.take("overdue.v1.delay.30m", 1).await.remove(0);
     assert_message(
-        &document(),
+        &asyncapi_document(),
         "TimerTimeout",
         "payload",
         &serde_json::from_slice(&timeout.body).unwrap(),
@@ -187,19 +187,19 @@ async fn a_timer_exists_only_if_its_transaction_commits() {
     let mut transaction = sqlx::Connection::begin(&mut *connection).await.unwrap();
     arm_timer(
         &mut transaction,
-        &id("receipt:1"),
+        &timer_id("receipt:1"),
         TimerDue::After(Duration::ZERO),
         None,
     )
     .await
     .unwrap();
     transaction.rollback().await.unwrap();
-    assert_eq!(timer(&mut connection, &id("receipt:1")).await.unwrap(), None);
-    assert_eq!(outbox(&world).await, 0);
+    assert_eq!(timer(&mut connection, &timer_id("receipt:1")).await.unwrap(), None);
+    assert_eq!(outbox_count(&world).await, 0);
 
     drop(connection);
-    arm(&world, "receipt:1", Duration::from_secs(3600)).await;
-    assert_eq!(outbox(&world).await, 1);
+    arm_after(&world, "receipt:1", Duration::from_secs(3600)).await;
+    assert_eq!(outbox_count(&world).await, 1);
     world.close().await;
 }
 
@@ -210,7 +210,7 @@ async fn the_last_arm_call_wins_and_a_repeated_call_changes_nothing() {
     let arm_at = async |offset_s: u64, data: Option<&str>| {
         let instant = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(2_000_000_000 + offset_s);
         let due = TimerDue::At(Deadline::at(instant));
-        arm_timer(&mut *world.connection().await, &id("receipt:1"), due, data)
+        arm_timer(&mut *world.connection().await, &timer_id("receipt:1"), due, data)
             .await
             .unwrap()
     };
@@ -218,38 +218,41 @@ async fn the_last_arm_call_wins_and_a_repeated_call_changes_nothing() {
     for _ in 0..2 {
         let revision = arm_at(100, None).await;
         assert_eq!(revision, 1);
-        assert_eq!(outbox(&world).await, 1);
+        assert_eq!(outbox_count(&world).await, 1);
     }
 
     // A later time needs no new message, because the existing one arrives early and is rescheduled.
     let revision = arm_at(200, None).await;
     assert_eq!(revision, 2);
-    assert_eq!(outbox(&world).await, 1);
+    assert_eq!(outbox_count(&world).await, 1);
 
     // An earlier time needs a new message.
     let revision = arm_at(50, None).await;
     assert_eq!(revision, 3);
-    assert_eq!(outbox(&world).await, 2);
+    assert_eq!(outbox_count(&world).await, 2);
 
     // New data changes only the revision.
     for _ in 0..2 {
         let revision = arm_at(50, Some("[1]")).await;
         assert_eq!(revision, 4);
-        assert_eq!(outbox(&world).await, 2);
+        assert_eq!(outbox_count(&world).await, 2);
     }
 
-    assert!(cancel_timer(&mut connection, &id("receipt:1")).await.unwrap());
-    assert!(cancel_timer(&mut connection, &id("receipt:1")).await.unwrap(), "again");
+    assert!(cancel_timer(&mut connection, &timer_id("receipt:1")).await.unwrap());
     assert!(
-        !cancel_timer(&mut connection, &id("receipt:2")).await.unwrap(),
+        cancel_timer(&mut connection, &timer_id("receipt:1")).await.unwrap(),
+        "again"
+    );
+    assert!(
+        !cancel_timer(&mut connection, &timer_id("receipt:2")).await.unwrap(),
         "the timer does not exist"
     );
-    assert_eq!(outbox(&world).await, 2);
+    assert_eq!(outbox_count(&world).await, 2);
 
     // After a cancellation, the same call arms the timer again.
     let revision = arm_at(50, Some("[1]")).await;
     assert_eq!(revision, 5);
-    assert_eq!(outbox(&world).await, 3);
+    assert_eq!(outbox_count(&world).await, 3);
 
     drop(connection);
     world.close().await;
@@ -260,7 +263,7 @@ async fn a_timer_armed_for_the_past_counts_as_late_only_since_its_arming() {
     let world = World::new().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
     let long_ago = TimerDue::At("2000-01-01T00:00:00Z".parse().unwrap());
-    arm_timer(&mut *world.connection().await, &id("past:1"), long_ago, None)
+    arm_timer(&mut *world.connection().await, &timer_id("past:1"), long_ago, None)
         .await
         .unwrap();
 
@@ -275,7 +278,7 @@ async fn a_timer_armed_for_the_past_counts_as_late_only_since_its_arming() {
 
     let request = load_fire_request(&timers, "past:1").await;
     let reply = timers.fire(&[request], None).await.unwrap();
-    let ItemReply::Done(fired) = reply.items[&id("past:1")] else {
+    let ItemReply::Done(fired) = reply.items[&timer_id("past:1")] else {
         panic!("the timer did not fire")
     };
     assert!(fired.lateness < Duration::from_secs(60), "{fired:?}");
@@ -286,7 +289,7 @@ async fn a_timer_armed_for_the_past_counts_as_late_only_since_its_arming() {
 async fn cancelling_with_plain_sql_starts_the_retention_period() {
     let world = World::new().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
-    arm(&world, "old:1", Duration::from_secs(3600)).await;
+    arm_after(&world, "old:1", Duration::from_secs(3600)).await;
     world
         .execute("update timers set changed_at = now() - interval '1 year', state = 'armed'")
         .await;
@@ -357,8 +360,8 @@ async fn invalid_sql_calls_explain_the_error_and_change_nothing() {
     assert_eq!(revision, 1);
     assert_eq!(count, 1);
 
-    let roles = working(&world);
-    fires(&world, "receipt:1").await;
+    let roles = start_relay_and_worker(&world);
+    wait_until_fired(&world, "receipt:1").await;
 
     roles.stop().await;
     drop(connection);
@@ -386,17 +389,17 @@ async fn reordered_commands_are_applied_by_version_number() {
     call("overdue_arm('receipt', '2', '2100-01-01Z', null, 7)").await;
     call("overdue_cancel('receipt', '1', 1)").await;
 
-    let first = look(&world, "receipt:1").await;
+    let first = load_timer(&world, "receipt:1").await;
     assert_eq!(first.state, TimerState::Armed);
     assert_eq!(first.revision, 1);
     assert_eq!(first.data.as_deref(), Some("2"));
-    assert_eq!(look(&world, "receipt:2").await.state, TimerState::Cancelled);
+    assert_eq!(load_timer(&world, "receipt:2").await.state, TimerState::Cancelled);
 
     // Higher version numbers take effect.
     call("overdue_arm('receipt', '2', '2100-01-01Z', null, 9)").await;
     call("overdue_cancel('receipt', '1', 3)").await;
-    assert_eq!(look(&world, "receipt:2").await.state, TimerState::Armed);
-    assert_eq!(look(&world, "receipt:1").await.state, TimerState::Cancelled);
+    assert_eq!(load_timer(&world, "receipt:2").await.state, TimerState::Armed);
+    assert_eq!(load_timer(&world, "receipt:1").await.state, TimerState::Cancelled);
 
     drop(connection);
     world.close().await;

@@ -14,8 +14,8 @@ use tokio::process::Command;
 use tokio_rustls::TlsAcceptor;
 use url::Url;
 
-use crate::database::{seen, server};
-use crate::webhooks::{announce, one};
+use crate::database::{host_and_port, session_properties};
+use crate::webhooks::{publish_closed_events, single_id};
 
 /// Returns the TLS URL in the environment variable `name`, with this test's database or virtual host.
 pub(crate) fn tls_url(name: &str, world: &World) -> String {
@@ -71,7 +71,7 @@ async fn missing_ca_certificates_are_reported_only_if_tls_is_used() {
 
     // HTTPS needs CA certificates.
     let output = run_with_gateway("https://127.0.0.1:9").output().await.unwrap();
-    crate::commands::refused(&output, 2, "install the package ca-certificates");
+    crate::commands::assert_fails_with(&output, 2, "install the package ca-certificates");
 
     // Plain HTTP and the health check do not.
     let process = world.start_command(run_with_gateway("http://127.0.0.1:9"));
@@ -144,7 +144,7 @@ async fn channel_binding_detects_an_intercepting_proxy() {
 
     let mut url: Url = world.database_url.parse().unwrap();
     url.set_query(Some("sslmode=require&channel_binding=require"));
-    let session = seen(url.as_str()).await;
+    let session = session_properties(url.as_str()).await;
     assert!(session.iter().any(|(name, value)| *name == "TLS" && value != "none"));
 
     let mut run = world.command(&["run"]);
@@ -154,7 +154,7 @@ async fn channel_binding_detects_an_intercepting_proxy() {
     world.wait_for_status(&order.id, "closed").await;
     program.terminate().await;
 
-    let proxy_port = start_intercepting_proxy(server(&world.database_url)).await;
+    let proxy_port = start_intercepting_proxy(host_and_port(&world.database_url)).await;
     url.set_port(Some(proxy_port)).unwrap();
     let migrate = async |url: &Url| world.run_cli(&["migrate", "--database-url", url.as_str()]).await;
     let output = migrate(&url).await;
@@ -273,7 +273,7 @@ async fn every_client_trusts_the_certificates_in_the_ca_file() {
     // Webhooks.
     let process = world.start_command(command(&["run", "--only", "webhooks", "--webhooks", endpoints.path()]));
     process.wait_for_log("running").await;
-    announce(&world, one("e-1")).await;
+    publish_closed_events(&world, single_id("e-1")).await;
     eventually("the event has arrived", async || !receiver.received().is_empty()).await;
     process.stop().await;
 

@@ -6,8 +6,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tests::{World, env, management, read};
 
-// RENAME: standard_topology
-pub(crate) fn standard() -> Topology {
+pub(crate) fn standard_topology() -> Topology {
     Topology::new(&Lanes::standard(&[]))
 }
 
@@ -15,14 +14,13 @@ pub(crate) fn standard() -> Topology {
 fn the_definitions_file_is_what_the_code_exports() {
     let file: Value = serde_json::from_str(&read("rabbitmq/definitions.json")).unwrap();
     assert!(
-        file == standard().definitions("/"),
+        file == standard_topology().definitions("/"),
         "rabbitmq/definitions.json is not what the code exports: run `make definitions`"
     );
 }
 
 /// Returns Overdue's exchanges, queues and bindings, in a form that can be compared across virtual hosts.
-// RENAME: live_topology
-pub(crate) async fn live(vhost: &str) -> Value {
+pub(crate) async fn live_topology(vhost: &str) -> Value {
     let exchange_fields = ["name", "type", "durable", "auto_delete", "internal", "arguments"];
     let queue_fields = ["name", "type", "durable", "auto_delete", "exclusive", "arguments"];
     let binding_fields = ["source", "destination", "destination_type", "routing_key", "arguments"];
@@ -54,7 +52,7 @@ async fn verify_changes_nothing() {
     let world = World::without_topology(&[]).await;
 
     // The virtual host is empty, so everything is reported as missing.
-    let verification = verify(&standard(), &world.broker(), None).await.unwrap();
+    let verification = verify(&standard_topology(), &world.broker(), None).await.unwrap();
     assert_eq!(verification.findings.len(), 61, "{:?}", verification.findings);
     assert_eq!(
         verification.unchecked.len(),
@@ -62,7 +60,7 @@ async fn verify_changes_nothing() {
         "checks that need the management API are reported as skipped"
     );
 
-    let objects = live(&world.vhost).await;
+    let objects = live_topology(&world.vhost).await;
     assert_eq!(objects, json!({ "exchanges": [], "queues": [], "bindings": [] }));
     world.close().await;
 }
@@ -73,7 +71,7 @@ async fn verification_fails_if_the_management_api_rejects_the_login() {
     let url_with_wrong_password = env("OVERDUE_MANAGEMENT_URL").replace('@', "wrong@");
     let api = Management::new(&url_with_wrong_password.into()).unwrap();
 
-    let verification = verify(&standard(), &world.broker(), Some(&api)).await.unwrap();
+    let verification = verify(&standard_topology(), &world.broker(), Some(&api)).await.unwrap();
     assert_eq!(verification.findings.len(), 1, "{verification:?}");
     assert!(
         verification.findings[0].problem.contains("refused access"),

@@ -4,21 +4,21 @@
 use std::time::Duration;
 
 use gateway_sim::Call::Query;
-use gateway_sim::{Mishap, State};
+use gateway_sim::{InjectedFault, State};
 use order::OrderId;
 use shop::NewOrder;
 use tests::{World, alipay_environment, eventually, fast_gateway_command, fast_gateway_settings, gateways, simulator};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
-use crate::alipay::order as order_at_alipay;
+use crate::alipay::create_alipay_order as order_at_alipay;
 use crate::beside_overdue::payment_state;
 use crate::helpers::{count_rows, wait_for_rows};
-use crate::money::{scene, start, trade_becomes};
+use crate::money::{start_with_simulator, wait_for_trade_state, world_with_simulator};
 
 /// A customer tries twice. The first call never reaches the gateway, but the shop marks both trades as created.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_closes_although_the_shop_confirmed_a_nonexistent_trade() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     let first_attempt = format!(
         "insert into payments (order_id, gateway, trade_no, prepay) values ('{}', 'wechat', 'never-was', 'attempted')",
@@ -29,7 +29,7 @@ async fn an_order_closes_although_the_shop_confirmed_a_nonexistent_trade() {
         .execute("update payments set prepay = 'created' where gateway = 'wechat'")
         .await;
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     world.wait_for_status(&order.id, "closed").await;
     process.stop().await;
 
@@ -42,14 +42,14 @@ async fn an_order_closes_although_the_shop_confirmed_a_nonexistent_trade() {
 /// The gateway closes a trade and fails before it confirms that. Then support extends the order.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unconfirmed_close_is_recorded_after_the_order_is_extended() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let unconfirmed: Vec<_> = (2..200)
-        .map(|call| (Query(call), Mishap::Error(500, "SYSTEM_ERROR".to_owned())))
+        .map(|call| (Query(call), InjectedFault::Error(500, "SYSTEM_ERROR".to_owned())))
         .collect();
     let order = world.order_at_gateway(&simulator, &unconfirmed).await;
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
-    trade_becomes(&simulator, order.id.as_str(), State::Closed).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
+    wait_for_trade_state(&simulator, order.id.as_str(), State::Closed).await;
     process.stop().await;
 
     world
@@ -68,8 +68,8 @@ async fn an_unconfirmed_close_is_recorded_after_the_order_is_extended() {
     world.execute("update payments set ask_at = now()").await;
 
     // The gateway recovers, and the sweep queries both trades.
-    simulator.ledger().forget_plan(order.id.as_str());
-    let process = start(&world, &simulator, "sweep", &[]).await;
+    simulator.ledger().clear_plan(order.id.as_str());
+    let process = start_with_simulator(&world, &simulator, "sweep", &[]).await;
     eventually("the close is recorded", async || {
         payment_state(&world, order.id.as_str()).await == "closed"
     })
@@ -91,7 +91,7 @@ async fn an_unconfirmed_close_is_recorded_after_the_order_is_extended() {
 /// The gateway sends a notification when the customer opens its checkout page. That must not cause an early query.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_is_not_queried_before_an_unchanged_deadline() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = order_at_alipay(&world, &simulator, &[]).await;
 
     // Move the deadline into the future without leaving a record of an extension.
@@ -106,12 +106,12 @@ async fn a_trade_is_not_queried_before_an_unchanged_deadline() {
     let gateways = gateways(&simulator, fast_gateway_settings());
     world
         .notifications(&gateways)
-        .take("alipay", &headers, &body)
+        .handle("alipay", &headers, &body)
         .await
         .unwrap();
 
     world.execute("update payments set ask_at = now()").await;
-    let process = start(&world, &simulator, "sweep", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "sweep", &[]).await;
     let rescheduled = "payments where ask_at > now() + interval '1 hour'";
     wait_for_rows(&world, rescheduled, 1).await;
     process.stop().await;
@@ -123,7 +123,7 @@ async fn a_trade_is_not_queried_before_an_unchanged_deadline() {
 /// A "not found" from the old deadline is out of date, because the customer may have started paying since.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_extended_order_closes_only_after_two_new_not_found_responses() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_without_trade("wechat").await;
     world.execute("update payments set prepay = 'attempted'").await;
     world
@@ -146,7 +146,7 @@ async fn an_extended_order_closes_only_after_two_new_not_found_responses() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_expired_alipay_qr_code_is_recorded_as_closed() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = order_at_alipay(&world, &simulator, &[]).await;
     assert_eq!(simulator.ledger().close(order.id.as_str()), Some(State::NotPaid));
 
@@ -154,7 +154,7 @@ async fn an_expired_alipay_qr_code_is_recorded_as_closed() {
     let gateways = gateways(&simulator, fast_gateway_settings());
     let outcome = world
         .notifications(&gateways)
-        .take("alipay", &headers, &body)
+        .handle("alipay", &headers, &body)
         .await
         .unwrap();
 
@@ -166,7 +166,7 @@ async fn an_expired_alipay_qr_code_is_recorded_as_closed() {
 /// Support reopens an abandoned cart. Its payment was never started, or never reached the gateway.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_without_a_trade_can_be_reopened_and_paid() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let never_started = world.order_without_trade("wechat").await;
     let attempted = world.order_without_trade("wechat").await;
     let had_trade = world.order_at_gateway(&simulator, &[]).await;
@@ -177,7 +177,7 @@ async fn an_order_without_a_trade_can_be_reopened_and_paid() {
         ))
         .await;
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     for order in [&never_started, &attempted, &had_trade] {
         world.wait_for_status(&order.id, "closed").await;
     }
@@ -230,7 +230,7 @@ async fn doctor_reports_gateways_that_block_overdue_orders() {
     world.add_stock("tea", 10).await;
 
     let failing_queries: Vec<_> = (1..200)
-        .map(|call| (Query(call), Mishap::Error(403, "ACCOUNT_ERROR".to_owned())))
+        .map(|call| (Query(call), InjectedFault::Error(403, "ACCOUNT_ERROR".to_owned())))
         .collect();
     let new = world.new_order(&[("tea", 1)], Duration::from_hours(1));
     let waiting = NewOrder {

@@ -13,7 +13,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
 
 use crate::helpers::run_ok;
-use crate::webhooks::{announce, one, start};
+use crate::webhooks::{publish_closed_events, single_id, start_webhook_process};
 
 const QUEUE: &str = "overdue.v1.webhook.shop";
 const WAIT_MAX: Duration = Duration::from_mins(1);
@@ -286,10 +286,10 @@ async fn deliveries_respect_the_endpoints_rate_limit() {
     let world = World::new().await;
     let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "per_second = 1")]);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
     let started_at = Instant::now();
-    announce(&world, (0..5).map(|number| format!("e-{number}"))).await;
+    publish_closed_events(&world, (0..5).map(|number| format!("e-{number}"))).await;
     eventually("all events have arrived", async || receiver.received().len() == 5).await;
 
     // A slow machine can only take longer.
@@ -334,8 +334,8 @@ async fn the_events_of_a_stopped_endpoint_stay_in_their_queue_and_the_stop_is_lo
     };
 
     stop("shop").await;
-    let mut process = start(&world, &file, &[]).await;
-    announce(&world, one("e-1")).await;
+    let mut process = start_webhook_process(&world, &file, &[]).await;
+    publish_closed_events(&world, single_id("e-1")).await;
     eventually("the event arrives at the other endpoint", async || {
         receiver.received().len() == 1
     })

@@ -11,8 +11,7 @@ use tests::{EndpointFile, Process, Receiver, Reply, World, endpoint, eventually}
 use crate::helpers::{publish_plain, run_ok};
 
 /// Declares the endpoints' queues and starts a process that delivers to them.
-// RENAME: start_webhook_process
-pub(crate) async fn start(world: &World, file: &EndpointFile, flags: &[&str]) -> Process {
+pub(crate) async fn start_webhook_process(world: &World, file: &EndpointFile, flags: &[&str]) -> Process {
     run_ok(world, &["topology", "declare", "--webhooks", file.path()]).await;
 
     let arguments = [
@@ -30,8 +29,7 @@ pub(crate) async fn start(world: &World, file: &EndpointFile, flags: &[&str]) ->
 }
 
 /// Publishes an `order.closed` event per ID, as the relay does.
-// RENAME: publish_closed_events
-pub(crate) async fn announce(world: &World, ids: impl Iterator<Item = String>) {
+pub(crate) async fn publish_closed_events(world: &World, ids: impl Iterator<Item = String>) {
     let amqp = world.amqp_client().await;
     for id in ids {
         let event = json!({ "specversion": "1.0", "id": id, "type": "order.closed", "source": "/overdue", "data": {} });
@@ -46,14 +44,12 @@ pub(crate) async fn announce(world: &World, ids: impl Iterator<Item = String>) {
     }
 }
 
-// RENAME: single_id
-pub(crate) fn one(id: &str) -> impl Iterator<Item = String> {
+pub(crate) fn single_id(id: &str) -> impl Iterator<Item = String> {
     std::iter::once(id.to_owned())
 }
 
 /// Returns each lane's TTL in milliseconds and its number of messages.
-// RENAME: lane_message_counts
-pub(crate) async fn queues(world: &World) -> Vec<(u64, u64)> {
+pub(crate) async fn lane_message_counts(world: &World) -> Vec<(u64, u64)> {
     let amqp = world.amqp_client().await;
     let mut counts = Vec::new();
     for lane in world.lanes.ours() {
@@ -64,8 +60,7 @@ pub(crate) async fn queues(world: &World) -> Vec<(u64, u64)> {
 }
 
 /// Returns the distinct IDs of the events received so far.
-// RENAME: received_event_ids
-pub(crate) fn arrived(receiver: &Receiver) -> HashSet<String> {
+pub(crate) fn received_event_ids(receiver: &Receiver) -> HashSet<String> {
     receiver
         .received()
         .iter()
@@ -78,7 +73,7 @@ async fn a_timer_arrives_at_its_endpoint_signed_and_once() {
     let world = World::new().await;
     let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
     let relay = world.start_relay();
     let worker = world.start_worker();
 
@@ -118,10 +113,13 @@ async fn a_dead_or_slow_endpoint_does_not_delay_others() {
             endpoint("slow", &slow.url(), "timeout_s = 30\nconcurrency = 4"),
         ],
     );
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
-    announce(&world, (0..300).map(|number| format!("e-{number}"))).await;
-    eventually("all events have arrived", async || arrived(&good).len() == 300).await;
+    publish_closed_events(&world, (0..300).map(|number| format!("e-{number}"))).await;
+    eventually("all events have arrived", async || {
+        received_event_ids(&good).len() == 300
+    })
+    .await;
     assert_eq!(good.received().len(), 300, "each once");
 
     eventually("the slow endpoint is at its concurrency limit", async || {
@@ -144,7 +142,7 @@ async fn ids_by_source_gives_events_of_two_deployments_distinct_webhook_ids() {
         endpoint("crm", &receiver.url(), "ids_by_source = true"),
     ];
     let file = EndpointFile::create(&world, &endpoints);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
     let amqp = world.amqp_client().await;
     for source in ["/shop/one", "/shop/two"] {
@@ -183,10 +181,10 @@ async fn events_rejected_for_their_content_type_are_retried_and_not_parked() {
         endpoint("crm", &receiver.url(), "content_type = \"application/json\""),
     ];
     let file = EndpointFile::create(&world, &endpoints);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
     receiver.respond_with(|_| Reply::status(204));
-    announce(&world, one("before")).await;
+    publish_closed_events(&world, single_id("before")).await;
     eventually("both endpoints have accepted an event", async || {
         receiver.received().len() == 2
     })
@@ -196,7 +194,7 @@ async fn events_rejected_for_their_content_type_are_retried_and_not_parked() {
         "application/json" => Reply::status(204),
         _ => Reply::status(415),
     });
-    announce(&world, (0..EVENTS).map(|number| format!("e-{number}"))).await;
+    publish_closed_events(&world, (0..EVENTS).map(|number| format!("e-{number}"))).await;
     process.wait_for_log("deliveries to an endpoint are paused").await;
 
     // Both endpoints get the earlier event and each of these once. Any further request is a retry.
@@ -236,9 +234,12 @@ async fn rejected_events_do_not_block_others() {
     process.wait_for_log("running").await;
 
     let rejected = (0..15).map(|number| format!("e-{number}"));
-    announce(&world, rejected.chain(one("fine"))).await;
+    publish_closed_events(&world, rejected.chain(single_id("fine"))).await;
 
-    eventually("the last event arrives", async || arrived(&receiver).contains("fine")).await;
+    eventually("the last event arrives", async || {
+        received_event_ids(&receiver).contains("fine")
+    })
+    .await;
 
     process.stop().await;
     world.close().await;
@@ -251,7 +252,7 @@ async fn an_event_whose_retry_cannot_be_published_stays_in_its_queue() {
     let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
     receiver.respond_with(|_| Reply::status(500));
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
     let policy = ["policies", &world.vhost, "full"];
     let full = json!({ "pattern": "delay", "apply-to": "queues", "definition": { "max-length": 0 } });
@@ -261,7 +262,7 @@ async fn an_event_whose_retry_cannot_be_published_stays_in_its_queue() {
         amqp.wait_until_lane_rejects(lane).await;
     }
 
-    announce(&world, one("e-1")).await;
+    publish_closed_events(&world, single_id("e-1")).await;
     eventually("the event is redelivered", async || receiver.received().len() > 1).await;
 
     tests::management(Method::DELETE, &policy, None).await;

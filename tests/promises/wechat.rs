@@ -6,39 +6,36 @@ use std::sync::{Arc, LazyLock, Mutex};
 
 use async_trait::async_trait;
 use data_encoding::BASE64;
-use gateway_sim::{Mishap, PUBLIC_KEY_ID, Signer};
+use gateway_sim::{InjectedFault, PUBLIC_KEY_ID, Signer};
 use http::{Request, Response, StatusCode};
 use order::{CloseOutcome, TradeState};
-use payment::{GatewayFault, PaymentGateway, VerificationKey, WeChatPay};
-use signed::{Clock, Environment, NoAnswer, Nonce, Transport, TransportFault};
+use payment::{GatewayError, PaymentGateway, VerificationKey, WeChatPay};
+use signed::{Clock, Environment, Nonce, Transport, TransportError, TransportErrorKind};
 use tests::{key_file, keys, simulator, wechat, wechat_settings};
 use time::OffsetDateTime;
 
 use crate::alipay::refund_request;
 
 /// A transport that records requests and returns a prepared response once.
-// RENAME: ScriptedTransport
 #[derive(Default)]
-pub(crate) struct Scripted {
-    // RENAME: requests
-    pub(crate) asked: Mutex<Vec<Request<Vec<u8>>>>,
-    // RENAME: response
-    pub(crate) answer: Mutex<Option<Response<Vec<u8>>>>,
+pub(crate) struct ScriptedTransport {
+    pub(crate) requests: Mutex<Vec<Request<Vec<u8>>>>,
+    pub(crate) response: Mutex<Option<Response<Vec<u8>>>>,
 }
 
-impl Scripted {
+impl ScriptedTransport {
     fn set_response(&self, response: Response<Vec<u8>>) {
-        *self.answer.lock().unwrap() = Some(response);
+        *self.response.lock().unwrap() = Some(response);
     }
 }
 
 #[async_trait]
-impl Transport for Scripted {
-    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
-        self.asked.lock().unwrap().push(request);
-        self.answer.lock().unwrap().take().ok_or_else(|| TransportFault {
-            what: "no answer".to_owned(),
-            kind: NoAnswer::Lost,
+impl Transport for ScriptedTransport {
+    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportError> {
+        self.requests.lock().unwrap().push(request);
+        self.response.lock().unwrap().take().ok_or_else(|| TransportError {
+            message: "no answer".to_owned(),
+            kind: TransportErrorKind::Lost,
         })
     }
 }
@@ -64,8 +61,8 @@ impl Nonce for FixedNonce {
     }
 }
 
-async fn scripted_client() -> (Arc<Scripted>, WeChatPay) {
-    let transport = Arc::<Scripted>::default();
+async fn scripted_client() -> (Arc<ScriptedTransport>, WeChatPay) {
+    let transport = Arc::<ScriptedTransport>::default();
     let environment = Environment {
         transport: transport.clone(),
         clock: Arc::new(FixedClock),
@@ -95,8 +92,7 @@ pub(crate) fn openssl_verifies(public_key: &Path, message: &[u8], signature: &st
 }
 
 /// Signs `message` with `openssl` and SHA-256, and returns the signature in base64.
-// RENAME: openssl_sign
-pub(crate) fn openssl_signs(private_key: &Path, message: &[u8]) -> String {
+pub(crate) fn openssl_sign(private_key: &Path, message: &[u8]) -> String {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, message).unwrap();
 
@@ -124,7 +120,7 @@ async fn openssl_verifies_the_clients_request_signatures() {
     // Both calls fail for lack of a response. Only the requests matter.
     let _ = client.query("trade-842317").await;
     let _ = client.close("trade|842317").await;
-    let requests = std::mem::take(&mut *transport.asked.lock().unwrap());
+    let requests = std::mem::take(&mut *transport.requests.lock().unwrap());
 
     let timestamp = NOW.unix_timestamp();
     let expected = [
@@ -172,7 +168,7 @@ async fn signed_response(body: &str, age_s: i64) -> Response<Vec<u8>> {
     let private_key = keys.certificate_file(Signer::Certificate1).with_extension("key");
     let timestamp = NOW.unix_timestamp() - age_s;
     let nonce = uuid::Uuid::now_v7().simple().to_string();
-    let signature = openssl_signs(&private_key, format!("{timestamp}\n{nonce}\n{body}\n").as_bytes());
+    let signature = openssl_sign(&private_key, format!("{timestamp}\n{nonce}\n{body}\n").as_bytes());
 
     Response::builder()
         .header("Wechatpay-Timestamp", timestamp.to_string())
@@ -195,7 +191,7 @@ async fn a_signed_response_is_accepted_only_within_five_minutes_of_its_timestamp
     for age_s in [300, 301, -300] {
         transport.set_response(signed_response(CLOSED_TRADE, age_s).await);
         let result = client.query("trade-1").await;
-        assert!(matches!(result, Err(GatewayFault::Protocol(_))), "{age_s}");
+        assert!(matches!(result, Err(GatewayError::Protocol(_))), "{age_s}");
     }
 }
 
@@ -206,7 +202,7 @@ async fn a_response_with_a_modified_body_is_rejected() {
     *response.body_mut() = CLOSED_TRADE.into();
     transport.set_response(response);
 
-    assert!(matches!(client.query("trade-1").await, Err(GatewayFault::Protocol(_))));
+    assert!(matches!(client.query("trade-1").await, Err(GatewayError::Protocol(_))));
 }
 
 #[tokio::test]
@@ -214,7 +210,7 @@ async fn a_response_about_another_trade_or_refund_is_rejected() {
     let (transport, client) = scripted_client().await;
 
     transport.set_response(signed_response(CLOSED_TRADE, 0).await);
-    assert!(matches!(client.query("trade-2").await, Err(GatewayFault::Protocol(_))));
+    assert!(matches!(client.query("trade-2").await, Err(GatewayError::Protocol(_))));
 
     for (refund_no, is_valid) in [("overdue-842317", true), ("overdue-842318", false)] {
         let refund = format!(r#"{{"out_refund_no":"{refund_no}","status":"SUCCESS"}}"#);
@@ -239,7 +235,7 @@ async fn a_204_response_needs_the_signature_of_an_empty_body() {
     assert_eq!(client.close("trade-1").await.unwrap(), CloseOutcome::Accepted);
 
     transport.set_response(no_content("x").await);
-    assert!(matches!(client.close("trade-1").await, Err(GatewayFault::Protocol(_))));
+    assert!(matches!(client.close("trade-1").await, Err(GatewayError::Protocol(_))));
 }
 
 #[tokio::test]
@@ -290,7 +286,7 @@ async fn a_public_key_can_replace_platform_certificates() {
     let without_key = WeChatPay::new(settings.clone(), environment.clone()).unwrap();
     assert!(matches!(
         without_key.query("trade-1").await,
-        Err(GatewayFault::Protocol(_))
+        Err(GatewayError::Protocol(_))
     ));
 
     let key = VerificationKey::from_public_key(PUBLIC_KEY_ID, &file.public_keys().unwrap()[0]).unwrap();
@@ -316,7 +312,7 @@ async fn new_certificates_are_fetched_and_forged_ones_are_not() {
     for _ in 0..5 {
         simulator
             .ledger()
-            .plan("trade-1", gateway_sim::Call::Query(2), Mishap::UnknownKey);
+            .plan("trade-1", gateway_sim::Call::Query(2), InjectedFault::UnknownKey);
         let _ = client.query("trade-1").await;
     }
     assert_eq!(
@@ -330,5 +326,5 @@ async fn new_certificates_are_fetched_and_forged_ones_are_not() {
     settings.v3.as_mut().unwrap().api_v3_key = Some("f".repeat(32).into());
     let environment = Environment::system(std::time::Duration::from_secs(2)).unwrap();
     let other = WeChatPay::new(settings, environment).unwrap();
-    assert!(matches!(other.query("trade-1").await, Err(GatewayFault::Protocol(_))));
+    assert!(matches!(other.query("trade-1").await, Err(GatewayError::Protocol(_))));
 }

@@ -130,7 +130,7 @@ async fn close_one_by_one(shop: &Shop, steps: &str) -> Vec<OrderId> {
         let order = id(&number.to_string());
         let result = try_close(&connector, std::slice::from_ref(&order)).await;
         if let Err(error) = &result {
-            assert_eq!(error.kind, ErrorKind::Refused, "{steps}{error:?}");
+            assert_eq!(error.kind, ErrorKind::Rejected, "{steps}{error:?}");
         }
 
         // A batch retries the orders that fail before its first success, so they are left out.
@@ -173,7 +173,7 @@ async fn closing_together_equals_closing_one_after_another() {
         if update_count < ids.len() as u64 {
             batched += 1;
         }
-        if outcomes.iter().any(|outcome| matches!(outcome, Outcome::Refused(_))) {
+        if outcomes.iter().any(|outcome| matches!(outcome, Outcome::Rejected(_))) {
             with_rejections += 1;
         }
     }

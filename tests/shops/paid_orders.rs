@@ -101,7 +101,7 @@ async fn the_check_verifies_payments_only_once_it_has_found_some() {
     setup.assert_check(0, "at wechat: no paid order was looked up").await;
 
     setup.add_paid_orders(GATEWAY_CUSTOMER).await;
-    setup.simulator.ledger().return_whole("order-1-0");
+    setup.simulator.ledger().refund_manually("order-1-0");
     setup
         .assert_check(0, "wechat has the payments of 4 of 4 paid orders")
         .await;
@@ -220,7 +220,7 @@ async fn invalid_and_unpaid_trades_of_paid_orders_block_a_watch_but_refunded_one
         let refunded = format!("order-4-{index}");
         setup.simulator.ledger().open(&refunded, 1990, "CNY");
         setup.simulator.ledger().pay(&refunded);
-        setup.simulator.ledger().return_whole(&refunded);
+        setup.simulator.ledger().refund_manually(&refunded);
     }
 
     assert_output(setup.command(&["watch", "start"]), 0, "only watches").await;

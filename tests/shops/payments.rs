@@ -133,7 +133,7 @@ fn store_with_service(world: &World, shop: &Shop, service: &tests::ShopService) 
     let service_client = Arc::new(remote::ShopService::new(&settings, environment).unwrap());
 
     let client = world.client(4, Purpose::Settle);
-    let tables = TableBackend::new(shop.connector(), client.clone()).recording_payments_by(Some(service_client));
+    let tables = TableBackend::new(shop.connector(), client.clone()).with_payment_service(Some(service_client));
     RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client))
 }
 

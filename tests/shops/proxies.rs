@@ -85,10 +85,10 @@ async fn an_error_after_a_commit_is_uncertain_unless_it_means_a_rollback() {
     mall::add_due_orders(&shop, 5).await;
 
     let cases = [
-        (ER_CONNECTION_KILLED, Some(Err(NoVerdict::Unanswered))),
-        (CR_SERVER_LOST, Some(Err(NoVerdict::Unanswered))),
-        (ER_ERROR_DURING_COMMIT, Some(Err(NoVerdict::Unanswered))),
-        (ER_QUERY_INTERRUPTED, Some(Err(NoVerdict::Unanswered))),
+        (ER_CONNECTION_KILLED, Some(Err(NoVerdict::NoResponse))),
+        (CR_SERVER_LOST, Some(Err(NoVerdict::NoResponse))),
+        (ER_ERROR_DURING_COMMIT, Some(Err(NoVerdict::NoResponse))),
+        (ER_QUERY_INTERRUPTED, Some(Err(NoVerdict::NoResponse))),
         // This error implies a rollback, so the whole call fails and there is no outcome per order.
         (ER_OPTION_PREVENTS_STATEMENT, None),
     ];

@@ -15,7 +15,7 @@ async fn check_and_close(shop: &Shop, url: &str) {
     let connector = shop.connector_at(url);
     let report = connector.check(&[], &[]).await.unwrap();
 
-    assert!(!report.has_faults(), "{:?}", report.findings);
+    assert!(!report.has_errors(), "{:?}", report.findings);
     assert_eq!(close(&connector, &due_orders()).await, vec![Outcome::Done(None); 3]);
 }
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_sim::{
-    ALIPAY_APP_ID, API_V2_KEY, API_V3_KEY, APPID, Call, Keys, MCHID, MERCHANT_SERIAL, MINI_PROGRAM_APPID, Mishap,
-    SERVICE_KEY, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_WEBHOOK_SECRET, Signer, Simulator,
+    ALIPAY_APP_ID, API_V2_KEY, API_V3_KEY, APPID, Call, InjectedFault, Keys, MCHID, MERCHANT_SERIAL,
+    MINI_PROGRAM_APPID, SERVICE_KEY, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_WEBHOOK_SECRET, Signer, Simulator,
 };
 use order::{CloseRules, OrderId};
 use payment::{
@@ -272,13 +272,13 @@ pub fn fast_gateway_command(world: &World, simulator: &Simulator, only: &str) ->
 
 impl World {
     /// Calls [`Self::order_at`] for WeChat Pay.
-    pub async fn order_at_gateway(&self, simulator: &Simulator, plan: &[(Call, Mishap)]) -> Order {
+    pub async fn order_at_gateway(&self, simulator: &Simulator, plan: &[(Call, InjectedFault)]) -> Order {
         self.order_at("wechat", simulator, plan).await
     }
 
     /// Creates an overdue order for one `tea`, with an open trade at this gateway. `plan` lists the faults to inject
     /// into calls about the trade.
-    pub async fn order_at(&self, gateway: &str, simulator: &Simulator, plan: &[(Call, Mishap)]) -> Order {
+    pub async fn order_at(&self, gateway: &str, simulator: &Simulator, plan: &[(Call, InjectedFault)]) -> Order {
         let order = self.order_without_trade(gateway).await;
 
         simulator.ledger().open(order.id.as_str(), 1999, "CNY");

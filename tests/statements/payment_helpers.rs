@@ -60,7 +60,7 @@ async fn record_twice(world: &World, payment: &Payment, shop_view: Option<ShopVi
             None => table.store().pay(std::slice::from_ref(payment), &actor, None).await,
         };
 
-        assert!(!matches!(reply, Err(StoreError::Refused(_))), "{reply:?}");
+        assert!(!matches!(reply, Err(StoreError::Rejected(_))), "{reply:?}");
         reply.is_ok_and(|reply| matches!(reply.items[&payment.id], ItemReply::Done(_)))
     };
 

@@ -87,7 +87,7 @@ async fn refund_that_needs_an_operator_can_only_succeed_and_success_is_final() {
         problem: None,
         wait: HOUR,
     };
-    let needs_operator = RefundProgress::NeedsPerson("gone".to_owned());
+    let needs_operator = RefundProgress::NeedsOperator("gone".to_owned());
     let succeeded = RefundProgress::Succeeded(None);
     let try_record = async |progress: &RefundProgress| refunds.record("refund", progress).await.unwrap();
 

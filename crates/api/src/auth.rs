@@ -44,7 +44,7 @@ pub(crate) async fn admit(
         .copied()
         .unwrap_or(Ipv4Addr::UNSPECIFIED.into());
     let client = client_address(peer, request.headers());
-    let detail = match limiter.check(client, presented, |presented| token.is(presented)) {
+    let detail = match limiter.check(client, presented, |presented| token.matches(presented)) {
         TokenCheck::Valid => return next.run(request).await,
         TokenCheck::Invalid => TOKEN_REQUIRED,
         TokenCheck::TooManyGuesses => "too many wrong tokens came from this address; retry in a minute",

@@ -47,8 +47,7 @@ impl Readiness {
     /// Creates the check for a process that needs this database, and this broker, if any. `checks` report further
     /// problems.
     #[must_use]
-    // RENAME: new
-    pub fn of(database: Client, broker: Option<BrokerProbe>, checks: Vec<ReadinessCheck>) -> Self {
+    pub fn new(database: Client, broker: Option<BrokerProbe>, checks: Vec<ReadinessCheck>) -> Self {
         Self {
             database,
             server: None,
@@ -136,7 +135,7 @@ mod tests {
     #[tokio::test]
     async fn readiness_is_cached_until_it_expires() {
         let database = Client::new(&failing_database::start().await, &POOL).unwrap();
-        let readiness = Readiness::of(database, None, Vec::new());
+        let readiness = Readiness::new(database, None, Vec::new());
         // A time in the future stays recent however slow the machine is.
         let recent = Instant::now() + Duration::from_hours(1);
         let old = Instant::now() - RESULT_VALID_FOR;

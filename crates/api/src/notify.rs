@@ -32,7 +32,7 @@ pub(crate) async fn notify(
 ) -> Result<Response, Problem> {
     service.check_is_closing()?;
 
-    match service.notifications.take(&gateway, &headers, &body).await {
+    match service.notifications.handle(&gateway, &headers, &body).await {
         Ok(NotificationOutcome::Credited(id, PaymentOutcome::Unchanged)) => {
             // The notification is valid, but the order did not change, perhaps because a trigger of the shop prevented
             // the update. The error status makes the gateway send the notification again.
@@ -70,7 +70,7 @@ fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> 
         NotificationError::UnknownGateway(_) => {
             Problem::new(ProblemKind::UnknownGateway, error.to_string()).with_status_404()
         }
-        NotificationError::Refused(fault) => {
+        NotificationError::Rejected(fault) => {
             // This route is public, so its warnings are rate-limited.
             if let Some(more) = service.warnings.lets_through(gateway) {
                 tracing::warn!(gateway, %fault, more, "a notification was rejected");

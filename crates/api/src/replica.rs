@@ -22,8 +22,7 @@ const PAUSE: Duration = Duration::from_secs(5);
 impl Replica {
     /// Creates a replica from a pool of connections to it.
     #[must_use]
-    // RENAME: new
-    pub fn of(pool: SqlxPool) -> Self {
+    pub fn new(pool: SqlxPool) -> Self {
         Self {
             pool,
             paused_until: Mutex::new(None),
@@ -77,7 +76,7 @@ mod tests {
 
     #[tokio::test]
     async fn failed_replica_is_retried_only_after_its_pause() {
-        let replica = Replica::of(SqlxPool::new(&failing_database::start().await, &POOL).unwrap());
+        let replica = Replica::new(SqlxPool::new(&failing_database::start().await, &POOL).unwrap());
         for (end, is_tried) in [
             (Instant::now() + Duration::from_hours(1), false),
             (Instant::now(), true),

@@ -17,7 +17,7 @@ pub async fn delete_old_responses(pool: SqlxPool, shutdown: CancellationToken) {
         }
 
         shutdown
-            .run_until_cancelled(tokio::time::sleep(retry::varied(INTERVAL)))
+            .run_until_cancelled(tokio::time::sleep(retry::jittered(INTERVAL)))
             .await;
     }
 }

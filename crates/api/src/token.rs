@@ -56,15 +56,13 @@ impl Token {
     /// Adds the file that contains the token. The file is read again when a client presents another token, because the
     /// token may have been changed.
     #[must_use]
-    // RENAME: with_file
-    pub fn kept_in(self, file: Option<PathBuf>) -> Self {
+    pub fn with_file(self, file: Option<PathBuf>) -> Self {
         Self { file, ..self }
     }
 
     /// Returns true if the client presented this token. Hashes are compared in constant time, so that the duration
     /// reveals nothing.
-    // RENAME: matches
-    pub(crate) fn is(&self, presented: &[u8]) -> bool {
+    pub(crate) fn matches(&self, presented: &[u8]) -> bool {
         let presented = Sha256::digest(presented);
         let is_presented = |hash: &Hash| hash.ct_eq(&presented).into();
 
@@ -104,10 +102,10 @@ mod tests {
     fn only_the_exact_token_is_accepted() {
         let token = Token::new(&"correct-horse-battery".into()).ok().unwrap();
 
-        assert!(token.is(b"correct-horse-battery"));
-        assert!(!token.is(b"correct-horse-batterz"));
-        assert!(!token.is(b""));
-        assert!(!token.is(b"correct-horse-battery "));
+        assert!(token.matches(b"correct-horse-battery"));
+        assert!(!token.matches(b"correct-horse-batterz"));
+        assert!(!token.matches(b""));
+        assert!(!token.matches(b"correct-horse-battery "));
     }
 
     #[test]
@@ -137,8 +135,8 @@ mod tests {
             file: Some(file.clone()),
         };
 
-        let accepts_new = token.is(b"the-token-of-today");
-        let accepts_old = token.is(b"the-token-of-yesterday");
+        let accepts_new = token.matches(b"the-token-of-today");
+        let accepts_old = token.matches(b"the-token-of-yesterday");
         std::fs::remove_file(file).unwrap();
 
         assert!(accepts_new);

@@ -21,7 +21,7 @@ pub mod topology;
 pub use check::declare::declare;
 pub use check::depths::{due_consumers, queue_depths};
 pub use check::doctor::diagnose;
-pub use check::event_queues::{EventQueueProblem, RefusedEvents, diagnose_events, event_queue_problems};
+pub use check::event_queues::{EventQueueProblem, RejectedEvents, diagnose_events, event_queue_problems};
 pub use check::event_routes::EventRoutes;
 pub use check::management::{Management, ManagementError};
 pub use check::management_state::QueueState;

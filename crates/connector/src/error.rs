@@ -24,6 +24,5 @@ pub enum ErrorKind {
     /// Another transaction has locked a row, or the statement takes too long. Fewer orders may succeed.
     Slow,
     /// The server rejects a statement, probably because of the values of one order.
-    // RENAME: Rejected
-    Refused,
+    Rejected,
 }

@@ -21,29 +21,24 @@ pub enum Outcome {
     /// A payment came too late: the order has already been closed or cancelled.
     Late,
     /// A payment came too late: another one has already paid the order.
-    // RENAME: AlreadyPaid
-    Twice,
+    AlreadyPaid,
     /// State of the order in the shop's tables after a payment was reported.
     Observed(ShopView),
     /// Nothing was done, because a row is locked. The string has the details.
     Locked(String),
     /// The shop rejects the close or payment permanently, for the given reason.
-    // RENAME: Rejected
-    Refused(String),
+    Rejected(String),
     /// The order does not exist.
     Unknown,
     /// Nothing was done, for the given reason. A later request may succeed.
-    // RENAME: RetryLater
-    Later(String),
+    RetryLater(String),
 }
 
 /// Reason why there is no result for an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NoVerdict {
     /// The shop has described the order in an invalid way.
-    // RENAME: Malformed
-    Garbled(String),
+    Malformed(String),
     /// The call with this order failed while others succeeded. It may or may not have taken effect.
-    // RENAME: NoResponse
-    Unanswered,
+    NoResponse,
 }

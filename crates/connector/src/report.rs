@@ -38,8 +38,7 @@ pub struct Report {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Severity {
     /// Orders cannot be closed correctly until the file or the database is corrected.
-    // RENAME: Error
-    Fault,
+    Error,
     /// The finding is only informational.
     Note,
 }
@@ -80,25 +79,23 @@ impl Report {
     }
 
     /// Returns the findings that make the file unusable.
-    // RENAME: errors
-    pub fn faults(&self) -> impl Iterator<Item = &Finding> {
+    pub fn errors(&self) -> impl Iterator<Item = &Finding> {
         self.findings
             .iter()
-            .filter(|(severity, _)| *severity == Severity::Fault)
+            .filter(|(severity, _)| *severity == Severity::Error)
             .map(|(_, finding)| finding)
     }
 
     /// Returns true if the file cannot be used as it is.
     #[must_use]
-    // RENAME: has_errors
-    pub fn has_faults(&self) -> bool {
-        self.faults().next().is_some()
+    pub fn has_errors(&self) -> bool {
+        self.errors().next().is_some()
     }
 
     /// Returns the conclusions, without the notes.
     #[must_use]
     pub fn evidence(&self) -> Evidence {
-        let failed = self.faults().cloned().collect();
+        let failed = self.errors().cloned().collect();
 
         Evidence {
             verified: self.verified.clone(),
@@ -109,7 +106,7 @@ impl Report {
 
     /// Adds an error on this line. Duplicates are ignored.
     pub fn error(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
-        self.add(Severity::Fault, line, problem, advice.into());
+        self.add(Severity::Error, line, problem, advice.into());
     }
 
     /// Adds a remark that does not fail the check.

@@ -187,7 +187,10 @@ async fn reject(console: &Console, page_request: &PageRequest, request: Request,
                 "too many rejected actions of this operator; some are not recorded"
             );
         }
-    } else if let Err(error) = OperatorActions::new(console.client()).refused(&record, reason).await {
+    } else if let Err(error) = OperatorActions::new(console.client())
+        .record_denied(&record, reason)
+        .await
+    {
         tracing::warn!(%error, "cannot record a rejected action");
     }
 

@@ -9,8 +9,8 @@ use tokio_postgres::{Error, Row, SimpleQueryMessage, Statement};
 
 use crate::DatabaseError;
 use crate::hidden_rows::HiddenRows;
-use crate::pool::{PoolSettings, PoolState, TokioPool, answer_timeout};
-use crate::row_security::{self, is_refused_by_row_security};
+use crate::pool::{PoolSettings, PoolState, TokioPool, response_timeout};
+use crate::row_security::{self, is_rejected_by_row_security};
 use crate::sqlstate::means_busy;
 use crate::url::DatabaseUrl;
 
@@ -35,8 +35,7 @@ pub enum CallError {
     Unreachable(#[from] DatabaseError),
     /// The server did not respond in time. The call may or may not have taken effect.
     #[error("no answer within {0} ms")]
-    // RENAME: Timeout
-    Silent(u128),
+    Timeout(u128),
     /// The driver or the server returned an error.
     #[error("{}", trace::causes(.0))]
     Driver(#[from] Error),
@@ -48,15 +47,14 @@ impl Client {
         Ok(Self {
             pool: TokioPool::new(url, settings)?,
             statement_timeout: settings.statement_timeout,
-            response_timeout: answer_timeout(settings.statement_timeout),
+            response_timeout: response_timeout(settings.statement_timeout),
             caches_plans: true,
         })
     }
 
     /// Sets the time after which an unresponsive connection is considered dead.
     #[must_use]
-    // RENAME: with_response_timeout
-    pub fn answering_within(self, response_timeout: Duration) -> Self {
+    pub fn with_response_timeout(self, response_timeout: Duration) -> Self {
         Self {
             response_timeout,
             ..self
@@ -81,8 +79,7 @@ impl Client {
 
     /// Returns the maximum duration of a call.
     #[must_use]
-    // RENAME: response_timeout
-    pub fn answer_timeout(&self) -> Duration {
+    pub fn response_timeout(&self) -> Duration {
         self.response_timeout
     }
 
@@ -90,7 +87,7 @@ impl Client {
     /// check passes.
     ///
     /// # Errors
-    /// [`DatabaseError::Unreachable`] and [`DatabaseError::Refused`] if no connection can be made.
+    /// [`DatabaseError::Unreachable`] and [`DatabaseError::Rejected`] if no connection can be made.
     /// [`DatabaseError::HiddenRows`] if row security hides rows from the user.
     pub async fn probe(&self) -> Result<(), DatabaseError> {
         let mut connection = self.pool.get().await?;
@@ -127,7 +124,7 @@ impl Client {
 
     /// Runs a statement and returns its rows.
     pub async fn query(&self, statement: &str, arguments: Arguments<'_>) -> Result<Vec<Row>, CallError> {
-        self.within(async |client| client.query(&self.prepare(client, statement).await?, arguments).await)
+        self.with_connection(async |client| client.query(&self.prepare(client, statement).await?, arguments).await)
             .await
     }
 
@@ -139,7 +136,7 @@ impl Client {
 
     /// As [`Client::query`], for a statement that returns exactly one row.
     pub async fn query_one(&self, statement: &str, arguments: Arguments<'_>) -> Result<Row, CallError> {
-        self.within(async |client| {
+        self.with_connection(async |client| {
             let prepared = self.prepare(client, statement).await?;
             client.query_one(&prepared, arguments).await
         })
@@ -157,7 +154,7 @@ impl Client {
 
     /// Runs a statement and returns the number of rows that it has changed.
     pub async fn execute(&self, statement: &str, arguments: Arguments<'_>) -> Result<u64, CallError> {
-        self.within(async |client| client.execute(&self.prepare(client, statement).await?, arguments).await)
+        self.with_connection(async |client| client.execute(&self.prepare(client, statement).await?, arguments).await)
             .await
     }
 
@@ -172,7 +169,7 @@ impl Client {
             transaction.commit().await.map(|()| result)
         };
 
-        self.within(run_and_commit).await
+        self.with_connection(run_and_commit).await
     }
 
     /// As [`Client::transaction`], for rare work that may read all orders. Its time limit is ten minutes.
@@ -186,7 +183,7 @@ impl Client {
         };
 
         self.clone()
-            .answering_within(Duration::from_mins(10))
+            .with_response_timeout(Duration::from_mins(10))
             .transaction(unlimited)
             .await
     }
@@ -194,8 +191,7 @@ impl Client {
     /// Runs some work on one connection, within the time limit for a call. All queries above go through this function.
     /// After a timeout or an error that the connection may have caused, the connection is discarded, because a new one
     /// may reach a working server.
-    // RENAME: with_connection
-    pub async fn within<T>(
+    pub async fn with_connection<T>(
         &self,
         work: impl AsyncFnOnce(&mut ClientWrapper) -> Result<T, Error>,
     ) -> Result<T, CallError> {
@@ -204,14 +200,14 @@ impl Client {
             Ok(Ok(value)) => return Ok(value),
             Ok(Err(error)) if !is_connection_error(&error) => return Err(error.into()),
             Ok(Err(error)) => CallError::Driver(error),
-            Err(_) => CallError::Silent(self.response_timeout.as_millis()),
+            Err(_) => CallError::Timeout(self.response_timeout.as_millis()),
         };
 
         drop(deadpool::managed::Object::take(client));
 
         // Row security was turned on after this connection was set up. A test connection either fails with an error
         // that names the tables with hidden rows, or shows that new connections can work with the policies.
-        if matches!(&error, CallError::Driver(error) if is_refused_by_row_security(error)) {
+        if matches!(&error, CallError::Driver(error) if is_rejected_by_row_security(error)) {
             self.pool.reconnect().await?;
         }
 
@@ -256,7 +252,7 @@ fn is_connection_error(error: &Error) -> bool {
         None => !is_conversion_error(error),
         // A statement timeout has a code that `means_busy` includes, but leaves the connection intact.
         Some(&SqlState::QUERY_CANCELED) => false,
-        Some(code) => means_busy(code.code()) || is_refused_by_row_security(error),
+        Some(code) => means_busy(code.code()) || is_rejected_by_row_security(error),
     }
 }
 

@@ -236,7 +236,7 @@ impl Connector {
         let address = self.address.clone();
         let reason = reasons.join("; ");
         if failures.iter().all(|failure| failure.is_permanent) {
-            DatabaseError::Refused { address, reason }
+            DatabaseError::Rejected { address, reason }
         } else {
             DatabaseError::Unreachable { address, reason }
         }

@@ -26,8 +26,7 @@ pub enum DatabaseError {
     },
     /// All servers reject the login or lack the database, or their certificates are not trusted.
     #[error("cannot use the database at {address}: {reason}")]
-    // RENAME: Rejected
-    Refused {
+    Rejected {
         /// Hosts and ports.
         address: String,
         /// Description of the problem.

@@ -81,8 +81,7 @@ const RESPONSE_GRACE: Duration = Duration::from_secs(5);
 
 /// Returns the time after which an unresponsive connection is considered dead, given its statement timeout.
 #[must_use]
-// RENAME: response_timeout
-pub fn answer_timeout(statement_timeout: Duration) -> Duration {
+pub fn response_timeout(statement_timeout: Duration) -> Duration {
     statement_timeout + RESPONSE_GRACE
 }
 

@@ -89,7 +89,6 @@ pub(crate) async fn hidden_from_all_users(connection: &mut impl TextQuery) -> Re
 /// Returns true if PostgreSQL has rejected a statement that row security would affect. The error's message may be
 /// translated, so the error is recognised by the function of PostgreSQL's source code that has raised it.
 #[must_use]
-// RENAME: is_rejected_by_row_security
-pub fn is_refused_by_row_security(error: &tokio_postgres::Error) -> bool {
+pub fn is_rejected_by_row_security(error: &tokio_postgres::Error) -> bool {
     error.as_db_error().and_then(tokio_postgres::error::DbError::routine) == Some("check_enable_rls")
 }

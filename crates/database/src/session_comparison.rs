@@ -18,16 +18,14 @@ pub struct SessionProperties {
     /// True if the session rejects writes.
     pub read_only: bool,
     /// True if the requested settings are in effect. A pooler between the program and the server may drop them.
-    // RENAME: has_requested_settings
-    pub is_as_set: bool,
+    pub has_requested_settings: bool,
 }
 
 /// Property that differs between the drivers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Difference {
     /// Name of the property.
-    // RENAME: property
-    pub what: &'static str,
+    pub property: &'static str,
     /// Value with sqlx, which relay and order service use.
     pub sqlx: String,
     /// Value with tokio-postgres, which worker and sweep use.
@@ -105,7 +103,7 @@ fn properties(columns: &Columns) -> SessionProperties {
         facts: NAMES.into_iter().zip(columns.iter().cloned()).collect(),
         in_recovery: in_recovery == "true",
         read_only: read_only == "on",
-        is_as_set: plan_cache_mode == "force_generic_plan",
+        has_requested_settings: plan_cache_mode == "force_generic_plan",
     }
 }
 
@@ -116,7 +114,7 @@ pub fn differences(sqlx: &SessionProperties, tokio: &SessionProperties) -> Vec<D
     for ((name, sqlx_value), (_, tokio_value)) in sqlx.facts.iter().zip(&tokio.facts) {
         if sqlx_value != tokio_value {
             differences.push(Difference {
-                what: name,
+                property: name,
                 sqlx: sqlx_value.clone(),
                 tokio: tokio_value.clone(),
             });
@@ -151,7 +149,7 @@ mod tests {
         assert_eq!(
             found,
             [Difference {
-                what: "database",
+                property: "database",
                 sqlx: "shop".to_owned(),
                 tokio: "stock".to_owned()
             }]

@@ -175,8 +175,7 @@ impl DatabaseUrl {
     /// Notes the file from which the URL was read. `Connector` reads that file again if it cannot connect, because the
     /// password may have changed.
     #[must_use]
-    // RENAME: with_source_file
-    pub fn kept_in(self, file: Option<PathBuf>) -> Self {
+    pub fn with_source_file(self, file: Option<PathBuf>) -> Self {
         Self { file, ..self }
     }
 
@@ -186,7 +185,7 @@ impl DatabaseUrl {
             Some(file) => text::bare(&text::read_again(file)?).into(),
             None => self.text.clone(),
         };
-        Some(Self::parse(&text).ok()?.kept_in(self.file.clone()))
+        Some(Self::parse(&text).ok()?.with_source_file(self.file.clone()))
     }
 
     /// Returns hosts and ports, for messages.

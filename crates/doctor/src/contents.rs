@@ -86,7 +86,7 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
 /// Returns a finding if rows wait in the outbox for too long. Events that a queue rejected do not count, because the
 /// findings about the broker report them.
 async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Finding>, DoctorError> {
-    let (_, backlog) = relay::refused_events(connection).await?;
+    let (_, backlog) = relay::rejected_events(connection).await?;
     let age = Duration::try_from_secs_f64(backlog.oldest_age_s).unwrap_or_default();
     if age <= OUTBOX_AGE_MAX {
         return Ok(None);

@@ -1,6 +1,6 @@
 //! Runs the checks of `overdue doctor` in order, and collects their results.
 
-use broker::{Broker, Management, RefusedEvents, Topology};
+use broker::{Broker, Management, RejectedEvents, Topology};
 use futures_util::FutureExt as _;
 use support::finding::{Diagnosis, Finding};
 
@@ -139,9 +139,9 @@ impl<'a> Examination<'a> {
     }
 
     /// Counts the events that a queue has rejected, by type.
-    async fn rejected_events(&self) -> Result<RefusedEvents, DoctorError> {
+    async fn rejected_events(&self) -> Result<RejectedEvents, DoctorError> {
         let mut connection = self.deployment.connect_sqlx().await?;
-        let (rejected, _) = relay::refused_events(&mut connection).await?;
+        let (rejected, _) = relay::rejected_events(&mut connection).await?;
         Ok(rejected)
     }
 

@@ -191,7 +191,7 @@ mod tests {
 
     #[test]
     fn unmarked_vhost_is_free() {
-        assert_eq!(resolve([VhostOwner::Nobody; 3]), Ownership::Free);
+        assert_eq!(resolve([VhostOwner::Unclaimed; 3]), Ownership::Free);
     }
 
     #[test]

@@ -55,7 +55,7 @@ async fn examine_sessions(deployment: &Deployment<'_>, findings: &mut Vec<Findin
             findings.push(Finding::new("row security", hidden.problem(), hidden.advice()));
             return Ok(false);
         }
-        Err(error @ (DatabaseError::Unreachable { .. } | DatabaseError::Refused { .. })) => {
+        Err(error @ (DatabaseError::Unreachable { .. } | DatabaseError::Rejected { .. })) => {
             let advice = "check that the server runs, that the URL and its certificates are correct, and that the \
                           user may log in";
             findings.push(Finding::new("database", error.to_string(), advice));
@@ -121,7 +121,11 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
     let mut findings = Vec::new();
 
     for difference in database::differences(by_sqlx, by_tokio) {
-        let database::Difference { what, sqlx, tokio } = difference;
+        let database::Difference {
+            property: what,
+            sqlx,
+            tokio,
+        } = difference;
         let problem = format!("{what} is {sqlx} for the relay and the order service, but {tokio} for worker and sweep");
         let advice = "configure the load balancer or pooler in between to send all connections to the same server";
         findings.push(Finding::new("database sessions", problem, advice));
@@ -137,7 +141,7 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
         findings.push(Finding::new("database", problem, advice));
     }
 
-    if !by_tokio.is_as_set {
+    if !by_tokio.has_requested_settings {
         let problem = "lack the settings that Overdue has requested, because a pooler in between drops them";
         let advice = "use a pooler in session mode, or none";
         findings.push(Finding::new("database sessions", problem, advice));
@@ -155,7 +159,7 @@ mod tests {
             facts: vec![("database", database.to_owned())],
             in_recovery: false,
             read_only: false,
-            is_as_set: true,
+            has_requested_settings: true,
         }
     }
 

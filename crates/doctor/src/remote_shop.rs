@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use connector::{Connector, ErrorKind};
 use order::LatePayments;
-use remote::{CallFault, Feature, ShopService};
+use remote::{Feature, ServiceError, ShopService};
 use support::finding::Finding;
 
 /// Maximum difference between the clocks of this machine and of the shop's service. The service's clock matters because
@@ -40,11 +40,11 @@ pub(crate) async fn examine_service(
 ) -> Vec<Finding> {
     let object = format!("the shop's service at {}", service.host());
     let started = Instant::now();
-    let described = match service.described().await {
+    let described = match service.description().await {
         Ok(described) => described,
         Err(error) => {
             let advice = match error {
-                CallFault::Misconfigured(_) => {
+                ServiceError::Misconfigured(_) => {
                     "compare OVERDUE_SHOP_SECRET, OVERDUE_SHOP_KEY_ID and OVERDUE_SHOP_URL with the service's \
                      settings, and the clocks; `overdue shop verify` checks the details"
                 }

@@ -18,7 +18,7 @@ use crate::keys::{is_signed_by, sign};
 use crate::ledger::NewTrade;
 use crate::message::{Format, Recipient, Reply, SimRequest, Subject};
 use crate::shared::Shared;
-use crate::{ALIPAY_APP_ID, Call, Mishap, State, TradeEntry};
+use crate::{ALIPAY_APP_ID, Call, InjectedFault, State, TradeEntry};
 
 // Values of `code`, which is the category of a result.
 const SUCCESS: &str = "10000";
@@ -65,7 +65,7 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply
         "alipay.open.app.alipaycert.download" => {
             // Alipay does not sign this response. Clients must verify the certificate against their roots.
             let node = download_certificate(state, &text("alipay_cert_sn"));
-            return Some(reply(state, &form, &node, &[Mishap::Unsigned]));
+            return Some(reply(state, &form, &node, &[InjectedFault::Unsigned]));
         }
         _ => {
             return Some(reply(
@@ -81,13 +81,15 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply
     faults.extend(state.settings.lock().outage.clone());
     for fault in &faults {
         match fault {
-            Mishap::PayBefore => {
+            InjectedFault::PayBefore => {
                 state.ledger.pay(&trade_no);
             }
-            Mishap::LoseRequest => return None,
-            Mishap::Error(_, code) => return Some(reply(state, &form, &error_node(BUSINESS_FAILED, code), &faults)),
-            Mishap::Html(status) => return Some(Reply::new(*status, b"<html>Bad Gateway</html>".to_vec())),
-            Mishap::Empty(status) => return Some(Reply::new(*status, Vec::new())),
+            InjectedFault::LoseRequest => return None,
+            InjectedFault::Error(_, code) => {
+                return Some(reply(state, &form, &error_node(BUSINESS_FAILED, code), &faults));
+            }
+            InjectedFault::Html(status) => return Some(Reply::new(*status, b"<html>Bad Gateway</html>".to_vec())),
+            InjectedFault::Empty(status) => return Some(Reply::new(*status, Vec::new())),
             _ => {}
         }
     }
@@ -105,10 +107,10 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply
         _ => query_refund(state, &trade_no, &text("out_request_no")),
     };
 
-    if faults.contains(&Mishap::PayAfter) {
+    if faults.contains(&InjectedFault::PayAfter) {
         state.ledger.pay(&trade_no);
     }
-    if faults.contains(&Mishap::LoseAnswer) {
+    if faults.contains(&InjectedFault::LoseResponse) {
         return None;
     }
 
@@ -154,15 +156,15 @@ fn download_certificate(state: &Shared, sn: &str) -> Value {
     json!({ "code": SUCCESS, "msg": "Success", "alipay_cert_content": BASE64.encode(&identity.chain_pem) })
 }
 
-fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Value {
+fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Value {
     let trade = state
         .ledger
         .trade(trade_no)
-        .filter(|_| !faults.contains(&Mishap::NotExist));
+        .filter(|_| !faults.contains(&InjectedFault::NotExist));
     let Some(mut trade) = trade else {
         return error_node(BUSINESS_FAILED, "ACQ.TRADE_NOT_EXIST");
     };
-    if faults.contains(&Mishap::StaleRead) {
+    if faults.contains(&InjectedFault::StaleRead) {
         trade = TradeEntry {
             state: State::NotPaid,
             transaction_id: None,
@@ -185,9 +187,9 @@ fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Value {
 
     for fault in faults {
         match fault {
-            Mishap::State(name) => node["trade_status"] = json!(name),
-            Mishap::WrongAmount => node["total_amount"] = json!(format_yuan(trade.amount_minor - 1)),
-            Mishap::OtherTrade => node["out_trade_no"] = json!("another_trade"),
+            InjectedFault::State(name) => node["trade_status"] = json!(name),
+            InjectedFault::WrongAmount => node["total_amount"] = json!(format_yuan(trade.amount_minor - 1)),
+            InjectedFault::OtherTrade => node["out_trade_no"] = json!("another_trade"),
             _ => {}
         }
     }
@@ -195,9 +197,9 @@ fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Value {
     node
 }
 
-fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Value {
+fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Value {
     let success = json!({ "code": SUCCESS, "msg": "Success", "out_trade_no": trade_no });
-    if faults.contains(&Mishap::PretendToClose) {
+    if faults.contains(&InjectedFault::PretendToClose) {
         return success;
     }
 
@@ -211,8 +213,8 @@ fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Value {
 
 /// Refunds a trade. As at Alipay, `fund_change` is `Y` only for the first request with a refund number, and `N` for
 /// repeated ones.
-fn refund(state: &Shared, trade_no: &str, refund_no: &str, amount: &Value, faults: &[Mishap]) -> Value {
-    if faults.contains(&Mishap::NotEnough) {
+fn refund(state: &Shared, trade_no: &str, refund_no: &str, amount: &Value, faults: &[InjectedFault]) -> Value {
+    if faults.contains(&InjectedFault::NotEnough) {
         return error_node(BUSINESS_FAILED, "ACQ.SELLER_BALANCE_NOT_ENOUGH");
     }
 
@@ -250,9 +252,9 @@ fn error_node(code: &str, sub_code: &str) -> Value {
 }
 
 /// Wraps the content `node` in Alipay's envelope and signs it. Faults can make the signature wrong or leave it out.
-fn reply(state: &Shared, request: &Form, node: &Value, faults: &[Mishap]) -> Reply {
+fn reply(state: &Shared, request: &Form, node: &Value, faults: &[InjectedFault]) -> Reply {
     let certificates = &state.alipay_certificates;
-    let identity = if faults.contains(&Mishap::UnknownKey) {
+    let identity = if faults.contains(&InjectedFault::UnknownKey) {
         &certificates.untrusted
     } else {
         certificates.current(state.settings.lock().alipay_mode)
@@ -260,7 +262,7 @@ fn reply(state: &Shared, request: &Form, node: &Value, faults: &[Mishap]) -> Rep
 
     let node = node.to_string();
     let mut signed = node.clone();
-    if faults.contains(&Mishap::BadSignature) {
+    if faults.contains(&InjectedFault::BadSignature) {
         signed.push('!');
     }
 
@@ -268,7 +270,7 @@ fn reply(state: &Shared, request: &Form, node: &Value, faults: &[Mishap]) -> Rep
         r#""{}_response":{node}"#,
         parameter(request, "method").replace('.', "_")
     )];
-    if !faults.contains(&Mishap::Unsigned) {
+    if !faults.contains(&InjectedFault::Unsigned) {
         if request.contains_key("app_cert_sn") {
             members.push(format!(r#""alipay_cert_sn":"{}""#, identity.sn));
         }

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::alipay_certificates::Mode;
 use crate::message::{Notification, Reply, SimRequest, Subject};
 use crate::shared::Shared;
-use crate::{Call, Mishap, notifier};
+use crate::{Call, InjectedFault, notifier};
 
 #[derive(Deserialize)]
 struct NewTrade {
@@ -30,10 +30,9 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
             state.ledger.remove_recipient(trade_no);
             Ok(json!({ "paid": state.ledger.pay(trade_no) }))
         }
-        (Method::POST, ["trades", trade_no, "return"]) => {
-            parse_body::<i64>(request).map(|amount| json!({ "returned": state.ledger.return_part(trade_no, amount) }))
-        }
-        (Method::POST, ["trades", trade_no, "plan"]) => parse_body::<Vec<(Call, Mishap)>>(request).map(|plan| {
+        (Method::POST, ["trades", trade_no, "return"]) => parse_body::<i64>(request)
+            .map(|amount| json!({ "returned": state.ledger.refund_part_manually(trade_no, amount) })),
+        (Method::POST, ["trades", trade_no, "plan"]) => parse_body::<Vec<(Call, InjectedFault)>>(request).map(|plan| {
             for (call, fault) in plan {
                 state.ledger.plan(trade_no, call, fault);
             }
@@ -41,7 +40,7 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
         }),
 
         (Method::POST, ["trades", no, "authorize"]) => Ok(json!({ "changed": state.ledger.authorize(no) })),
-        (Method::POST, ["trades", no, "begin-debit"]) => Ok(json!({ "changed": state.ledger.begin_debit(no) })),
+        (Method::POST, ["trades", no, "begin-debit"]) => Ok(json!({ "changed": state.ledger.start_debit(no) })),
         (Method::POST, ["trades", no, "issue-voucher"]) => Ok(json!({ "changed": state.ledger.issue_voucher(no) })),
         (Method::POST, ["trades", no, "decline"]) => Ok(json!({ "changed": state.ledger.decline(no) })),
         (Method::POST, ["trades", no, "dispute"]) => Ok(json!({ "changed": state.ledger.dispute(no) })),
@@ -55,7 +54,7 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
             state.settings.lock().alipay_mode = Mode::RenewedCertificate;
             Ok(json!({}))
         }
-        (Method::POST, ["outage"]) => parse_body::<Option<Mishap>>(request).map(|outage| {
+        (Method::POST, ["outage"]) => parse_body::<Option<InjectedFault>>(request).map(|outage| {
             state.settings.lock().outage = outage;
             json!({})
         }),

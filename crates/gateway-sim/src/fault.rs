@@ -20,8 +20,7 @@ pub enum Call {
 /// simulates most of them, the others fewer.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-// RENAME: InjectedFault
-pub enum Mishap {
+pub enum InjectedFault {
     /// The customer pays just before the call is handled.
     PayBefore,
     /// The customer's card is authorized just before the call is handled. Only Stripe simulates this.
@@ -32,8 +31,7 @@ pub enum Mishap {
     LoseRequest,
     /// The connection is lost after the call was handled, before the response is sent.
     #[serde(rename = "lose_answer")]
-    // RENAME: LoseResponse
-    LoseAnswer,
+    LoseResponse,
     /// The call is not handled, and the connection is closed after this number of milliseconds.
     Hang(u64),
     /// The response is delayed by this number of milliseconds.

@@ -4,29 +4,29 @@ use std::ops::ControlFlow;
 use std::time::Duration;
 
 use crate::message::Reply;
-use crate::{Ledger, Mishap};
+use crate::{InjectedFault, Ledger};
 
 const ERROR_PAGE: &[u8] = b"<html><body>Bad Gateway</body></html>";
 
 /// Applies a fault to a call about a trade. `Break` ends the call with a reply, or with `None` by closing the
 /// connection. Faults that depend on the gateway's protocol are left to the caller.
-pub(crate) async fn before_call(ledger: &Ledger, trade_no: &str, fault: &Mishap) -> ControlFlow<Option<Reply>> {
+pub(crate) async fn before_call(ledger: &Ledger, trade_no: &str, fault: &InjectedFault) -> ControlFlow<Option<Reply>> {
     match *fault {
-        Mishap::PayBefore => {
+        InjectedFault::PayBefore => {
             ledger.pay(trade_no);
             ControlFlow::Continue(())
         }
-        Mishap::Slow(ms) => {
+        InjectedFault::Slow(ms) => {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             ControlFlow::Continue(())
         }
-        Mishap::Hang(ms) => {
+        InjectedFault::Hang(ms) => {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             ControlFlow::Break(None)
         }
-        Mishap::LoseRequest => ControlFlow::Break(None),
-        Mishap::Html(status) => ControlFlow::Break(Some(Reply::new(status, ERROR_PAGE.to_vec()))),
-        Mishap::Empty(status) => ControlFlow::Break(Some(Reply::new(status, Vec::new()))),
+        InjectedFault::LoseRequest => ControlFlow::Break(None),
+        InjectedFault::Html(status) => ControlFlow::Break(Some(Reply::new(status, ERROR_PAGE.to_vec()))),
+        InjectedFault::Empty(status) => ControlFlow::Break(Some(Reply::new(status, Vec::new()))),
         _ => ControlFlow::Continue(()),
     }
 }

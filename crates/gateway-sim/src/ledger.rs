@@ -12,7 +12,7 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use crate::message::{Notification, Recipient, Subject};
 use crate::stripe_entry::{StripeEntry, is_stripe, stripe_intent_id};
-use crate::{Call, Mishap};
+use crate::{Call, InjectedFault};
 
 /// Trades and refunds of the gateway in their true state, which its responses may hide.
 #[derive(Debug, Default)]
@@ -80,7 +80,7 @@ pub struct TradeEntry {
     /// Number of calls: queries, closes, refunds, and queries of refunds.
     pub calls: [u32; 4],
     /// Planned faults, with the calls that they affect.
-    pub plan: Vec<(Call, Mishap)>,
+    pub plan: Vec<(Call, InjectedFault)>,
     /// Details that only Stripe uses.
     pub stripe: StripeEntry,
     /// The only version of WeChat Pay's API that finds the trade. `None` means both.
@@ -232,13 +232,12 @@ impl Ledger {
     }
 
     /// Plans a fault for a call about an existing trade.
-    pub fn plan(&self, trade_no: &str, call: Call, fault: Mishap) {
+    pub fn plan(&self, trade_no: &str, call: Call, fault: InjectedFault) {
         self.change(trade_no, |trade| trade.plan.push((call, fault)));
     }
 
     /// Removes the planned faults of a trade.
-    // RENAME: clear_plan
-    pub fn forget_plan(&self, trade_no: &str) {
+    pub fn clear_plan(&self, trade_no: &str) {
         self.change(trade_no, |trade| trade.plan.clear());
     }
 
@@ -291,8 +290,7 @@ impl Ledger {
 
     /// Refunds a part of a payment, as a merchant does manually in the gateway's console. The result is false, and
     /// nothing changes, unless the trade is paid and more than this amount is left.
-    // RENAME: refund_part_manually
-    pub fn return_part(&self, trade_no: &str, amount_minor: i64) -> bool {
+    pub fn refund_part_manually(&self, trade_no: &str, amount_minor: i64) -> bool {
         let mut entries = self.entries();
         let Some(trade) = entries.trades.get_mut(trade_no) else {
             return false;
@@ -306,8 +304,7 @@ impl Ledger {
     }
 
     /// Refunds a whole payment, as a merchant does manually in the gateway's console.
-    // RENAME: refund_manually
-    pub fn return_whole(&self, trade_no: &str) {
+    pub fn refund_manually(&self, trade_no: &str) {
         if let Some(trade) = self.entries().trades.get_mut(trade_no)
             && trade.state == State::Paid
         {
@@ -346,7 +343,7 @@ impl Ledger {
 
     /// Counts a call about a trade, and returns the faults that are planned for it. `kind` is a variant of `Call`,
     /// such as `Call::Query`, whose argument is the number of the call.
-    pub(crate) fn record_call(&self, trade_no: &str, kind: fn(u32) -> Call) -> Vec<Mishap> {
+    pub(crate) fn record_call(&self, trade_no: &str, kind: fn(u32) -> Call) -> Vec<InjectedFault> {
         let mut entries = self.entries();
         let Some(trade) = entries.trades.get_mut(trade_no) else {
             return Vec::new();

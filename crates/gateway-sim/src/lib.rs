@@ -23,7 +23,7 @@ mod stripe_entry;
 mod tls;
 mod wechat;
 
-pub use fault::{Call, Mishap};
+pub use fault::{Call, InjectedFault};
 pub use hooks::HookCounts;
 pub use keys::{Keys, Signer};
 pub use ledger::{Ledger, RefundEntry, State, TradeEntry};

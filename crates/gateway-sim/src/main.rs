@@ -57,7 +57,7 @@ async fn main() -> anyhow::Result<()> {
     let settings = Settings::parse();
     let simulator = Simulator::start(settings.port, Keys::in_directory(&settings.keys)?).await?;
 
-    simulator.delay(settings.delay);
+    simulator.set_delay(settings.delay);
     simulator.send_notifications();
     if settings.wechat_public_key {
         simulator.sign_with(Signer::PublicKey);

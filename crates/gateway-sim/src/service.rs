@@ -9,7 +9,7 @@ use time::format_description::well_known::Rfc3339;
 
 use crate::message::{Reply, SimRequest};
 use crate::shared::{Shared, header_map};
-use crate::{Call, Mishap, SERVICE_KEY, State};
+use crate::{Call, InjectedFault, SERVICE_KEY, State};
 
 /// Difference in seconds between a request's timestamp and the current time at which the request is rejected.
 const SKEW_MAX_S: u64 = 300;
@@ -22,8 +22,8 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
     }
 
     match state.settings.lock().outage.clone() {
-        Some(Mishap::Error(status, code)) => return Some(signed(request, status, &json!({ "code": code }))),
-        Some(Mishap::Empty(status)) => return Some(Reply::new(status, Vec::new())),
+        Some(InjectedFault::Error(status, code)) => return Some(signed(request, status, &json!({ "code": code }))),
+        Some(InjectedFault::Empty(status)) => return Some(Reply::new(status, Vec::new())),
         // All other faults mean that there is no response.
         Some(_) => return None,
         None => {}
@@ -58,57 +58,57 @@ fn attempt(
     state: &Shared,
     request: &SimRequest,
     trade_no: &str,
-    faults: &[Mishap],
+    faults: &[InjectedFault],
     work: impl Fn() -> (u16, Value),
 ) -> Option<Reply> {
     for fault in faults {
         match fault {
-            Mishap::PayBefore => {
+            InjectedFault::PayBefore => {
                 state.ledger.pay(trade_no);
             }
-            Mishap::LoseRequest => return None,
-            Mishap::Error(status, code) => return Some(signed(request, *status, &json!({ "code": code }))),
+            InjectedFault::LoseRequest => return None,
+            InjectedFault::Error(status, code) => return Some(signed(request, *status, &json!({ "code": code }))),
             _ => {}
         }
     }
 
     let (status, body) = work();
-    if faults.contains(&Mishap::PayAfter) {
+    if faults.contains(&InjectedFault::PayAfter) {
         state.ledger.pay(trade_no);
     }
-    if faults.contains(&Mishap::LoseAnswer) {
+    if faults.contains(&InjectedFault::LoseResponse) {
         return None;
     }
 
     let mut reply = signed(request, status, &body);
-    if faults.contains(&Mishap::Unsigned) {
+    if faults.contains(&InjectedFault::Unsigned) {
         reply.headers.retain(|(name, _)| *name != "overdue-signature");
     }
-    if faults.contains(&Mishap::BadSignature) {
+    if faults.contains(&InjectedFault::BadSignature) {
         // Changing the body after it was signed makes the signature wrong.
         reply.body.push(b' ');
     }
     Some(reply)
 }
 
-fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> (u16, Value) {
-    if faults.contains(&Mishap::NotExist) {
+fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> (u16, Value) {
+    if faults.contains(&InjectedFault::NotExist) {
         return (404, json!({ "code": "trade_not_found" }));
     }
 
     let (status, mut body) = trade(state, trade_no);
-    if faults.contains(&Mishap::UserPaying) {
+    if faults.contains(&InjectedFault::UserPaying) {
         body["state"] = json!("user_paying");
     }
-    if faults.contains(&Mishap::StaleRead) {
+    if faults.contains(&InjectedFault::StaleRead) {
         body["state"] = json!("not_paid");
     }
 
     (status, body)
 }
 
-fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> (u16, Value) {
-    if faults.contains(&Mishap::PretendToClose) {
+fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> (u16, Value) {
+    if faults.contains(&InjectedFault::PretendToClose) {
         return (200, json!({ "outcome": "accepted" }));
     }
 
@@ -144,7 +144,7 @@ fn create_refund(state: &Shared, body: &Value) -> (u16, Value) {
     let amount = body["amount_minor"].as_i64().unwrap_or(0);
 
     let faults = state.ledger.record_call(trade_no, Call::Refund);
-    let ledger_key = if faults.contains(&Mishap::ForgetRefund) {
+    let ledger_key = if faults.contains(&InjectedFault::ForgetRefund) {
         uuid::Uuid::now_v7().to_string()
     } else {
         refund_no.to_owned()

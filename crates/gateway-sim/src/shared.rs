@@ -13,7 +13,7 @@ use crate::alipay_certificates::{Certificates, Mode};
 use crate::hooks::Hooks;
 use crate::ledger::Version;
 use crate::message::Reply;
-use crate::{Keys, Ledger, Mishap, Signer};
+use crate::{InjectedFault, Keys, Ledger, Signer};
 
 /// Statistics about the calls to the simulator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
@@ -60,7 +60,7 @@ pub(crate) struct Settings {
     pub(crate) alipay_mode: Mode,
     pub(crate) delay: Duration,
     /// Fault that is injected into every call.
-    pub(crate) outage: Option<Mishap>,
+    pub(crate) outage: Option<InjectedFault>,
 }
 
 impl Shared {

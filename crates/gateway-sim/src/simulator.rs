@@ -18,7 +18,7 @@ use crate::message::Notification;
 use crate::shared::{Shared, Statistics};
 use crate::wechat::v2::SignType;
 use crate::{
-    ALIPAY_APP_ID, API_V2_KEY, API_V3_KEY, APPID, HookCounts, Keys, Ledger, MCHID, MERCHANT_SERIAL, Mishap,
+    ALIPAY_APP_ID, API_V2_KEY, API_V3_KEY, APPID, HookCounts, InjectedFault, Keys, Ledger, MCHID, MERCHANT_SERIAL,
     SERVICE_KEY, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_WEBHOOK_SECRET, Signer, alipay, notifier, server, service, stripe,
     tls, wechat,
 };
@@ -233,14 +233,12 @@ impl Simulator {
     }
 
     /// Delays all further calls by this time.
-    // RENAME: set_delay
-    pub fn delay(&self, delay: Duration) {
+    pub fn set_delay(&self, delay: Duration) {
         self.shared.settings.lock().delay = delay;
     }
 
     /// Applies a fault to all further queries, closes and refunds. `None` ends that.
-    // RENAME: set_outage
-    pub fn outage(&self, fault: Option<Mishap>) {
+    pub fn set_outage(&self, fault: Option<InjectedFault>) {
         self.shared.settings.lock().outage = fault;
     }
 

@@ -6,7 +6,7 @@ pub(crate) mod v3;
 
 use crate::message::{Recipient, Subject};
 use crate::shared::Shared;
-use crate::{Mishap, RefundEntry, State, TradeEntry};
+use crate::{InjectedFault, RefundEntry, State, TradeEntry};
 
 /// Merchant's request for a refund.
 struct RefundRequest<'a> {
@@ -18,13 +18,13 @@ struct RefundRequest<'a> {
 }
 
 /// Returns a trade for a query, with these faults applied.
-fn queried_trade(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Option<TradeEntry> {
-    if faults.contains(&Mishap::NotExist) {
+fn queried_trade(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Option<TradeEntry> {
+    if faults.contains(&InjectedFault::NotExist) {
         return None;
     }
 
     let trade = state.ledger.trade(trade_no)?;
-    if faults.contains(&Mishap::StaleRead) {
+    if faults.contains(&InjectedFault::StaleRead) {
         return Some(TradeEntry {
             state: State::NotPaid,
             transaction_id: None,
@@ -36,7 +36,7 @@ fn queried_trade(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Option<Tr
 }
 
 /// Records a refund, and queues its notification unless the request is repeated. Returns `None` if it is rejected.
-fn start_refund(state: &Shared, request: &RefundRequest<'_>, faults: &[Mishap]) -> Option<RefundEntry> {
+fn start_refund(state: &Shared, request: &RefundRequest<'_>, faults: &[InjectedFault]) -> Option<RefundEntry> {
     let RefundRequest {
         refund_no,
         trade_no,
@@ -44,7 +44,7 @@ fn start_refund(state: &Shared, request: &RefundRequest<'_>, faults: &[Mishap]) 
         reason,
         ..
     } = *request;
-    let status = if faults.contains(&Mishap::Abnormal) {
+    let status = if faults.contains(&InjectedFault::Abnormal) {
         "ABNORMAL"
     } else {
         "PROCESSING"

@@ -22,4 +22,4 @@ pub use process::{is_running, user_id};
 pub use search::{Programs, Search};
 pub use server::{Profile, Server};
 pub use servers::Servers;
-pub use state::{Ports, State, random_word};
+pub use state::{Ports, State, random_hex};

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result};
 
 use crate::files;
-use crate::state::random_word;
+use crate::state::random_hex;
 
 /// File in the folder with the fields of [`Location`], one per line.
 const RECORD: &str = "location";
@@ -75,7 +75,7 @@ fn choose(folder: &Path) -> Result<PathBuf> {
     let alias = if keeps_path {
         path.to_owned()
     } else {
-        format!("/tmp/overdue-{}", random_word()?)
+        format!("/tmp/overdue-{}", random_hex()?)
     };
 
     files::write_private(&folder.join(RECORD), format!("{alias}\n{path}"))?;
@@ -85,7 +85,7 @@ fn choose(folder: &Path) -> Result<PathBuf> {
 /// Keeps the queues of a moved or copied folder from opening the files at the original path.
 fn set_data_aside(folder: &Path, original: &Path) -> Result<()> {
     let data = folder.join("data");
-    let aside = folder.join(format!("data-{}", random_word()?));
+    let aside = folder.join(format!("data-{}", random_hex()?));
 
     if data.exists() {
         fs::rename(&data, &aside).with_context(|| format!("cannot rename {}", data.display()))?;

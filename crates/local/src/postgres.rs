@@ -9,7 +9,7 @@ use sysinfo::Signal;
 use crate::account::Account;
 use crate::ports::is_open;
 use crate::process::{self, START_MAX};
-use crate::state::random_word;
+use crate::state::random_hex;
 use crate::{certificates, files, scram};
 
 /// Settings of the profile for tests and benchmarks.
@@ -126,7 +126,7 @@ impl Postgres {
         let password_file = self.folder.join("password");
         files::write_private(
             &password_file,
-            scram::verifier(settings.password, random_word()?.as_bytes()),
+            scram::verifier(settings.password, random_hex()?.as_bytes()),
         )?;
         account.own(&password_file)?;
 

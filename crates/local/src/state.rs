@@ -41,8 +41,8 @@ impl State {
     pub(crate) fn new() -> Result<Self> {
         Ok(Self {
             ports: Ports::default(),
-            pg_password: random_word()?,
-            mq_password: random_word()?,
+            pg_password: random_hex()?,
+            mq_password: random_hex()?,
         })
     }
 
@@ -131,8 +131,7 @@ impl State {
 }
 
 /// Returns 128 random bits in hexadecimal.
-// RENAME: random_hex
-pub fn random_word() -> Result<String> {
+pub fn random_hex() -> Result<String> {
     let mut bytes = [0; 16];
     getrandom::fill(&mut bytes)?;
     Ok(HEXLOWER.encode(&bytes))

@@ -10,6 +10,6 @@ mod reconciliation;
 mod retry;
 
 pub use job::{OrderState, StoredOrder};
-pub use mall::{Mall, Opening};
+pub use mall::{Mall, SeedData};
 pub use orders::{Line, NewOrder};
 pub use reconciliation::{Counts, Reconciliation, Timeouts};

@@ -32,8 +32,7 @@ pub(crate) const COUPON: u64 = 1;
 
 /// Data of the shop before its first order.
 #[derive(Debug, Clone, Copy)]
-// RENAME: SeedData
-pub struct Opening {
+pub struct SeedData {
     /// Number of SKUs. Their IDs start at 1.
     pub skus: u32,
     /// Number of units of each SKU.
@@ -72,8 +71,8 @@ impl Mall {
     }
 
     /// Creates the tables, and fills them with the members, stock and coupons that the shop has before its first order.
-    pub async fn open(&self, opening: &Opening) -> Result<(), sqlx::Error> {
-        let Opening {
+    pub async fn open(&self, opening: &SeedData) -> Result<(), sqlx::Error> {
+        let SeedData {
             skus,
             pieces,
             coupons,

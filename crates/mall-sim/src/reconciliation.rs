@@ -4,7 +4,7 @@
 use sqlx::Row as _;
 
 use crate::Mall;
-use crate::mall::{Opening, POINTS};
+use crate::mall::{POINTS, SeedData};
 
 /// Number of orders in each state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -75,7 +75,7 @@ impl Mall {
 
     /// Compares stock, points and coupons with the paid orders. No order may be waiting, because its reserved stock,
     /// points and coupon would count as wrong.
-    pub async fn reconcile(&self, opening: &Opening, timeouts: Timeouts) -> Result<Reconciliation, sqlx::Error> {
+    pub async fn reconcile(&self, opening: &SeedData, timeouts: Timeouts) -> Result<Reconciliation, sqlx::Error> {
         let paid = sqlx::query_scalar("select order_sn from oms_order where status = 1")
             .fetch_all(&self.pool)
             .await?;

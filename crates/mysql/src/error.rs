@@ -9,7 +9,7 @@ use crate::codes;
 pub(crate) fn sql_error(error: sqlx::Error) -> SqlError {
     let Some(server) = server_error(&error) else {
         let kind = match error {
-            sqlx::Error::ColumnDecode { .. } | sqlx::Error::Decode(_) | sqlx::Error::Encode(_) => ErrorKind::Refused,
+            sqlx::Error::ColumnDecode { .. } | sqlx::Error::Decode(_) | sqlx::Error::Encode(_) => ErrorKind::Rejected,
             _ => ErrorKind::Unreachable,
         };
 
@@ -121,6 +121,6 @@ fn kind(code: u16) -> ErrorKind {
         | codes::MYSQL_STATEMENT_TIMEOUT
         | codes::LOCK_NOWAIT => ErrorKind::Slow,
         code if MISCONFIGURED.contains(&code) => ErrorKind::Misconfigured,
-        _ => ErrorKind::Refused,
+        _ => ErrorKind::Rejected,
     }
 }

@@ -169,7 +169,7 @@ impl From<PublishError> for Failure {
         match error {
             PublishError::Broker(error) => error.into(),
             PublishError::Unroutable(_) => Self::new(Kind::Mismatch, error),
-            PublishError::Refused | PublishError::Unconfirmed(_) | PublishError::Unsent(_) | PublishError::Blocked => {
+            PublishError::Rejected | PublishError::Unconfirmed(_) | PublishError::Unsent(_) | PublishError::Blocked => {
                 Self::new(Kind::Unreachable, error)
             }
         }
@@ -240,7 +240,7 @@ impl From<DatabaseError> for Failure {
                 Self::settings(error)
             }
             DatabaseError::Unreachable { .. } => Self::outage(error),
-            DatabaseError::Refused { .. } | DatabaseError::HiddenRows(_) => Self::new(Kind::Unreachable, error),
+            DatabaseError::Rejected { .. } | DatabaseError::HiddenRows(_) => Self::new(Kind::Unreachable, error),
         }
     }
 }

@@ -60,7 +60,7 @@ impl OrderLocation {
             Self::ShopService(service) => Some(service.clone()),
             Self::ShopTables(database, payments) => {
                 let shop = TableBackend::new(Arc::clone(database), client.clone());
-                Some(Arc::new(shop.recording_payments_by(payments.clone())))
+                Some(Arc::new(shop.with_payment_service(payments.clone())))
             }
         }
     }
@@ -176,7 +176,7 @@ fn shop_service(
             .map(|service| (service.secret, service.old_secret))
     };
 
-    Ok(Some(Arc::new(service.rereading(reread))))
+    Ok(Some(Arc::new(service.with_secret_reload(reread))))
 }
 
 /// Fails if late payments are to be accepted although the orders are in the shop's tables.

@@ -4,7 +4,7 @@ use time::format_description::StaticFormatDescription;
 use time::macros::{format_description, offset};
 use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};
 
-use crate::GatewayFault;
+use crate::GatewayError;
 use crate::gateway::parse::invalid;
 
 const BEIJING: UtcOffset = offset!(+8);
@@ -18,7 +18,7 @@ pub(crate) fn format(at: OffsetDateTime) -> String {
 }
 
 /// Parses an optional time, which may also be empty.
-pub(crate) fn parse(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
+pub(crate) fn parse(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);
     };

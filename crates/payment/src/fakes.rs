@@ -9,12 +9,12 @@ use http::{Request, Response};
 use order::Money;
 use parking_lot::Mutex;
 use serde_json::Value;
-use signed::{Clock, Environment, Nonce, RandomNonce, Transport, TransportFault, hmac_signature};
+use signed::{Clock, Environment, Nonce, RandomNonce, Transport, TransportError, hmac_signature};
 use time::OffsetDateTime;
 use time::macros::datetime;
 
 use crate::{
-    Certificate, GatewayFault, KeyFile, Language, PrivateKey, PublicKey, RefundRequest, SignedHttpSettings,
+    Certificate, GatewayError, KeyFile, Language, PrivateKey, PublicKey, RefundRequest, SignedHttpSettings,
     V2Credentials, V3Credentials, WeChatPay, WeChatSettings,
 };
 
@@ -79,7 +79,7 @@ impl FakeGateway {
 
 #[async_trait]
 impl Transport for FakeGateway {
-    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
+    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportError> {
         self.paths.lock().push(request.uri().path().to_owned());
         Ok((self.respond)(&request))
     }
@@ -179,6 +179,6 @@ pub(crate) fn refund_request() -> RefundRequest {
 }
 
 /// Replaces the error of a result by its kind.
-pub(crate) fn map_err_kind<T>(result: Result<T, GatewayFault>) -> Result<T, &'static str> {
+pub(crate) fn map_err_kind<T>(result: Result<T, GatewayError>) -> Result<T, &'static str> {
     result.map_err(|error| error.kind())
 }

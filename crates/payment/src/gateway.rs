@@ -11,7 +11,7 @@ use order::{CloseOutcome, Money, Trade};
 use support::finding::Evidence;
 use time::OffsetDateTime;
 
-pub use self::error::GatewayFault;
+pub use self::error::GatewayError;
 use crate::capabilities::Capabilities;
 use crate::report::{LastRequest, TradeReport};
 
@@ -79,27 +79,27 @@ pub trait PaymentGateway: Send + Sync {
     }
 
     /// Returns the current state of a trade. A trade that does not exist is a state, not an error.
-    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault>;
+    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayError>;
 
     /// As [`Self::query`], with the details for the close protocol.
-    async fn report(&self, trade_no: &str, _last: LastRequest) -> Result<TradeReport, GatewayFault> {
+    async fn report(&self, trade_no: &str, _last: LastRequest) -> Result<TradeReport, GatewayError> {
         Ok(self.query(trade_no).await?.into())
     }
 
     /// Asks the gateway to close a trade, so that it can never be paid. The outcome proves nothing; query the trade
     /// again.
-    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault>;
+    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError>;
 
     /// Asks the gateway to release an authorization that it has reported as [`Phase::Authorized`](crate::Phase).
-    async fn release(&self, _transaction_id: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn release(&self, _transaction_id: &str) -> Result<CloseOutcome, GatewayError> {
         Ok(CloseOutcome::Unsupported)
     }
 
     /// Refunds a payment. A repeated request with the same number refunds nothing more.
-    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault>;
+    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError>;
 
     /// Returns the current state of the refund that this request has started.
-    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault>;
+    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError>;
 
     /// Tests the credentials that a query does not use. No trade changes, and no money moves.
     async fn check_other_credentials(&self) -> Evidence {
@@ -115,9 +115,9 @@ pub trait PaymentGateway: Send + Sync {
     /// Verifies and reads a notification from the gateway.
     ///
     /// # Errors
-    /// [`GatewayFault::Protocol`] if the notification is forged, stale or invalid. It must change nothing and be
+    /// [`GatewayError::Protocol`] if the notification is forged, stale or invalid. It must change nothing and be
     /// rejected with a client error.
-    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault>;
+    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayError>;
 }
 
 /// Response to an accepted notification.

@@ -1,6 +1,6 @@
 //! Clients for payment gateways, which the worker queries before it closes an order, and through which it refunds
 //! payments. Begin with the trait [`PaymentGateway`]; [`WeChatPay`], [`Alipay`], [`Stripe`] and [`SignedHttp`]
-//! implement it. All failures of a call are a [`GatewayFault`], so that none can be mistaken for "not paid".
+//! implement it. All failures of a call are a [`GatewayError`], so that none can be mistaken for "not paid".
 
 mod alipay;
 mod beijing_time;
@@ -22,11 +22,11 @@ mod wechat;
 pub use alipay::{Alipay, AlipayCertificates, AlipaySettings};
 pub use capabilities::Capabilities;
 pub use gateway::{
-    Acknowledgement, GatewayFault, Language, Notification, NotifiedTrade, PaymentGateway, Refund, RefundRequest,
+    Acknowledgement, GatewayError, Language, Notification, NotifiedTrade, PaymentGateway, Refund, RefundRequest,
     RefundState,
 };
 pub use keys::{BadKey, Certificate, KeyFile, PrivateKey, PublicKey};
-pub use refund_number::{earlier_refund_no, refund_no};
+pub use refund_number::{legacy_refund_no, refund_no};
 pub use renewed_gateway::RenewedGateway;
 pub use report::{LastRequest, Phase, PhaseAction, TradeReport};
 pub use signed_http::{SignedHttp, SignedHttpSettings};

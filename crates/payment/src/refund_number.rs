@@ -26,8 +26,7 @@ pub fn refund_no(order: &OrderId, gateway: &str, transaction_id: &str) -> String
 /// Returns the legacy form of a refund number, which depends only on the order ID. Refunds that were requested before
 /// schema 25 may have this form, so the worker also queries this number to avoid refunding twice.
 #[must_use]
-// RENAME: legacy_refund_no
-pub fn earlier_refund_no(order: &OrderId) -> String {
+pub fn legacy_refund_no(order: &OrderId) -> String {
     let is_plain = order
         .as_str()
         .bytes()
@@ -79,7 +78,7 @@ mod tests {
         let mut numbers = BTreeSet::new();
         for id in ids {
             let order = OrderId::new(id).unwrap();
-            numbers.insert(earlier_refund_no(&order));
+            numbers.insert(legacy_refund_no(&order));
             numbers.insert(refund_no(&order, "wechat", "4200"));
             numbers.insert(refund_no(&order, "http", "4200"));
         }
@@ -101,7 +100,7 @@ mod tests {
 
     #[test]
     fn legacy_refund_numbers_hash_order_ids_with_special_characters() {
-        let number = |id| earlier_refund_no(&OrderId::new(id).unwrap());
+        let number = |id| legacy_refund_no(&OrderId::new(id).unwrap());
         assert_eq!(number("a_b-1"), "overdue-a_b-1");
         assert!(number("a.b").starts_with("overdue-*"));
     }

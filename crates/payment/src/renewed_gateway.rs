@@ -15,7 +15,7 @@ use support::finding::Evidence;
 use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 
 use crate::{
-    Acknowledgement, Capabilities, GatewayFault, Language, LastRequest, Notification, PaymentGateway, Refund,
+    Acknowledgement, Capabilities, GatewayError, Language, LastRequest, Notification, PaymentGateway, Refund,
     RefundRequest, TradeReport,
 };
 
@@ -47,7 +47,7 @@ impl RenewedGateway {
         let options = ReloadOptions {
             read_interval: TRY_EVERY,
             first_read_at: None,
-            returns_first_refusal: true,
+            returns_first_rejection: true,
             on_change: Some(|| tracing::info!("the changed keys of a payment gateway are in use")),
         };
         let contents = read_files(&files);
@@ -65,7 +65,7 @@ impl RenewedGateway {
     }
 
     /// Makes a call, and repeats it with the changed keys if there are any and they may help.
-    async fn call<T, F: Future<Output = Result<T, GatewayFault>>>(&self, send: impl Fn(Gateway) -> F) -> F::Output {
+    async fn call<T, F: Future<Output = Result<T, GatewayError>>>(&self, send: impl Fn(Gateway) -> F) -> F::Output {
         let read = |rejected: &Keys| {
             let contents = read_files(&self.files);
             if contents == rejected.contents {
@@ -99,12 +99,12 @@ fn read_files(files: &[PathBuf]) -> Vec<Vec<u8>> {
 }
 
 /// Returns whether the result of a call shows that the gateway accepts the keys.
-fn verdict<T>(outcome: &Result<T, GatewayFault>) -> Verdict {
+fn verdict<T>(outcome: &Result<T, GatewayError>) -> Verdict {
     match outcome {
-        Err(GatewayFault::Unauthenticated(_) | GatewayFault::Misconfigured(_) | GatewayFault::Protocol(_)) => {
-            Verdict::Refused
+        Err(GatewayError::Unauthenticated(_) | GatewayError::Misconfigured(_) | GatewayError::Protocol(_)) => {
+            Verdict::Rejected
         }
-        Err(GatewayFault::Transient(_) | GatewayFault::RateLimited(_) | GatewayFault::MissingCredential(_)) => {
+        Err(GatewayError::Transient(_) | GatewayError::RateLimited(_) | GatewayError::MissingCredential(_)) => {
             Verdict::Untested
         }
         _ => Verdict::Accepted,
@@ -157,29 +157,29 @@ impl PaymentGateway for RenewedGateway {
         self.current().check_trade_no(trade_no)
     }
 
-    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
+    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayError> {
         self.call(|gateway| async move { gateway.query(trade_no).await }).await
     }
 
-    async fn report(&self, trade_no: &str, last: LastRequest) -> Result<TradeReport, GatewayFault> {
+    async fn report(&self, trade_no: &str, last: LastRequest) -> Result<TradeReport, GatewayError> {
         self.call(|gateway| async move { gateway.report(trade_no, last).await })
             .await
     }
 
-    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
         self.call(|gateway| async move { gateway.close(trade_no).await }).await
     }
 
-    async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayError> {
         self.call(|gateway| async move { gateway.release(transaction_id).await })
             .await
     }
 
-    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         self.call(|gateway| async move { gateway.refund(request).await }).await
     }
 
-    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         self.call(|gateway| async move { gateway.query_refund(request).await })
             .await
     }
@@ -192,7 +192,7 @@ impl PaymentGateway for RenewedGateway {
         self.current().acknowledgement(notification)
     }
 
-    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
+    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayError> {
         self.call(|gateway| async move { gateway.parse_notification(headers, body).await })
             .await
     }
@@ -217,27 +217,27 @@ mod tests {
             Duration::ZERO
         }
 
-        async fn query(&self, _trade_no: &str) -> Result<Trade, GatewayFault> {
+        async fn query(&self, _trade_no: &str) -> Result<Trade, GatewayError> {
             if self.key == self.accepted_key.lock().as_bytes() {
                 Ok(Trade::in_state(TradeState::NotPaid))
             } else {
-                Err(GatewayFault::Unauthenticated("a wrong key".to_owned()))
+                Err(GatewayError::Unauthenticated("a wrong key".to_owned()))
             }
         }
 
-        async fn close(&self, _trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
+        async fn close(&self, _trade_no: &str) -> Result<CloseOutcome, GatewayError> {
             unreachable!()
         }
 
-        async fn refund(&self, _request: &RefundRequest) -> Result<Refund, GatewayFault> {
+        async fn refund(&self, _request: &RefundRequest) -> Result<Refund, GatewayError> {
             unreachable!()
         }
 
-        async fn query_refund(&self, _request: &RefundRequest) -> Result<Refund, GatewayFault> {
+        async fn query_refund(&self, _request: &RefundRequest) -> Result<Refund, GatewayError> {
             unreachable!()
         }
 
-        async fn parse_notification(&self, _headers: &HeaderMap, _body: &[u8]) -> Result<Notification, GatewayFault> {
+        async fn parse_notification(&self, _headers: &HeaderMap, _body: &[u8]) -> Result<Notification, GatewayError> {
             unreachable!()
         }
     }
@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn a_rate_limit_does_not_show_that_keys_are_accepted() {
-        let result: Result<(), _> = Err(GatewayFault::RateLimited("HTTP 429".to_owned()));
+        let result: Result<(), _> = Err(GatewayError::RateLimited("HTTP 429".to_owned()));
 
         assert!(matches!(verdict(&result), Verdict::Untested));
     }

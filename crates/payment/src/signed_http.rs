@@ -15,7 +15,7 @@ use time::OffsetDateTime;
 use url::Url;
 
 use crate::gateway::parse::{check_number, invalid, optional_minor_units, parse_json, truncate};
-use crate::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest, RefundState};
+use crate::{GatewayError, Notification, PaymentGateway, Refund, RefundRequest, RefundState};
 
 /// Settings of a payment service.
 #[derive(Clone)]
@@ -63,9 +63,9 @@ impl SignedHttp {
         path: &str,
         body: Option<&Value>,
         idempotency_key: Option<&str>,
-    ) -> Result<(StatusCode, Vec<u8>), GatewayFault> {
+    ) -> Result<(StatusCode, Vec<u8>), GatewayError> {
         let body = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
-        let misconfigured = |reason: String| GatewayFault::Misconfigured(format!("the request is not valid: {reason}"));
+        let misconfigured = |reason: String| GatewayError::Misconfigured(format!("the request is not valid: {reason}"));
 
         let (request, first_line) =
             json_request(&self.base_url, &method, path).map_err(|error| misconfigured(error.to_string()))?;
@@ -81,10 +81,10 @@ impl SignedHttp {
 
         match status.as_u16() {
             // These statuses need no signature, because an error never closes or pays an order.
-            429 => Err(GatewayFault::RateLimited("HTTP 429".to_owned())),
-            status @ (408 | 500..=599) => Err(GatewayFault::Transient(format!("HTTP {status}"))),
-            status @ (401 | 403) => Err(GatewayFault::Unauthenticated(format!("HTTP {status}"))),
-            status @ (400 | 405 | 422) => Err(GatewayFault::Misconfigured(format!("HTTP {status}"))),
+            429 => Err(GatewayError::RateLimited("HTTP 429".to_owned())),
+            status @ (408 | 500..=599) => Err(GatewayError::Transient(format!("HTTP {status}"))),
+            status @ (401 | 403) => Err(GatewayError::Unauthenticated(format!("HTTP {status}"))),
+            status @ (400 | 405 | 422) => Err(GatewayError::Misconfigured(format!("HTTP {status}"))),
             _ => {
                 verification?;
                 Ok((status, response.into_body()))
@@ -93,7 +93,7 @@ impl SignedHttp {
     }
 
     /// Verifies that a response is signed for the request with this nonce, and is not a replay.
-    fn verify_response(&self, response: &Response<Vec<u8>>, request_nonce: &str) -> Result<(), GatewayFault> {
+    fn verify_response(&self, response: &Response<Vec<u8>>, request_nonce: &str) -> Result<(), GatewayError> {
         let now = self.environment.clock.now();
         let first_line = format!("{} {request_nonce}", response.status().as_str());
         let nonce = self
@@ -213,7 +213,7 @@ impl PaymentGateway for SignedHttp {
         url.as_str().trim_end_matches('/').to_owned()
     }
 
-    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
+    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayError> {
         let path = format!("/trades/{}", escape(trade_no));
         let (status, body) = self.call(Method::GET, &path, None, None).await?;
 
@@ -228,7 +228,7 @@ impl PaymentGateway for SignedHttp {
         }
     }
 
-    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
         let path = format!("/trades/{}/close", escape(trade_no));
         // Each attempt has its own key, so that a temporary outcome such as `too_early` is not replayed forever.
         let key = format!("close-{}-{}", escape(trade_no), self.environment.nonce.next());
@@ -251,7 +251,7 @@ impl PaymentGateway for SignedHttp {
         }
     }
 
-    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         let payload = json!({
             "refund_no": request.refund_no,
             "trade_no": request.trade_no,
@@ -269,14 +269,14 @@ impl PaymentGateway for SignedHttp {
             StatusCode::OK | StatusCode::CREATED | StatusCode::ACCEPTED => {
                 requested_refund(parse_json(&body)?, &request.refund_no)
             }
-            StatusCode::CONFLICT if !has_code(&body, "refund_refused") => Err(GatewayFault::Transient(
+            StatusCode::CONFLICT if !has_code(&body, "refund_refused") => Err(GatewayError::Transient(
                 "the same refund is still in progress".to_owned(),
             )),
             status => Err(unexpected_response(status, &body)),
         }
     }
 
-    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         let refund_no = &request.refund_no;
         let path = format!("/refunds/{}", escape(refund_no));
         let (status, body) = self.call(Method::GET, &path, None, None).await?;
@@ -288,7 +288,7 @@ impl PaymentGateway for SignedHttp {
         }
     }
 
-    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
+    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayError> {
         // There is no replay check, because the service may repeat a notification.
         self.secrets
             .verify(headers, "NOTIFICATION", body, self.environment.clock.now())
@@ -307,7 +307,7 @@ impl PaymentGateway for SignedHttp {
     }
 }
 
-fn requested_refund(body: RefundBody, refund_no: &str) -> Result<Refund, GatewayFault> {
+fn requested_refund(body: RefundBody, refund_no: &str) -> Result<Refund, GatewayError> {
     check_number(&body.refund_no, refund_no, "refund")?;
     Ok(refund(body))
 }
@@ -320,19 +320,19 @@ fn error_body(body: &[u8]) -> Option<ErrorBody> {
     serde_json::from_slice(body).ok()
 }
 
-fn unexpected_response(status: StatusCode, body: &[u8]) -> GatewayFault {
+fn unexpected_response(status: StatusCode, body: &[u8]) -> GatewayError {
     if status == StatusCode::NOT_FOUND {
-        return GatewayFault::Misconfigured(
+        return GatewayError::Misconfigured(
             "HTTP 404 without the code of a missing trade or refund: the URL may be wrong".to_owned(),
         );
     }
 
     match error_body(body) {
-        Some(error) => GatewayFault::Rejected {
+        Some(error) => GatewayError::Rejected {
             code: truncate(&error.code),
             detail: truncate(&error.message.unwrap_or_default()),
         },
-        None => GatewayFault::Protocol(format!("HTTP {status} without a code")),
+        None => GatewayError::Protocol(format!("HTTP {status} without a code")),
     }
 }
 

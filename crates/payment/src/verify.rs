@@ -79,7 +79,7 @@ const REFUND_AGAIN: Rule = Rule {
 
 impl Rule {
     fn with_result(&self, result: Result<(), String>) -> Check {
-        Check::of(self.name, self.description, result)
+        Check::from_result(self.name, self.description, result)
     }
 }
 

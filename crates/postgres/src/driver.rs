@@ -74,7 +74,7 @@ impl PostgresDriver {
             .await
             .map_err(|mut error| {
                 // The settings are first applied here, so a rejected value is a configuration error.
-                if error.kind == ErrorKind::Refused {
+                if error.kind == ErrorKind::Rejected {
                     error.kind = ErrorKind::Misconfigured;
                     error.text.push_str("; check `time_zone` and the URL's options");
                 }
@@ -111,7 +111,7 @@ impl Driver for PostgresDriver {
     async fn connect(&self) -> Result<Connection, SqlError> {
         let verdict = |connected: &Result<_, SqlError>| match connected {
             Ok(_) => Verdict::Accepted,
-            Err(error) if error.cause == Cause::Login => Verdict::Refused,
+            Err(error) if error.cause == Cause::Login => Verdict::Rejected,
             Err(_) => Verdict::Untested,
         };
         let connecting = self.url.call(|url| self.open(url), verdict, |_| self.reload_url());

@@ -32,7 +32,7 @@ pub(crate) fn sql_error(error: sqlx::Error) -> SqlError {
 pub(crate) fn login_error(error: DatabaseError) -> SqlError {
     match error {
         DatabaseError::Unreachable { reason, .. } => SqlError::unreachable(reason),
-        DatabaseError::Refused { reason, .. } => SqlError::misconfigured(reason).with_cause(Cause::Login),
+        DatabaseError::Rejected { reason, .. } => SqlError::misconfigured(reason).with_cause(Cause::Login),
         other => SqlError::misconfigured(other.to_string()),
     }
 }
@@ -70,7 +70,7 @@ fn kind(error: &PgDatabaseError) -> ErrorKind {
         code if means_busy(code) || class == CLASS_INTERNAL => ErrorKind::Unreachable,
         // Within a trigger, an invalid statement may affect only some orders.
         _ if is_invalid_statement && !is_in_function => ErrorKind::Misconfigured,
-        _ => ErrorKind::Refused,
+        _ => ErrorKind::Rejected,
     }
 }
 

@@ -41,8 +41,7 @@ pub async fn backlog(connection: &mut PgConnection) -> Result<Backlog, sqlx::Err
 
 /// Returns two counts of the outbox: the number of events per type that wait because a queue did not accept them, and
 /// the backlog of all other rows.
-// RENAME: rejected_events
-pub async fn refused_events(connection: &mut PgConnection) -> Result<(BTreeMap<String, i64>, Backlog), sqlx::Error> {
+pub async fn rejected_events(connection: &mut PgConnection) -> Result<(BTreeMap<String, i64>, Backlog), sqlx::Error> {
     let rows = sqlx::query(
         "select refused_type,
                 count(*) filter (where event is null) as timeouts,

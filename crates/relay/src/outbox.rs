@@ -323,7 +323,7 @@ impl Outbox {
 
     /// Runs a statement with the relay's time limit.
     async fn run<T>(&self, statement: impl Future<Output = Result<T, sqlx::Error>>) -> Result<T, StatementError> {
-        within(self.settings.answer_timeout, statement).await
+        within(self.settings.response_timeout, statement).await
     }
 }
 

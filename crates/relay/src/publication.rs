@@ -250,7 +250,7 @@ impl PublicationResults {
 fn is_caused_by_queue(error: &PublishError) -> bool {
     matches!(
         error,
-        PublishError::Unroutable(_) | PublishError::Refused | PublishError::Unconfirmed(_)
+        PublishError::Unroutable(_) | PublishError::Rejected | PublishError::Unconfirmed(_)
     )
 }
 
@@ -305,7 +305,7 @@ mod tests {
     fn only_events_that_were_not_accepted_are_sent_again() {
         let mut results = PublicationResults::default();
         let accepted = || ("order.closed", routed(Ok(())));
-        let rejected = || ("order.paid", routed(Err(PublishError::Refused)));
+        let rejected = || ("order.paid", routed(Err(PublishError::Rejected)));
 
         add_row(&mut results, 1, &[accepted(), rejected(), accepted()]);
         add_row(&mut results, 2, &[rejected()]);

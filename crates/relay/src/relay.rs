@@ -71,7 +71,7 @@ impl Relay {
     /// Runs the relay until `shutdown`, then finishes the batches in flight. While the database or the broker is down,
     /// it retries with backoff.
     pub async fn run(self, shutdown: CancellationToken) {
-        let (parking, parker) = Parker::new(self.pool.clone(), self.settings.answer_timeout);
+        let (parking, parker) = Parker::new(self.pool.clone(), self.settings.response_timeout);
         let rejected = RejectedEvents::default();
 
         let run_forwarder = |kind, sender| {

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use broker::Publisher;
-use database::{STATEMENT_TIMEOUT, answer_timeout};
+use database::{STATEMENT_TIMEOUT, response_timeout};
 use order::COALESCE_WINDOW;
 
 /// Settings of a relay.
@@ -20,7 +20,7 @@ pub struct RelaySettings {
     pub claim_orders_max: usize,
     /// Time after which a database connection that does not respond counts as dead. It must be longer than the
     /// connection's statement timeout.
-    pub answer_timeout: Duration,
+    pub response_timeout: Duration,
     /// True in watch mode, in which Overdue changes no orders. Before the relay deletes the row of a timeout, it then
     /// records in `watched_orders` that the order had a timeout.
     pub is_watching: bool,
@@ -34,7 +34,7 @@ impl Default for RelaySettings {
             confirm_timeout: Publisher::CONFIRM_TIMEOUT,
             lease: Duration::from_secs(20),
             claim_orders_max: 8192,
-            answer_timeout: answer_timeout(STATEMENT_TIMEOUT),
+            response_timeout: response_timeout(STATEMENT_TIMEOUT),
             is_watching: false,
         }
     }

@@ -24,7 +24,7 @@ pub trait OrderBackend: Send + Sync + 'static {
     async fn close(&self, requests: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError>;
 
     /// Reports payments to the shop. The outcome per order shows whether the payment has paid it (`Done`), or came
-    /// after it had ended (`Late`) or had been paid (`Twice`). A shop's tables cannot reply, so their outcome is
+    /// after it had ended (`Late`) or had been paid (`AlreadyPaid`). A shop's tables cannot reply, so their outcome is
     /// `Observed`.
     ///
     /// The orders in `revivable` also become paid if Overdue has closed them and their stock is available. A shop that
@@ -55,8 +55,7 @@ pub trait OrderBackend: Send + Sync + 'static {
 
     /// Passes on to the shop what gateways have reported about unpaid trades. This is only information: no decision
     /// depends on whether it arrives.
-    // RENAME: forward_trade_notes
-    fn note(self: Arc<Self>, _notes: &[TradeNote]) {}
+    fn forward_trade_notes(self: Arc<Self>, _notes: &[TradeNote]) {}
 
     /// Checks that the shop can be used. Returns its time.
     async fn ready(&self) -> Result<OffsetDateTime, StoreError>;

@@ -63,7 +63,7 @@ pub(crate) async fn separate_new_orders(
             Identity::Unclear => {
                 let reason = "an order with this ID was paid, and it is unclear whether the shop's order is the same \
                            one: compare them, then set it to paid or to cancelled in the shop";
-                replies.insert(id, ItemReply::Refused(reason.to_owned()));
+                replies.insert(id, ItemReply::Rejected(reason.to_owned()));
                 continue;
             }
         }

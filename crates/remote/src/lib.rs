@@ -20,6 +20,6 @@ pub use backend::{LoadResult, OrderBackend, ReportedOrder, Settled};
 pub use remote_store::RemoteStore;
 pub use replies::reply_to_load;
 pub use search::OrderSearch;
-pub use service::{CallFault, Feature, ShopService, ShopServiceSettings, verify};
+pub use service::{Feature, ServiceError, ShopService, ShopServiceSettings, verify};
 pub use tables::TableBackend;
 pub use upcoming_orders::UpcomingOrders;

@@ -126,7 +126,7 @@ impl Reconciler<'_> {
                 .map(|transaction| format!(" by {transaction}"))
                 .unwrap_or_default();
             let reason = format!("the order was paid{by} and is pending again: set it to paid, or to cancelled");
-            replies.insert(id.clone(), ItemReply::Refused(reason));
+            replies.insert(id.clone(), ItemReply::Rejected(reason));
         }
 
         // The shop has reopened the remaining orders.
@@ -167,7 +167,7 @@ impl Reconciler<'_> {
                 {
                     let reason =
                         "the order was opened again with the deadline at which it was closed: give it another deadline";
-                    ItemReply::Refused(reason.to_owned())
+                    ItemReply::Rejected(reason.to_owned())
                 }
                 verdict => reply_to_load(verdict),
             };

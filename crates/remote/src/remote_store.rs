@@ -119,7 +119,7 @@ impl RemoteStore {
     ) {
         let rejected: HashSet<OrderId> = items
             .iter()
-            .filter(|(_, reply)| matches!(reply, ItemReply::Refused(_)))
+            .filter(|(_, reply)| matches!(reply, ItemReply::Rejected(_)))
             .map(|(id, _)| id.clone())
             .collect();
         if rejected.is_empty() {
@@ -247,7 +247,7 @@ impl OrderStore for RemoteStore {
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
         self.table.store().record_trade_notes(notes).await?;
-        Arc::clone(&self.shop).note(notes);
+        Arc::clone(&self.shop).forward_trade_notes(notes);
         Ok(())
     }
 

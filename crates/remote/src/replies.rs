@@ -46,7 +46,7 @@ pub fn reply_to_load<T>(verdict: Option<Result<LoadResult, NoVerdict>>) -> ItemR
         Some(Ok(LoadResult::Unknown)) => ItemReply::Unknown,
         Some(Ok(LoadResult::Later(_))) => ItemReply::Later(RETRY_LATER_DELAY),
         Some(Ok(LoadResult::Locked(reason))) => ItemReply::Locked(reason),
-        Some(Ok(LoadResult::Unusable(reason))) => ItemReply::Refused(reason),
+        Some(Ok(LoadResult::Unusable(reason))) => ItemReply::Rejected(reason),
         Some(Ok(LoadResult::Order(_))) => ItemReply::Changed,
         Some(Err(reason)) => no_verdict(&reason),
         None => missing_reply(),
@@ -63,9 +63,9 @@ pub(crate) fn reply_to<T>(verdict: &Result<Outcome, NoVerdict>) -> ItemReply<T> 
             ItemReply::Locked("the shop has locked the order".to_owned())
         }
         Ok(Outcome::Locked(reason)) => ItemReply::Locked(reason.clone()),
-        Ok(Outcome::Refused(reason)) => ItemReply::Refused(format!("the shop rejected the request: {reason}")),
-        Ok(Outcome::Later(_)) => ItemReply::Later(RETRY_LATER_DELAY),
-        Ok(Outcome::Changed | Outcome::Done(_) | Outcome::Late | Outcome::Twice | Outcome::Observed(_)) => {
+        Ok(Outcome::Rejected(reason)) => ItemReply::Rejected(format!("the shop rejected the request: {reason}")),
+        Ok(Outcome::RetryLater(_)) => ItemReply::Later(RETRY_LATER_DELAY),
+        Ok(Outcome::Changed | Outcome::Done(_) | Outcome::Late | Outcome::AlreadyPaid | Outcome::Observed(_)) => {
             ItemReply::Changed
         }
     }
@@ -74,7 +74,7 @@ pub(crate) fn reply_to<T>(verdict: &Result<Outcome, NoVerdict>) -> ItemReply<T> 
 /// Returns the reply for the result of a close.
 pub(crate) fn reply_to_close<T>(verdict: Option<&Result<Outcome, NoVerdict>>) -> ItemReply<T> {
     match verdict {
-        Some(Ok(Outcome::Late | Outcome::Twice)) => {
+        Some(Ok(Outcome::Late | Outcome::AlreadyPaid)) => {
             ItemReply::Locked("the shop returned the result of a payment for a close".to_owned())
         }
         Some(verdict) => reply_to(verdict),
@@ -84,8 +84,8 @@ pub(crate) fn reply_to_close<T>(verdict: Option<&Result<Outcome, NoVerdict>>) ->
 
 fn no_verdict<T>(reason: &NoVerdict) -> ItemReply<T> {
     match reason {
-        NoVerdict::Garbled(reason) => ItemReply::Locked(reason.clone()),
-        NoVerdict::Unanswered => ItemReply::Later(NO_RESPONSE_DELAY),
+        NoVerdict::Malformed(reason) => ItemReply::Locked(reason.clone()),
+        NoVerdict::NoResponse => ItemReply::Later(NO_RESPONSE_DELAY),
     }
 }
 

@@ -41,8 +41,7 @@ pub enum Verdict {
 impl Check {
     /// Creates a check from its result.
     #[must_use]
-    // RENAME: from_result
-    pub fn of(name: &str, rule: &str, outcome: Result<(), String>) -> Self {
+    pub fn from_result(name: &str, rule: &str, outcome: Result<(), String>) -> Self {
         let verdict = match outcome {
             Ok(()) => Verdict::Passed,
             Err(reason) => Verdict::Failed(reason),
@@ -93,34 +92,37 @@ pub enum Defect {
 
 /// Response of the service.
 #[derive(Debug, Clone)]
-// RENAME: ProbeResponse
-pub struct Answer {
+pub struct ProbeResponse {
     /// HTTP status.
     pub status: u16,
     /// Body of the response.
     pub body: Vec<u8>,
     /// Nonce of the response if its signature covers the nonce of the request, or else a description of the error.
-    // RENAME: verification
-    pub signed: Result<String, String>,
+    pub verification: Result<String, String>,
 }
 
 impl Caller {
     /// Makes a call. The error describes why there was no response.
-    pub async fn call(&self, method: &Method, path: &str, body: &[u8], defect: &Defect) -> Result<Answer, String> {
-        self.call_once(method, path, body, defect, None).await
+    pub async fn call(
+        &self,
+        method: &Method,
+        path: &str,
+        body: &[u8],
+        defect: &Defect,
+    ) -> Result<ProbeResponse, String> {
+        self.call_with_idempotency_key(method, path, body, defect, None).await
     }
 
     /// Makes a call that has `key`, if there is one, in the header `Idempotency-Key`. The error describes why there was
     /// no response.
-    // RENAME: call_with_idempotency_key
-    pub async fn call_once(
+    pub async fn call_with_idempotency_key(
         &self,
         method: &Method,
         path: &str,
         body: &[u8],
         defect: &Defect,
         key: Option<&str>,
-    ) -> Result<Answer, String> {
+    ) -> Result<ProbeResponse, String> {
         let (mut request, first_line) =
             json_request(&self.base_url, method, path).map_err(|error| error.to_string())?;
         for (name, value) in &self.headers {
@@ -155,9 +157,9 @@ impl Caller {
             .map(str::to_owned)
             .map_err(|error| error.to_string());
 
-        Ok(Answer {
+        Ok(ProbeResponse {
             status,
-            signed,
+            verification: signed,
             body: response.into_body(),
         })
     }
@@ -240,17 +242,29 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
     let mut checks = Vec::new();
     for (name, rule, defect) in cases {
         let response = probe.send(&defect).await;
-        checks.push(Check::of(name, rule, expect_rejection(response)));
+        checks.push(Check::from_result(name, rule, expect_rejection(response)));
     }
 
     let rule = "a request with a nonce that was used before is rejected with 401";
-    checks.push(Check::of("replayed", rule, probe.check_replay_is_rejected().await));
+    checks.push(Check::from_result(
+        "replayed",
+        rule,
+        probe.check_replay_is_rejected().await,
+    ));
 
     let rule = "the signature of a response covers its status, the nonce of the request and the body";
-    checks.push(Check::of("answer_signed", rule, probe.check_response_is_signed().await));
+    checks.push(Check::from_result(
+        "answer_signed",
+        rule,
+        probe.check_response_is_signed().await,
+    ));
 
     let rule = "each response has a new nonce";
-    checks.push(Check::of("answer_nonce", rule, probe.check_nonces_are_unique().await));
+    checks.push(Check::from_result(
+        "answer_nonce",
+        rule,
+        probe.check_nonces_are_unique().await,
+    ));
 
     checks
 }
@@ -266,7 +280,7 @@ struct Probe<'a> {
 }
 
 impl Probe<'_> {
-    async fn send(&self, defect: &Defect) -> Result<Answer, String> {
+    async fn send(&self, defect: &Defect) -> Result<ProbeResponse, String> {
         self.caller.call(self.method, self.path, self.body, defect).await
     }
 
@@ -290,7 +304,7 @@ impl Probe<'_> {
             ));
         }
 
-        response.signed.map(drop)
+        response.verification.map(drop)
     }
 
     /// The requests mostly fall within one second, so a service that uses the time as a nonce fails.
@@ -299,7 +313,7 @@ impl Probe<'_> {
 
         let mut nonces = HashSet::new();
         for _ in 0..REQUESTS {
-            let nonce = self.send(&Defect::None).await?.signed?;
+            let nonce = self.send(&Defect::None).await?.verification?;
             if let Some(duplicate) = nonces.replace(nonce) {
                 return Err(format!("two responses have the nonce {duplicate:?}"));
             }
@@ -323,7 +337,7 @@ pub async fn every_path_check(caller: &Caller, calls: &[(String, String)]) -> Ch
             for (description, defect) in &defects {
                 let key = caller.environment.nonce.next();
                 let response = caller
-                    .call_once(&Method::POST, path, body.as_bytes(), defect, Some(&key))
+                    .call_with_idempotency_key(&Method::POST, path, body.as_bytes(), defect, Some(&key))
                     .await;
                 expect_rejection(response).map_err(|reason| format!("{path}, {description}: {reason}"))?;
             }
@@ -331,7 +345,7 @@ pub async fn every_path_check(caller: &Caller, calls: &[(String, String)]) -> Ch
         Ok(())
     };
 
-    Check::of(
+    Check::from_result(
         "every_path",
         "the service verifies signatures on every path",
         all_rejected.await,
@@ -339,8 +353,7 @@ pub async fn every_path_check(caller: &Caller, calls: &[(String, String)]) -> Ch
 }
 
 /// Checks that a value in a response is one of the expected ones.
-// RENAME: expect_one_of
-pub fn is(field: &str, found: &str, expected: &[&str]) -> Result<(), String> {
+pub fn expect_one_of(field: &str, found: &str, expected: &[&str]) -> Result<(), String> {
     if expected.contains(&found) {
         Ok(())
     } else {
@@ -349,7 +362,7 @@ pub fn is(field: &str, found: &str, expected: &[&str]) -> Result<(), String> {
 }
 
 /// Checks that the service has rejected a request with status 401.
-fn expect_rejection(response: Result<Answer, String>) -> Result<(), String> {
+fn expect_rejection(response: Result<ProbeResponse, String>) -> Result<(), String> {
     match response?.status {
         401 => Ok(()),
         status => Err(format!("the response is HTTP {status}")),

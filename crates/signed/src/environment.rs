@@ -42,25 +42,22 @@ impl Environment {
 #[async_trait]
 pub trait Transport: Send + Sync {
     /// Sends a request and returns the whole response. Time and size are limited.
-    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault>;
+    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportError>;
 }
 
 /// Failure of a request without a response. The request may or may not have arrived.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}", self.what)]
-// RENAME: TransportError
-pub struct TransportFault {
+#[error("{message}")]
+pub struct TransportError {
     /// Description of the failure. It omits the URL, because the text is logged and URLs contain order numbers.
-    // RENAME: message
-    pub what: String,
+    pub message: String,
     /// Kind of the failure.
-    pub kind: NoAnswer,
+    pub kind: TransportErrorKind,
 }
 
 /// Kind of a failure without a response.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-// RENAME: TransportErrorKind
-pub enum NoAnswer {
+pub enum TransportErrorKind {
     /// The response did not arrive in time.
     TimedOut,
     /// The response is larger than allowed.
@@ -158,22 +155,22 @@ impl HttpTransport {
 
 #[async_trait]
 impl Transport for HttpTransport {
-    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
+    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportError> {
         let request = reqwest::Request::try_from(request).map_err(transport_error)?;
         let url = request.url().clone();
 
         let mut response = self.client.to(&url).execute(request).await.map_err(|error| {
             let mut error = transport_error(error);
-            error.what += &self.client.proxy_note(&url);
+            error.message += &self.client.proxy_note(&url);
             error
         })?;
 
         let mut body = Vec::new();
         while let Some(chunk) = response.chunk().await.map_err(transport_error)? {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
-                return Err(TransportFault {
-                    what: format!("the response has more than {RESPONSE_BYTES_MAX} bytes"),
-                    kind: NoAnswer::TooLarge,
+                return Err(TransportError {
+                    message: format!("the response has more than {RESPONSE_BYTES_MAX} bytes"),
+                    kind: TransportErrorKind::TooLarge,
                 });
             }
             body.extend_from_slice(&chunk);
@@ -186,17 +183,17 @@ impl Transport for HttpTransport {
     }
 }
 
-fn transport_error(error: reqwest::Error) -> TransportFault {
+fn transport_error(error: reqwest::Error) -> TransportError {
     let kind = if error.is_timeout() {
-        NoAnswer::TimedOut
+        TransportErrorKind::TimedOut
     } else if is_certificate_alert(&error) {
-        NoAnswer::CertificateRejected
+        TransportErrorKind::CertificateRejected
     } else {
-        NoAnswer::Lost
+        TransportErrorKind::Lost
     };
-    TransportFault {
+    TransportError {
         kind,
-        what: trace::causes(&error.without_url()),
+        message: trace::causes(&error.without_url()),
     }
 }
 

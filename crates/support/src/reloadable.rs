@@ -30,8 +30,7 @@ pub struct ReloadOptions {
     /// Time at which the first value was read, if that read counts for the interval.
     pub first_read_at: Option<Instant>,
     /// True if a call returns the first rejection when the new value fails as well, instead of the last result.
-    // RENAME: returns_first_rejection
-    pub returns_first_refusal: bool,
+    pub returns_first_rejection: bool,
     /// Function that is called when the value is replaced.
     pub on_change: Option<fn()>,
 }
@@ -42,8 +41,7 @@ pub enum Verdict {
     /// The value works.
     Accepted,
     /// Another value may work.
-    // RENAME: Rejected
-    Refused,
+    Rejected,
     /// The attempt failed for another reason, before the value was tested.
     Untested,
 }
@@ -51,7 +49,7 @@ pub enum Verdict {
 impl Verdict {
     /// Returns the verdict on an attempt whose every failure may be due to the value.
     pub fn of_result<T, E>(result: &Result<T, E>) -> Self {
-        if result.is_ok() { Self::Accepted } else { Self::Refused }
+        if result.is_ok() { Self::Accepted } else { Self::Rejected }
     }
 }
 
@@ -88,7 +86,7 @@ impl<T> Reloadable<T> {
     ) -> F::Output {
         let used = self.current();
         let first = attempt(Arc::clone(&used)).await;
-        if verdict(&first) != Verdict::Refused {
+        if verdict(&first) != Verdict::Rejected {
             return first;
         }
 
@@ -99,7 +97,7 @@ impl<T> Reloadable<T> {
         let second = attempt(Arc::clone(&other)).await;
         if verdict(&second) == Verdict::Accepted {
             self.replace(other);
-        } else if self.options.returns_first_refusal {
+        } else if self.options.returns_first_rejection {
             return first;
         }
 
@@ -202,7 +200,7 @@ mod tests {
     #[test]
     fn the_first_rejection_is_returned_on_request() {
         let options = ReloadOptions {
-            returns_first_refusal: true,
+            returns_first_rejection: true,
             ..ReloadOptions::default()
         };
         let password = Password::with_options("old", options);

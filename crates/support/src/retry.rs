@@ -33,7 +33,7 @@ impl Policy {
     /// Returns the delay before attempt number `attempt` (from 1).
     #[must_use]
     pub fn delay(self, attempt: u32) -> Duration {
-        varied(self.nominal(attempt))
+        jittered(self.nominal(attempt))
     }
 
     /// Returns a new, endless sequence of delays.
@@ -54,8 +54,7 @@ impl Policy {
 
 /// Changes a delay at random by up to half of itself.
 #[must_use]
-// RENAME: jittered
-pub fn varied(delay: Duration) -> Duration {
+pub fn jittered(delay: Duration) -> Duration {
     let policy = Policy {
         initial: delay,
         max: delay,
@@ -66,8 +65,7 @@ pub fn varied(delay: Duration) -> Duration {
 
 /// Changes a delay at random by up to this fraction of itself (0 to 1).
 #[must_use]
-// RENAME: jittered_by
-pub fn varied_by(delay: Duration, fraction: f64) -> Duration {
+pub fn jittered_by(delay: Duration, fraction: f64) -> Duration {
     let policy = Policy {
         initial: delay,
         max: delay,
@@ -127,7 +125,7 @@ mod tests {
 
     #[test]
     fn a_zero_delay_has_no_jitter() {
-        assert_eq!(varied(Duration::ZERO), Duration::ZERO);
+        assert_eq!(jittered(Duration::ZERO), Duration::ZERO);
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use order::{Deadline, OrderId};
 use store::{
-    Mode, Obstacle, ObstacleKind, OrderStore as _, PendingOrder, PostgresStore, StoreError, WatchLog, WatchPeriod,
+    Blocker, BlockerKind, Mode, OrderStore as _, PendingOrder, PostgresStore, StoreError, WatchLog, WatchPeriod,
     watch_period,
 };
 use time::OffsetDateTime;
@@ -162,15 +162,15 @@ impl Follower {
         while let Some(part) = parts.pop() {
             match store.load(part, None).await {
                 Ok(_) => {}
-                Err(StoreError::Refused(detail)) if part.len() == 1 => {
-                    let blocker = Obstacle {
+                Err(StoreError::Rejected(detail)) if part.len() == 1 => {
+                    let blocker = Blocker {
                         id: part[0].clone(),
-                        kind: ObstacleKind::Order,
+                        kind: BlockerKind::Order,
                         detail,
                     };
-                    self.log.record_obstacles(&[blocker]).await?;
+                    self.log.record_blockers(&[blocker]).await?;
                 }
-                Err(StoreError::Refused(_) | StoreError::Slow(_)) if part.len() > 1 => {
+                Err(StoreError::Rejected(_) | StoreError::Slow(_)) if part.len() > 1 => {
                     let (first_half, second_half) = part.split_at(part.len() / 2);
                     parts.extend([first_half, second_half]);
                 }

@@ -5,7 +5,7 @@ use async_trait::async_trait;
 use order::{OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
 use store::{
-    Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, Obstacle, ObstacleKind,
+    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch,
     OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore, ReceivedPayment,
     RecordedTrade, Reply, ServerTime, StoreError, StoreResult, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
 };
@@ -81,10 +81,10 @@ impl OrderStore for WatchingStore {
                 ItemReply::Unknown => (None, false),
                 // A locked order is recorded as a blocker immediately. A worker would retry it for long, and the shop's
                 // own timeout would end it before it is parked.
-                ItemReply::Locked(detail) | ItemReply::Refused(detail) => {
-                    blockers.push(Obstacle {
+                ItemReply::Locked(detail) | ItemReply::Rejected(detail) => {
+                    blockers.push(Blocker {
                         id,
-                        kind: ObstacleKind::Order,
+                        kind: BlockerKind::Order,
                         detail: detail.clone(),
                     });
                     continue;
@@ -94,7 +94,7 @@ impl OrderStore for WatchingStore {
             readings.insert(id.clone(), OrderReading { id, state, has_trades });
         }
 
-        self.log.record_obstacles(&blockers).await?;
+        self.log.record_blockers(&blockers).await?;
         let readings: Vec<OrderReading> = readings.into_values().collect();
         let states = self
             .log
@@ -188,22 +188,22 @@ impl OrderStore for WatchingStore {
             return Ok(false);
         }
 
-        self.record_obstacles(&[Obstacle {
+        self.record_blockers(&[Blocker {
             id,
-            kind: ObstacleKind::Order,
+            kind: BlockerKind::Order,
             detail: unmatched.problem.clone(),
         }])
         .await?;
         Ok(true)
     }
 
-    async fn record_obstacles(&self, blockers: &[Obstacle]) -> Result<(), StoreError> {
-        let stored = |blocker: &Obstacle| Obstacle {
+    async fn record_blockers(&self, blockers: &[Blocker]) -> Result<(), StoreError> {
+        let stored = |blocker: &Blocker| Blocker {
             id: self.reader.stored_id(&blocker.id),
             ..blocker.clone()
         };
         self.log
-            .record_obstacles(&blockers.iter().map(stored).collect::<Vec<_>>())
+            .record_blockers(&blockers.iter().map(stored).collect::<Vec<_>>())
             .await
     }
 
@@ -216,7 +216,7 @@ impl OrderStore for WatchingStore {
 
         // An empty write tests whether the record of the watch can be written.
         match self.log.record_readings(&[], time.now(), false).await {
-            Err(StoreError::Refused(text)) => Err(StoreError::Misconfigured(text)),
+            Err(StoreError::Rejected(text)) => Err(StoreError::Misconfigured(text)),
             recorded => recorded.map(|_| time),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use support::retry::varied_by;
+use support::retry::jittered_by;
 
 /// Delays recommended by Standard Webhooks 1.0, section "Deliverability and reliability": ten attempts within 75 hours.
 const DELAYS: [Duration; 9] = [
@@ -31,7 +31,7 @@ pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_hours(24);
 #[must_use]
 pub fn delay_after(attempts: u32, retry_after: Option<Duration>) -> Option<Duration> {
     let index = usize::try_from(attempts.checked_sub(1)?).ok()?;
-    let delay = varied_by(*DELAYS.get(index)?, JITTER);
+    let delay = jittered_by(*DELAYS.get(index)?, JITTER);
 
     let requested = retry_after.unwrap_or_default().min(RETRY_AFTER_MAX);
     Some(delay.max(requested))

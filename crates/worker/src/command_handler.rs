@@ -157,7 +157,7 @@ impl CommandHandler {
             for (message, command) in round {
                 match reply.items.remove(&command.id) {
                     Some(ItemReply::Done(())) => {}
-                    Some(ItemReply::Refused(detail)) => {
+                    Some(ItemReply::Rejected(detail)) => {
                         follow_ups.park(message, command, ParkReason::RefusedByDatabase, &detail);
                     }
                     Some(ItemReply::Later(pause)) => follow_ups.requeue(message, command, pause),

@@ -13,7 +13,7 @@ use order::{
     Receipt, TimeoutId, Trade, TradeState,
 };
 use parking_lot::{Mutex, MutexGuard};
-use payment::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest};
+use payment::{GatewayError, Notification, PaymentGateway, Refund, RefundRequest};
 use prometheus_client::metrics::counter::Counter;
 use store::{
     Actor, CloseRequest, ClosedOrder, ItemReply, LoadedOrder, OrderStore, OverduePage, PageCursor, PageRequest,
@@ -192,7 +192,7 @@ impl FakeState {
             ItemReply::Changed => ItemReply::Changed,
             ItemReply::Unknown => ItemReply::Unknown,
             ItemReply::Locked(why) => ItemReply::Locked(why),
-            ItemReply::Refused(detail) => ItemReply::Refused(detail),
+            ItemReply::Rejected(detail) => ItemReply::Rejected(detail),
             ItemReply::Later(wait) => ItemReply::Later(wait),
         })
     }
@@ -241,7 +241,7 @@ impl FakeState {
                 return Err(StoreError::Busy("deadlock detected".to_owned()));
             }
             if self.poison.contains(id) {
-                return Err(StoreError::Refused("a rule is broken".to_owned()));
+                return Err(StoreError::Rejected("a rule is broken".to_owned()));
             }
         }
         Ok(())
@@ -422,7 +422,7 @@ impl OrderStore for FakeStore {
 
 /// Payment gateway that returns the same trade for every query.
 pub(crate) struct FakeGateway {
-    pub(crate) trade: Result<Trade, GatewayFault>,
+    pub(crate) trade: Result<Trade, GatewayError>,
     /// Number of queries so far.
     pub(crate) queries: Arc<AtomicU32>,
     /// Token that blocks queries until it is cancelled.
@@ -431,7 +431,7 @@ pub(crate) struct FakeGateway {
 }
 
 impl FakeGateway {
-    pub(crate) fn returning(trade: Result<Trade, GatewayFault>) -> Self {
+    pub(crate) fn returning(trade: Result<Trade, GatewayError>) -> Self {
         let gate = CancellationToken::new();
         gate.cancel();
         Self {
@@ -466,25 +466,25 @@ impl PaymentGateway for FakeGateway {
         Duration::ZERO
     }
 
-    async fn query(&self, _: &str) -> Result<Trade, GatewayFault> {
+    async fn query(&self, _: &str) -> Result<Trade, GatewayError> {
         self.queries.fetch_add(1, Ordering::Relaxed);
         self.gate.cancelled().await;
         self.trade.clone()
     }
 
-    async fn close(&self, _: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn close(&self, _: &str) -> Result<CloseOutcome, GatewayError> {
         Ok(CloseOutcome::Accepted)
     }
 
-    async fn refund(&self, _: &RefundRequest) -> Result<Refund, GatewayFault> {
-        Err(GatewayFault::Transient("not in this test".to_owned()))
+    async fn refund(&self, _: &RefundRequest) -> Result<Refund, GatewayError> {
+        Err(GatewayError::Transient("not in this test".to_owned()))
     }
 
-    async fn query_refund(&self, _: &RefundRequest) -> Result<Refund, GatewayFault> {
-        Err(GatewayFault::Transient("not in this test".to_owned()))
+    async fn query_refund(&self, _: &RefundRequest) -> Result<Refund, GatewayError> {
+        Err(GatewayError::Transient("not in this test".to_owned()))
     }
 
-    async fn parse_notification(&self, _: &HeaderMap, _: &[u8]) -> Result<Notification, GatewayFault> {
-        Err(GatewayFault::Protocol("not in this test".to_owned()))
+    async fn parse_notification(&self, _: &HeaderMap, _: &[u8]) -> Result<Notification, GatewayError> {
+        Err(GatewayError::Protocol("not in this test".to_owned()))
     }
 }

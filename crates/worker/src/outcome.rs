@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use order::{Attempts, Deadline, OrderId, ParkReason, RetryReason, TimeoutId};
-use store::{ItemReply, Obstacle, ObstacleKind, ServerTime};
+use store::{Blocker, BlockerKind, ItemReply, ServerTime};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray};
 use support::retry::Policy;
 use time::OffsetDateTime;
@@ -100,18 +100,18 @@ impl<I> BatchOutcome<I> {
 
 impl BatchOutcome {
     /// Returns the orders that need an operator or their gateway, with the reasons.
-    pub(crate) fn blockers(&self) -> Vec<Obstacle> {
+    pub(crate) fn blockers(&self) -> Vec<Blocker> {
         let mut blockers = Vec::new();
 
         for (id, outcome) in &self.outcomes {
             let (kind, detail) = match outcome {
-                Outcome::Parked { reason, detail } => (ObstacleKind::Order, format!("{reason}: {detail}")),
+                Outcome::Parked { reason, detail } => (BlockerKind::Order, format!("{reason}: {detail}")),
                 Outcome::Deferred(why) | Outcome::Retried(RetryReason::Unclear(why)) => {
-                    (ObstacleKind::Gateway, why.clone())
+                    (BlockerKind::Gateway, why.clone())
                 }
                 _ => continue,
             };
-            blockers.push(Obstacle {
+            blockers.push(Blocker {
                 id: id.clone(),
                 kind,
                 detail,
@@ -152,7 +152,7 @@ impl Outcome {
             ItemReply::Changed | ItemReply::Unknown => None,
             ItemReply::Locked(why) => Some(Self::reload_when_unlocked(attempts, why, now)),
             ItemReply::Later(wait) => Some(Self::reload_at(attempts, now + wait)),
-            ItemReply::Refused(detail) => Some(Self::Parked {
+            ItemReply::Rejected(detail) => Some(Self::Parked {
                 reason: ParkReason::RefusedByDatabase,
                 detail,
             }),

@@ -11,7 +11,9 @@ use worker::{NotificationOutcome, PipelineSettings};
 
 use super::{add_trade, payment_state};
 use crate::gateway_messages::{deliver_notification, transaction_id};
-use crate::money::{refund_becomes, refunds, scene, state, take};
+use crate::money::{
+    count_refunds_in_state, deliver_trade_notification, gateway_trade_state, wait_for_one_refund, world_with_simulator,
+};
 
 /// Marks an order as paid as a shop's own service would, on a machine whose clock is two minutes behind.
 async fn mark_as_paid(world: &World, order: &Order, transaction_id: Option<&str>) {
@@ -47,13 +49,13 @@ fn paid_combined_trade(trade_no: &str, transaction_id: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_matches_a_manually_paid_order_despite_a_small_clock_skew() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at("http", &simulator, &[]).await;
     let notification = paid_trade(order.id.as_str(), "t-1");
     mark_as_paid(&world, &order, None).await;
 
-    let outcome = take(&world, &gateways, notification).await;
+    let outcome = deliver_trade_notification(&world, &gateways, notification).await;
     assert_eq!(
         outcome,
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::AlreadyRecorded)
@@ -73,7 +75,7 @@ async fn a_payment_matches_a_manually_paid_order_despite_a_small_clock_skew() {
         .execute("update orders set paid_at = paid_at - interval '10 minutes'")
         .await;
 
-    let outcome = take(&world, &gateways, paid_trade(order.id.as_str(), "t-2")).await;
+    let outcome = deliver_trade_notification(&world, &gateways, paid_trade(order.id.as_str(), "t-2")).await;
     assert_eq!(
         outcome,
         NotificationOutcome::Credited(order.id.clone(), PaymentOutcome::Disputed)
@@ -87,7 +89,7 @@ async fn a_payment_matches_a_manually_paid_order_despite_a_small_clock_skew() {
 /// The shop names one of two payments in `transaction_id`. The order of the notifications does not matter.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_payment_named_by_the_shop_is_kept_and_the_other_is_refunded() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
     for is_named_first in [true, false] {
@@ -108,19 +110,19 @@ async fn the_payment_named_by_the_shop_is_kept_and_the_other_is_refunded() {
         };
         for trade_no in trades {
             let notification = paid_trade(trade_no, &transaction_id(&simulator, trade_no));
-            take(&world, &gateways, notification).await;
+            deliver_trade_notification(&world, &gateways, notification).await;
         }
         assert_eq!(
-            refunds(&world, &order.id, "needs_person").await,
+            count_refunds_in_state(&world, &order.id, "needs_person").await,
             0,
             "named first: {is_named_first}"
         );
 
         let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-        refund_becomes(&world, &order.id, "succeeded").await;
+        wait_for_one_refund(&world, &order.id, "succeeded").await;
         worker.stop().await;
-        assert_eq!(state(&simulator, &named), State::Paid);
-        assert_eq!(state(&simulator, &other), State::Refunded);
+        assert_eq!(gateway_trade_state(&simulator, &named), State::Paid);
+        assert_eq!(gateway_trade_state(&simulator, &other), State::Refunded);
     }
 
     let late_payment_events = "select count(*) from outbox where data::text like '%payment-late:%'";
@@ -131,7 +133,7 @@ async fn the_payment_named_by_the_shop_is_kept_and_the_other_is_refunded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_that_is_reported_for_two_trades_of_one_order_counts_once() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
     for (status, expected_refunds) in [("pending", 0), ("cancelled", 1)] {
@@ -144,13 +146,17 @@ async fn a_transaction_that_is_reported_for_two_trades_of_one_order_counts_once(
             world.cancel(&order.id).await.unwrap();
         }
 
-        take(&world, &gateways, paid_combined_trade(&part, &transaction)).await;
-        take(&world, &gateways, paid_trade(&standalone, &transaction)).await;
-        take(&world, &gateways, paid_combined_trade(&part, &transaction)).await;
+        deliver_trade_notification(&world, &gateways, paid_combined_trade(&part, &transaction)).await;
+        deliver_trade_notification(&world, &gateways, paid_trade(&standalone, &transaction)).await;
+        deliver_trade_notification(&world, &gateways, paid_combined_trade(&part, &transaction)).await;
 
         let refund_count = world.query_i64("select count(*) from refunds").await;
         assert_eq!(refund_count, expected_refunds, "{status}");
-        assert_eq!(refunds(&world, &order.id, "needs_person").await, 0, "{status}");
+        assert_eq!(
+            count_refunds_in_state(&world, &order.id, "needs_person").await,
+            0,
+            "{status}"
+        );
         assert_eq!(
             payment_state(&world, &standalone).await,
             "closed",
@@ -164,19 +170,19 @@ async fn a_transaction_that_is_reported_for_two_trades_of_one_order_counts_once(
 /// Some languages serialize every number as a string.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_amount_string_is_accepted_only_if_it_is_an_integer() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at("http", &simulator, &[]).await;
     let with_amount = |amount: Value| {
         let mut trade = paid_trade(order.id.as_str(), "t-1");
         trade["amount_minor"] = amount;
-        crate::money::told(trade)
+        crate::money::signed_trade_notification(trade)
     };
 
     let (headers, body) = with_amount(json!("19.99"));
     let error = world
         .notifications(&gateways)
-        .take("http", &headers, &body)
+        .handle("http", &headers, &body)
         .await
         .unwrap_err()
         .to_string();

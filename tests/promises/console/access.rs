@@ -6,12 +6,12 @@ use console::{Action, PAGES};
 use reqwest::{Method, StatusCode};
 use tests::World;
 
-use super::stage::{OPERATOR, Stage, VIEWER, park_messages, status_of, with_form};
+use super::stage::{OPERATOR, TestConsole, VIEWER, park_messages, status_of, with_form};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn viewer_cannot_change_anything_and_attempts_are_recorded() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     world.add_stock("tea", 5).await;
     let order = world.create_order("tea", Duration::from_secs(3600)).await;
     park_messages(&world, 1, "p").await;
@@ -68,14 +68,14 @@ async fn viewer_cannot_change_anything_and_attempts_are_recorded() {
     assert!(page.contains("refused"), "{page}");
     assert!(page.contains("bob (look)"), "{page}");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_credentials_and_cross_site_requests_are_rejected() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     let anonymous = || console.get_anonymously("/console");
     assert_eq!(status_of(anonymous()).await, 401);
@@ -94,7 +94,7 @@ async fn invalid_credentials_and_cross_site_requests_are_rejected() {
 
     assert!(!console.process.log_text().contains(OPERATOR.password));
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -102,7 +102,7 @@ async fn invalid_credentials_and_cross_site_requests_are_rejected() {
 async fn trusted_proxy_identifies_the_user_and_the_users_file_sets_the_role() {
     let world = World::new().await;
     let trusted = [("OVERDUE_CONSOLE_TRUST_HEADER", "X-Forwarded-User=127.0.0.1")];
-    let console = Stage::with(&world, &["run", "--only", "console"], &trusted).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "console"], &trusted).await;
     let page_for = async |name: &str| {
         let request = console.get_anonymously("/console").header("x-forwarded-user", name);
         request.send().await.unwrap().text().await.unwrap()
@@ -120,7 +120,7 @@ async fn trusted_proxy_identifies_the_user_and_the_users_file_sets_the_role() {
         "a password works too"
     );
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::StatusCode;
 use tests::{World, eventually};
 
-use super::stage::{OPERATOR, Stage, park_messages};
+use super::stage::{OPERATOR, TestConsole, park_messages};
 
 async fn count_parked(world: &World, state: &str, reason: &str) -> i64 {
     let query = format!("select count(*) from parked where state = '{state}' and reason = '{reason}'");
@@ -16,7 +16,7 @@ async fn count_parked(world: &World, state: &str, reason: &str) -> i64 {
 async fn requeuing_a_group_skips_messages_parked_after_the_page_was_loaded() {
     let world = World::new().await;
     world.add_stock("tea", 500).await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     // The messages' orders exist, so requeued messages are not parked again.
     park_messages(&world, 100, "m").await;
@@ -36,7 +36,7 @@ async fn requeuing_a_group_skips_messages_parked_after_the_page_was_loaded() {
     assert!(confirmation.contains("Messages to requeue: 100"), "{confirmation}");
 
     let form = [("reason", "not_json"), ("until", &until), ("note", "publisher fixed")];
-    let page = console.done("parked-requeue", &form).await;
+    let page = console.perform("parked-requeue", &form).await;
 
     assert!(page.contains("100 requeued"), "{page}");
     assert!(page.contains("100 / 100") || page.contains("100 of 100"), "{page}");
@@ -55,14 +55,14 @@ async fn requeuing_a_group_skips_messages_parked_after_the_page_was_loaded() {
     console.wait_for_text(order_path, "received by a worker").await;
     console.wait_for_text(order_path, "parked message requeued").await;
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn undoing_a_drop_restores_only_its_messages() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     park_messages(&world, 3, "d").await;
     let drop_by_other_operator = "
         update parked set state = 'dropped', changed_at = now(), changed_by = 'carol'
@@ -70,7 +70,7 @@ async fn undoing_a_drop_restores_only_its_messages() {
     world.execute(drop_by_other_operator).await;
 
     let page = console
-        .done("parked-drop", &[("reason", "not_json"), ("until", "999")])
+        .perform("parked-drop", &[("reason", "not_json"), ("until", "999")])
         .await;
     let dropped_by_alice = "select count(*) from parked where state = 'dropped' and changed_by like 'alice%'";
     let dropped = world.query_i64(dropped_by_alice).await;
@@ -78,35 +78,37 @@ async fn undoing_a_drop_restores_only_its_messages() {
 
     let drop_action = "select id from operator_actions where action = 'parked.drop'";
     let id = world.query_i64(drop_action).await.to_string();
-    let page = console.done("parked-restore", &[("undo", &id)]).await;
+    let page = console.perform("parked-restore", &[("undo", &id)]).await;
     assert!(page.contains(&format!("{dropped} restored")), "{page}");
     let still_dropped = "select count(*) from parked where state = 'dropped'";
     assert_eq!(world.query_i64(still_dropped).await, 1, "carol's message stays dropped");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn selected_messages_are_dropped() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     park_messages(&world, 3, "d").await;
     let last_id = world.query_i64("select max(id) from parked").await;
     let ids = [last_id.to_string(), (last_id - 1).to_string()];
 
-    let page = console.done("parked-drop", &[("id", &ids[0]), ("id", &ids[1])]).await;
+    let page = console
+        .perform("parked-drop", &[("id", &ids[0]), ("id", &ids[1])])
+        .await;
 
     assert!(page.contains("2 dropped"), "{page}");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn message_that_was_dropped_twice_is_restored_once() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     park_messages(&world, 3, "d").await;
 
     // Nine dropped messages, of which three have a duplicate.
@@ -123,17 +125,17 @@ async fn message_that_was_dropped_twice_is_restored_once() {
         .await
         .unwrap();
     let form: Vec<(&str, &str)> = ids.iter().map(|id| ("id", id.as_str())).collect();
-    let page = console.done("parked-restore", &form).await;
+    let page = console.perform("parked-restore", &form).await;
     assert!(page.contains("9 restored"), "{page}");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn drop_without_a_valid_selection_is_rejected() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     park_messages(&world, 3, "d").await;
 
     for form in [
@@ -150,7 +152,7 @@ async fn drop_without_a_valid_selection_is_rejected() {
         );
     }
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -158,13 +160,15 @@ async fn drop_without_a_valid_selection_is_rejected() {
 async fn order_actions_take_effect_and_record_the_operator() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     let order = world.create_order("tea", Duration::from_secs(600)).await;
     let pending_order = world.create_order("tea", Duration::from_secs(600)).await;
     let id = order.id.as_str();
 
     // Extend the deadline from 10 to 70 minutes.
-    let page = console.done("order-extend", &[("order", id), ("minutes", "60")]).await;
+    let page = console
+        .perform("order-extend", &[("order", id), ("minutes", "60")])
+        .await;
     assert!(page.contains("deadline changed"), "{page}");
     assert!(page.contains("operator alice"), "{page}");
     let timeout_minutes = format!(
@@ -174,7 +178,7 @@ async fn order_actions_take_effect_and_record_the_operator() {
 
     // Close the order early.
     let page = console
-        .done("order-close", &[("order", id), ("why", "the customer called")])
+        .perform("order-close", &[("order", id), ("why", "the customer called")])
         .await;
     assert!(page.contains("order.close"), "{page}");
     world.wait_for_status(&order.id, "closed").await;
@@ -185,14 +189,16 @@ async fn order_actions_take_effect_and_record_the_operator() {
     assert!(world.query_i64(&log).await >= 1, "a worker may be faster than the page");
 
     // A closed order can be neither closed nor extended.
-    let page = console.done("order-close", &[("order", id)]).await;
+    let page = console.perform("order-close", &[("order", id)]).await;
     assert!(page.contains("the order is closed"));
-    let page = console.done("order-extend", &[("order", id), ("minutes", "5")]).await;
+    let page = console
+        .perform("order-extend", &[("order", id), ("minutes", "5")])
+        .await;
     assert!(page.contains("failed"));
 
     // Have a worker check a pending order.
     let page = console
-        .done("order-look", &[("order", pending_order.id.as_str())])
+        .perform("order-look", &[("order", pending_order.id.as_str())])
         .await;
     assert!(page.contains("a worker checks the order in a moment"));
     console
@@ -214,28 +220,28 @@ async fn order_actions_take_effect_and_record_the_operator() {
     }
 
     let zero_minutes = [("order", pending_order.id.as_str()), ("minutes", "0")];
-    let page = console.done("order-extend", &zero_minutes).await;
+    let page = console.perform("order-extend", &zero_minutes).await;
     assert!(page.contains("extend by 1 to"));
 
     // These actions have left the data consistent.
-    let page = console.done("audit-run", &[]).await;
+    let page = console.perform("audit-run", &[]).await;
     assert!(page.contains("All rules hold"), "{page}");
 
-    let page = console.done("doctor-run", &[]).await;
+    let page = console.perform("doctor-run", &[]).await;
     assert!(
         page.contains("No problems found") || page.contains("Recommended action"),
         "{page}"
     );
 
     world.assert_audit_clean().await;
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn operator_manages_refunds_endpoints_timers_and_processes() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     resolve_and_retry_refunds(&world, &console).await;
     stop_and_resume_endpoint(&world, &console).await;
@@ -245,11 +251,11 @@ async fn operator_manages_refunds_endpoints_timers_and_processes() {
     let completed_actions = "select count(*) from operator_actions where state = 'done' and operator = 'alice'";
     assert_eq!(world.query_i64(completed_actions).await, 7);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
-async fn resolve_and_retry_refunds(world: &World, console: &Stage) {
+async fn resolve_and_retry_refunds(world: &World, console: &TestConsole) {
     let insert_refunds = "
         insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
                              reason, state, problem)
@@ -269,8 +275,8 @@ async fn resolve_and_retry_refunds(world: &World, console: &Stage) {
     assert_eq!(without_note.status(), StatusCode::CONFLICT);
 
     let form = [("refund_no", "overdue-1"), ("note", "paid back in cash")];
-    console.done("refund-resolve", &form).await;
-    console.done("refund-retry", &[("refund_no", "overdue-2")]).await;
+    console.perform("refund-resolve", &form).await;
+    console.perform("refund-retry", &[("refund_no", "overdue-2")]).await;
 
     let resolved =
         "select count(*) from refunds where state = 'succeeded' and problem like '%paid back in cash (alice)%'";
@@ -279,23 +285,23 @@ async fn resolve_and_retry_refunds(world: &World, console: &Stage) {
     assert_eq!(world.query_i64(retried).await, 1);
 }
 
-async fn stop_and_resume_endpoint(world: &World, console: &Stage) {
+async fn stop_and_resume_endpoint(world: &World, console: &TestConsole) {
     let form = [("name", "shop"), ("note", "it floods us")];
-    console.done("endpoint-stop", &form).await;
+    console.perform("endpoint-stop", &form).await;
     let page = console.page("/console/gateways").await;
     assert!(page.contains("stopped by alice: it floods us"));
 
-    console.done("endpoint-resume", &[("name", "shop")]).await;
+    console.perform("endpoint-resume", &[("name", "shop")]).await;
     assert_eq!(world.query_i64("select count(*) from webhook_endpoints").await, 0);
 }
 
-async fn cancel_and_fire_timers(world: &World, console: &Stage) {
+async fn cancel_and_fire_timers(world: &World, console: &TestConsole) {
     let arm = "select overdue_arm('receipt', 'A-1', now() + interval '1 hour'),
                       overdue_arm('receipt', 'A-2', now() + interval '1 hour')";
     world.execute(arm).await;
 
-    console.done("timer-cancel", &[("timer", "receipt:A-2")]).await;
-    console.done("timer-fire", &[("timer", "receipt:A-1")]).await;
+    console.perform("timer-cancel", &[("timer", "receipt:A-2")]).await;
+    console.perform("timer-fire", &[("timer", "receipt:A-1")]).await;
 
     let fired = "select count(*) from timers where state = 'fired'";
     eventually("the timer fires", async || world.query_i64(fired).await == 1).await;
@@ -303,14 +309,14 @@ async fn cancel_and_fire_timers(world: &World, console: &Stage) {
     assert_eq!(world.query_i64(cancelled).await, 1);
 }
 
-async fn forget_dead_process(world: &World, console: &Stage) {
+async fn forget_dead_process(world: &World, console: &TestConsole) {
     let insert_process = "
         insert into processes (id, host, pid, version, roles, started_at, seen_at)
         values ('00000000-0000-0000-0000-000000000001', 'gone', 7, '0', '{relay}', now(), now() - interval '1 minute')";
     world.execute(insert_process).await;
 
     console
-        .done("process-forget", &[("process", "00000000-0000-0000-0000-000000000001")])
+        .perform("process-forget", &[("process", "00000000-0000-0000-0000-000000000001")])
         .await;
     let remaining = "select count(*) from processes where host = 'gone'";
     assert_eq!(world.query_i64(remaining).await, 0);
@@ -319,7 +325,7 @@ async fn forget_dead_process(world: &World, console: &Stage) {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_one_audit_runs_at_a_time_and_shutdown_aborts_it() {
     let world = World::new().await;
-    let mut console = Stage::start_console_only(&world).await;
+    let mut console = TestConsole::start_console_only(&world).await;
 
     // The lock keeps the audit running.
     let mut locked = world.connection().await;
@@ -353,12 +359,12 @@ async fn only_one_audit_runs_at_a_time_and_shutdown_aborts_it() {
     let abandon_action = "update operator_actions set state = 'begun', changed_at = now() - interval '31 seconds'";
     world.execute(abandon_action).await;
 
-    let console = Stage::start_console_only(&world).await;
-    assert!(console.done("audit-run", &[]).await.contains("All rules hold"));
+    let console = TestConsole::start_console_only(&world).await;
+    assert!(console.perform("audit-run", &[]).await.contains("All rules hold"));
     let abandoned = "select count(*) from operator_actions where after like 'the result is unknown%'";
     assert_eq!(world.query_i64(abandoned).await, 1);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -399,7 +405,7 @@ async fn remainder_of_a_partly_refunded_payment_can_be_accepted() {
         order.id
     );
     world.execute(&insert_refund).await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     let page = console.page("/console/refunds").await;
     assert!(page.contains("Amount that was not refunded"), "{page}");
@@ -410,12 +416,12 @@ async fn remainder_of_a_partly_refunded_payment_can_be_accepted() {
         ("note", "one item was out of stock"),
         ("rest_minor", "1499"),
     ];
-    console.done("payment-accept", &form).await;
+    console.perform("payment-accept", &form).await;
 
     assert_eq!(world.status(&order.id).await, "paid");
     let log_entries = "select count(*) from order_log where reason like 'payment 14.99 CNY accepted: %'";
     assert_eq!(world.query_i64(log_entries).await, 1);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }

@@ -10,13 +10,13 @@ use shop::NewOrder;
 use tests::World;
 use url::{Position, Url};
 
-use super::stage::{OPERATOR, Stage, User, VIEWER, park_messages, redirect_path, status_of, with_form};
+use super::stage::{OPERATOR, TestConsole, User, VIEWER, park_messages, redirect_path, status_of, with_form};
 
 const PUBLIC_URL: &str = "https://tools.example/overdue";
 
 /// Simulates a browser behind a reverse proxy, which either keeps or strips the path prefix `/overdue`.
 struct ProxiedBrowser<'a> {
-    console: &'a Stage,
+    console: &'a TestConsole,
     keeps_prefix: bool,
 }
 
@@ -125,7 +125,7 @@ fn attribute(tag: &str, name: &str) -> Option<String> {
 async fn links_forms_and_assets_work_below_a_path_prefix() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
 
     // Give every page content, so that all kinds of links and forms appear.
     for id in ["A-1", "SO/2024/001"] {
@@ -143,7 +143,7 @@ async fn links_forms_and_assets_work_below_a_path_prefix() {
         select overdue_arm('receipt', 'A-1', now() + interval '1 hour')";
     world.execute(refund_and_timer).await;
     console
-        .done("endpoint-stop", &[("name", "shop"), ("note", "it floods us")])
+        .perform("endpoint-stop", &[("name", "shop"), ("note", "it floods us")])
         .await;
 
     for keeps_prefix in [false, true] {
@@ -179,7 +179,7 @@ async fn links_forms_and_assets_work_below_a_path_prefix() {
     assert!(page.contains("order created"), "{page}");
     assert!(!redirect_path(&response).contains("/SO"), "{page}");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -188,7 +188,7 @@ async fn links_forms_and_assets_work_below_a_path_prefix() {
 async fn user_header_is_trusted_only_at_the_unprefixed_path() {
     let world = World::new().await;
     let trusted = [("OVERDUE_CONSOLE_TRUST_HEADER", "X-Forwarded-User=127.0.0.1")];
-    let console = Stage::with(&world, &["run", "--only", "console"], &trusted).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "console"], &trusted).await;
     let status = async |path: &str| status_of(console.get_anonymously(path).header("x-forwarded-user", "alice")).await;
 
     assert_eq!(status("/console").await, StatusCode::OK);
@@ -200,6 +200,6 @@ async fn user_header_is_trusted_only_at_the_unprefixed_path() {
     );
     assert_eq!(status("/x/consoles").await, StatusCode::NOT_FOUND);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }

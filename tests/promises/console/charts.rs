@@ -6,7 +6,7 @@ use database::Purpose;
 use store::{Lateness, Processes};
 use tests::{World, eventually};
 
-use super::stage::{Stage, between, park_messages};
+use super::stage::{TestConsole, between, park_messages};
 
 // The table below the charts has the columns closed, paid, p50, p99, max, parked and outbox.
 const CLOSED: usize = 0;
@@ -46,7 +46,7 @@ async fn charts_show_closes_payments_and_backlogs_of_all_processes() {
     }
     let outbox_rows = world.query_i64("select count(*) from outbox").await.to_string();
 
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
     eventually("the backlogs are shown, although only a console runs", async || {
         chart_rows(&console.page("/console").await)
             .iter()
@@ -67,7 +67,7 @@ async fn charts_show_closes_payments_and_backlogs_of_all_processes() {
         process.kill().await;
     }
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -88,7 +88,7 @@ async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
         insert into minute_totals (minute, paid)
         select now() - days * interval '1 day', 3600 from unnest('{30, 32, -1}'::int[]) days";
     world.execute(insert).await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
 
     // The day has a row per ten minutes.
     let day = chart_rows(&console.page("/console?period=day").await);
@@ -110,7 +110,7 @@ async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
     // The month has a row per six hours, in which 3,600 payments average 10 per minute.
     let month = chart_rows(&console.page("/console?period=month").await);
     assert_eq!(month.iter().filter(|row| row[PAID] == "10").count(), 1, "{month:?}");
-    console.end().await;
+    console.stop().await;
 
     // The cleanup deletes the minute that is 32 days old.
     Processes::new(world.client(1, Purpose::Shop)).tidy().await.unwrap();

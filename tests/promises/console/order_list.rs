@@ -5,7 +5,7 @@ use order::OrderStatus;
 use store::{ListRequest, OrderFilter, PageCursor};
 use tests::{Fault, SHOP_KEY, ShopService, World, read, read_by};
 
-use super::stage::Stage;
+use super::stage::TestConsole;
 
 const PAGE_SIZE: usize = 50;
 
@@ -32,7 +32,7 @@ pub(super) fn next_page(page: &str) -> Option<String> {
 }
 
 /// Returns the IDs of all pages of a list.
-async fn ids_of_all_pages(console: &Stage, query: &str) -> Vec<String> {
+async fn ids_of_all_pages(console: &TestConsole, query: &str) -> Vec<String> {
     let mut all = Vec::new();
     let mut path = Some(format!("/console/orders?{query}"));
 
@@ -57,7 +57,7 @@ async fn ids_of_all_pages(console: &Stage, query: &str) -> Vec<String> {
 }
 
 /// Compares both directions of each filter with a plain query.
-async fn assert_filters_match_queries(world: &World, console: &Stage, filters: &[(&str, &str)]) {
+async fn assert_filters_match_queries(world: &World, console: &TestConsole, filters: &[(&str, &str)]) {
     for (filter, condition) in filters {
         for (sort, direction) in [("latest", "desc"), ("earliest", "asc")] {
             let query = format!(
@@ -122,7 +122,7 @@ async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
         let world = World::without_topology(&[]).await;
         world.execute(&tables).await;
         insert_orders(&world, 400).await;
-        let console = Stage::start_console_only(&world).await;
+        let console = TestConsole::start_console_only(&world).await;
 
         let first = console.page("/console/orders").await;
         assert!(!first.contains("Pending past their deadline"), "{first}");
@@ -142,7 +142,7 @@ async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
         assert!(invalid_cursor_page.contains("Cannot load"), "{invalid_cursor_page}");
         assert!(invalid_cursor_page.contains("First page"), "{invalid_cursor_page}");
 
-        console.end().await;
+        console.stop().await;
         world.close().await;
     }
 }
@@ -151,7 +151,7 @@ async fn each_filter_lists_its_orders_once_with_the_overdue_ones_on_top() {
 async fn a_page_continues_after_its_last_order_when_new_ones_arrive() {
     let world = World::without_topology(&[]).await;
     insert_orders(&world, 200).await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
     let before = ids_of_all_pages(&console, "show=all").await;
     let second_page_path = next_page(&console.page("/console/orders").await).unwrap();
 
@@ -167,7 +167,7 @@ async fn a_page_continues_after_its_last_order_when_new_ones_arrive() {
     let second_page = console.page(&second_page_path).await;
     assert_eq!(order_ids(&second_page, "list"), before[PAGE_SIZE..2 * PAGE_SIZE]);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -189,7 +189,7 @@ async fn parked_orders_are_listed_once_even_if_unknown() {
                           ('not_closed', '{order_99}', 'dropped')) messages (reason, orders, state)",
         )
         .await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
 
     // Only 64 of the orders have a real deadline. The others come last in both directions, sorted by ID.
     let mut dated = ids_of_all_pages(&console, "show=all").await;
@@ -207,7 +207,7 @@ async fn parked_orders_are_listed_once_even_if_unknown() {
         earliest_first
     );
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -250,11 +250,11 @@ async fn orders_behind_a_view_are_listed_whatever_their_status_and_deadline() {
             world.vhost
         ))
         .await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
 
     assert_filters_match_queries(&world, &console, &FILTERS).await;
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -299,7 +299,7 @@ pub(super) async fn assert_pages_read_little(world: &World, table: &str) {
 async fn large_shop_table_is_not_scanned_and_the_page_suggests_the_missing_index() {
     let world = World::without_topology(&[]).await;
     replace_orders_with_view(&world, 200_000).await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
 
     // Without an index on ended orders, only the pending ones are listed.
     let page = console.page("/console/orders").await;
@@ -319,7 +319,7 @@ async fn large_shop_table_is_not_scanned_and_the_page_suggests_the_missing_index
         !page.contains("not listed") && order_ids(&page, "list").len() == PAGE_SIZE,
         "after `{create}`: {page}"
     );
-    console.end().await;
+    console.stop().await;
     assert_pages_read_little(&world, "sales").await;
 
     world.close().await;
@@ -352,7 +352,7 @@ async fn pending_orders_of_a_shops_service_are_listed_by_that_service() {
         ("OVERDUE_SHOP_KEY_ID", SHOP_KEY.0),
         ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
     ];
-    let console = Stage::with(&world, &["run", "--only", "console"], &environment).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "console"], &environment).await;
 
     let first = console.page("/console/orders").await;
     assert_eq!(order_ids(&first, "overdue"), all[..10]);
@@ -390,6 +390,6 @@ async fn pending_orders_of_a_shops_service_are_listed_by_that_service() {
     assert!(page.contains("Cannot load"), "{page}");
     assert!(order_ids(&page, "list") == ["A-closed"], "{page}");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }

@@ -7,7 +7,7 @@ use store::{ParkedFilter, ParkedTable};
 use tests::{Proxy, World, eventually};
 use time::OffsetDateTime;
 
-use super::stage::{Stage, between, park_messages};
+use super::stage::{TestConsole, between, park_messages};
 
 /// Returns the titles in a section of the page.
 pub(super) fn titles(page: &str, section: &str) -> Vec<String> {
@@ -48,7 +48,7 @@ async fn history_shows_publishing_before_receiving() {
     world.add_stock("tea", 5).await;
     let gate = world.block_at("delete on outbox").await;
     let long_timeout = [("OVERDUE_STATEMENT_TIMEOUT", "2m")];
-    let console = Stage::with(&world, &["run", "--only", "relay,worker,console"], &long_timeout).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "relay,worker,console"], &long_timeout).await;
 
     let order = world.create_order("tea", Duration::from_millis(1)).await;
     world.wait_for_status(&order.id, "closed").await;
@@ -70,7 +70,7 @@ async fn history_shows_publishing_before_receiving() {
     .await;
     assert_eq!(history().await[..4], expected[..4]);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -85,7 +85,7 @@ async fn history_dates_forwarding_before_the_arrival_in_the_lane() {
     // Only the worker connects through the proxy.
     let direct_url = world.amqp_url.clone();
     let proxy = Proxy::intercept(&mut world.amqp_url).await;
-    let console = Stage::with(&world, &["run", "--only", "worker,console"], &[]).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "worker,console"], &[]).await;
     world.amqp_url = direct_url;
     console.process.wait_for_log("running").await;
 
@@ -105,14 +105,14 @@ async fn history_dates_forwarding_before_the_arrival_in_the_lane() {
     eventually("the step is stored", async || world.query_i64(forwarded).await == 1).await;
     assert_eq!(world.query_i64(&format!("{forwarded} and at < '{arrived}'")).await, 1);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn history_shows_receiving_before_parking() {
     let world = World::without_topology(&[]).await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
 
     // `first_at` of a parked message has only whole seconds, so it can precede the step that received the message.
     let receive_and_park = "
@@ -127,7 +127,7 @@ async fn history_shows_receiving_before_parking() {
         ["received by a worker", "message parked"]
     );
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -181,7 +181,7 @@ const PAID_ORDERS: &str = "
 async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
     let world = World::without_topology(&[]).await;
     world.execute(PAID_ORDERS).await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
     let page = async || console.page("/console/orders/twice").await;
 
     let rows = [
@@ -243,6 +243,6 @@ async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
         ["– – paid cash-1 | paid"]
     );
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }

@@ -9,7 +9,7 @@ use tests::{EndpointFile, Proxy, Receiver, Reply, SHOP_KEY, World, endpoint, eve
 use url::Url;
 
 use super::order_page::titles;
-use super::stage::{OPERATOR, Stage, between, park_messages, redirect_path, status_of};
+use super::stage::{OPERATOR, TestConsole, between, park_messages, redirect_path, status_of};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn order_history_shows_operator_close_late_payment_and_refund() {
@@ -21,12 +21,12 @@ async fn order_history_shows_operator_close_late_payment_and_refund() {
         .iter()
         .map(|(name, value)| (*name, value.as_str()))
         .collect();
-    let console = Stage::with(&world, &["run"], &environment).await;
+    let console = TestConsole::start_with(&world, &["run"], &environment).await;
 
     let order = world.order_at_gateway(&simulator, &[]).await;
     let path = format!("/console/orders/{}", order.id);
     let form = [("order", order.id.as_str()), ("why", "asked by phone")];
-    console.done("order-close", &form).await;
+    console.perform("order-close", &form).await;
     world.wait_for_status(&order.id, "closed").await;
     // Wait until the gateway query is recorded, so that it precedes the next steps.
     console.wait_for_text(&path, "gateway queried").await;
@@ -75,7 +75,7 @@ async fn order_history_shows_operator_close_late_payment_and_refund() {
     let positions = steps.map(|step| history.iter().position(|title| title == step).expect(step));
     assert!(positions.is_sorted(), "{history:?}");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -83,7 +83,7 @@ async fn order_history_shows_operator_close_late_payment_and_refund() {
 async fn order_ids_with_special_characters_have_a_page() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     for id in [".", "..", "a.b", "a:b", "close", "list", "-", "~x"] {
         let Ok(order) = OrderId::new(id) else { continue };
@@ -130,14 +130,14 @@ async fn order_ids_with_special_characters_have_a_page() {
     assert!(page.contains("No order ID begins with SO/2024/001"), "{page}");
     assert!(console.page("/console/orders?id=a").await.contains("Search results"));
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn overview_diagram_links_each_part_to_its_page() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     let page = console.page("/console").await;
     let diagram = between(&page, "<svg", "</svg>");
@@ -158,14 +158,14 @@ async fn overview_diagram_links_each_part_to_its_page() {
         assert!(status_of(console.get(path)).await.is_success(), "{path}");
     }
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn untrusted_text_is_escaped() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     let payload = "<img src=x onerror=alert(1)>\u{202e}\"'";
     sqlx::query(
@@ -195,14 +195,14 @@ async fn untrusted_text_is_escaped() {
         assert!(!page.contains('\u{202e}'), "{path}: {page}");
     }
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_page_has_security_headers_and_is_not_cached() {
     let world = World::new().await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
 
     for path in PAGES
         .into_iter()
@@ -238,7 +238,7 @@ async fn every_page_has_security_headers_and_is_not_cached() {
 
     assert_eq!(console.get("/console/nowhere").send().await.unwrap().status(), 404);
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -253,7 +253,7 @@ async fn database_outage_is_shown_with_its_start_and_the_last_known_state() {
     let direct = world.database_url.clone();
     url.set_port(Some(proxy.port())).unwrap();
     world.database_url = url.to_string();
-    let console = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "console,sweep"], &[]).await;
     world.database_url = direct;
 
     park_messages(&world, 2, "k").await;
@@ -281,7 +281,7 @@ async fn database_outage_is_shown_with_its_start_and_the_last_known_state() {
     })
     .await;
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -294,7 +294,7 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 16")]);
     let output = world.run_cli(&["topology", "declare", "--webhooks", file.path()]).await;
     assert!(output.status.success());
-    let console = Stage::with(&world, &["run", "--webhooks", file.path()], &[]).await;
+    let console = TestConsole::start_with(&world, &["run", "--webhooks", file.path()], &[]).await;
 
     // The failed deliveries of 21 events open the circuit.
     let order = world.create_order("tea", Duration::from_millis(300)).await;
@@ -309,7 +309,7 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     // The endpoint recovers. Without the operator, the next probe would be a minute later.
     receiver.respond_with(|_| Reply::status(204));
     console
-        .done("circuit-probe", &[("kind", "endpoint"), ("name", "shop")])
+        .perform("circuit-probe", &[("kind", "endpoint"), ("name", "shop")])
         .await;
     console.wait_for_text("/console/gateways", "delivering").await;
     eventually("deliveries resume", async || receiver.received().len() > 21).await;
@@ -318,11 +318,11 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     console
         .wait_for_text(&format!("/console/orders/{}", order.id), "webhook failed")
         .await;
-    console.end().await;
+    console.stop().await;
 
     // Without a process in the webhooks role there is no circuit to show, so the page reports the endpoint's queue.
     world.execute("delete from processes").await;
-    let console = Stage::with(
+    let console = TestConsole::start_with(
         &world,
         &["run", "--only", "relay,worker,sweep,console", "--webhooks", file.path()],
         &[],
@@ -332,7 +332,7 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     console.wait_for_text("/console", "overdue.v1.webhook.shop").await;
     assert!(!console.page("/console").await.contains("No problems"));
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -344,13 +344,13 @@ async fn remote_order_that_was_never_loaded_is_not_reported_as_unknown() {
         ("OVERDUE_SHOP_URL", "http://127.0.0.1:9/shop"),
         ("OVERDUE_SHOP_SECRET", SHOP_KEY.1),
     ];
-    let console = Stage::with(&world, &["run", "--only", "console"], &environment).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "console"], &environment).await;
 
     for path in ["/console/orders/A-1", "/console/orders?id=A-1"] {
         let page = console.page(path).await;
         assert!(page.contains("No data about order A-1 yet"), "{page}");
     }
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }

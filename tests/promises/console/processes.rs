@@ -9,7 +9,7 @@ use tests::{World, eventually};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
-use super::stage::{Stage, status_of};
+use super::stage::{TestConsole, status_of};
 
 const PROCESS_A: &str = "00000000-0000-0000-0000-000000000001";
 const PROCESS_B: &str = "00000000-0000-0000-0000-000000000002";
@@ -222,7 +222,7 @@ async fn cleanup_deletes_dead_processes_and_old_minutes() {
 async fn stopped_process_deregisters_and_killed_process_is_reported() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
-    let console = Stage::with(&world, &["run", "--only", "console,sweep"], &[]).await;
+    let console = TestConsole::start_with(&world, &["run", "--only", "console,sweep"], &[]).await;
     console
         .wait_for_text("/console", "role relay: no process runs it")
         .await;
@@ -262,7 +262,7 @@ async fn stopped_process_deregisters_and_killed_process_is_reported() {
     assert!(report.contains("role worker: no process"), "{report}");
     assert!(report.contains("has sent no heartbeat for"), "{report}");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -348,7 +348,7 @@ async fn step_recorded_during_the_last_write_is_stored_before_shutdown() {
 async fn locked_trail_blocks_neither_closes_nor_heartbeats() {
     let world = World::new().await;
     world.add_stock("tea", 50).await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     let mut locked = world.connection().await;
     sqlx::raw_sql("begin; lock table order_trail in access exclusive mode")
         .execute(&mut *locked)
@@ -377,6 +377,6 @@ async fn locked_trail_blocks_neither_closes_nor_heartbeats() {
 
     sqlx::raw_sql("rollback").execute(&mut *locked).await.unwrap();
     drop(locked);
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }

@@ -9,8 +9,7 @@ use tests::{Process, World, eventually};
 use url::Position;
 
 /// A process that serves the console to [`OPERATOR`] and [`VIEWER`], with a client that does not follow redirects.
-// RENAME: TestConsole
-pub(crate) struct Stage {
+pub(crate) struct TestConsole {
     pub(crate) process: Process,
     /// `http://127.0.0.1:<port>`
     pub(crate) base: String,
@@ -36,18 +35,17 @@ pub(crate) const VIEWER: User = User {
     password: "a window to look through",
 };
 
-impl Stage {
+impl TestConsole {
     /// Starts a process with all roles.
     pub(crate) async fn start(world: &World) -> Self {
-        Self::with(world, &["run"], &[]).await
+        Self::start_with(world, &["run"], &[]).await
     }
 
     pub(crate) async fn start_console_only(world: &World) -> Self {
-        Self::with(world, &["run", "--only", "console"], &[]).await
+        Self::start_with(world, &["run", "--only", "console"], &[]).await
     }
 
-    // RENAME: start_with
-    pub(crate) async fn with(world: &World, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
+    pub(crate) async fn start_with(world: &World, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
         let users_file = std::env::temp_dir().join(format!("overdue-test-users-{}.toml", world.vhost));
         let entries = [users_file_entry(OPERATOR, "act"), users_file_entry(VIEWER, "look")];
         std::fs::write(&users_file, entries.concat()).unwrap();
@@ -116,8 +114,7 @@ impl Stage {
     }
 
     /// Submits an action as the operator, waits until it has finished, and returns the page with its result.
-    // RENAME: perform
-    pub(crate) async fn done(&self, action: &str, form: &[(&str, &str)]) -> String {
+    pub(crate) async fn perform(&self, action: &str, form: &[(&str, &str)]) -> String {
         let response = self.post_action(OPERATOR, action, form).await;
         assert_eq!(
             response.status(),
@@ -138,8 +135,7 @@ impl Stage {
         panic!("{action} did not finish");
     }
 
-    // RENAME: stop
-    pub(crate) async fn end(self) {
+    pub(crate) async fn stop(self) {
         self.process.kill().await;
         std::fs::remove_file(&self.users_file).unwrap();
     }

@@ -1,43 +1,49 @@
 //! Orders that are paid through Alipay: closing, notifications, refunds and settings.
 
 use gateway_sim::Call::{Close, Query, Refund};
-use gateway_sim::{Call, Mishap, Signer, State};
+use gateway_sim::{Call, InjectedFault, Signer, State};
 use store::PaymentOutcome;
 use tests::{World, eventually, fast_gateway_settings, gateways, keys, simulator};
 use worker::{NotificationOutcome, PipelineSettings};
 
-use crate::alipay::{order, untold};
-use crate::commands::refused;
+use crate::alipay::{create_alipay_order, create_unscanned_order};
+use crate::commands::assert_fails_with;
 
 const SUCCEEDED_REFUNDS: &str = "select count(*) from refunds where state = 'succeeded'";
 
 /// The faults to inject into the gateway calls for one order.
-type Plan = Vec<(Call, Mishap)>;
+type Plan = Vec<(Call, InjectedFault)>;
 
 /// Returns plans, each with the status that its order must reach.
 fn plans_with_expected_status() -> Vec<(Plan, &'static str)> {
-    let error = |code: &str| Mishap::Error(200, code.to_owned());
+    let error = |code: &str| InjectedFault::Error(200, code.to_owned());
     let mut cases = vec![
         (vec![], "closed"),
-        (vec![(Query(1), Mishap::PayBefore)], "paid"),
-        (vec![(Query(1), Mishap::PayAfter)], "paid"),
-        (vec![(Close(1), Mishap::PayAfter)], "closed"),
+        (vec![(Query(1), InjectedFault::PayBefore)], "paid"),
+        (vec![(Query(1), InjectedFault::PayAfter)], "paid"),
+        (vec![(Close(1), InjectedFault::PayAfter)], "closed"),
         (
-            vec![(Close(1), Mishap::PretendToClose), (Query(2), Mishap::PayBefore)],
+            vec![
+                (Close(1), InjectedFault::PretendToClose),
+                (Query(2), InjectedFault::PayBefore),
+            ],
             "paid",
         ),
-        (vec![(Query(1), Mishap::State("TRADE_SOMETHING".to_owned()))], "closed"),
+        (
+            vec![(Query(1), InjectedFault::State("TRADE_SOMETHING".to_owned()))],
+            "closed",
+        ),
     ];
 
     for mishap in [
-        Mishap::LoseRequest,
-        Mishap::LoseAnswer,
-        Mishap::Html(502),
-        Mishap::Empty(404),
-        Mishap::Unsigned,
-        Mishap::BadSignature,
-        Mishap::UnknownKey,
-        Mishap::OtherTrade,
+        InjectedFault::LoseRequest,
+        InjectedFault::LoseResponse,
+        InjectedFault::Html(502),
+        InjectedFault::Empty(404),
+        InjectedFault::Unsigned,
+        InjectedFault::BadSignature,
+        InjectedFault::UnknownKey,
+        InjectedFault::OtherTrade,
         error("ACQ.SYSTEM_ERROR"),
         error("ACQ.SOMETHING_NEW"),
         error("isv.app-call-limited"),
@@ -59,10 +65,10 @@ async fn orders_are_settled_as_alipay_reports_despite_faults() {
     let cases = plans_with_expected_status();
     let mut orders = Vec::new();
     for (plan, _) in &cases {
-        orders.push(order(&world, &simulator, plan).await);
+        orders.push(create_alipay_order(&world, &simulator, plan).await);
     }
     // Alipay creates a trade only when the customer scans the QR code.
-    let unscanned = untold(&world).await;
+    let unscanned = create_unscanned_order(&world).await;
 
     let amqp = world.amqp_client().await;
     for order in orders.iter().chain([&unscanned]) {
@@ -114,9 +120,12 @@ async fn a_late_payment_is_refunded_once_despite_a_lost_response() {
     world.add_stock("tea", 1_000).await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
-    let refund_faults = [(Refund(1), Mishap::LoseAnswer), (Refund(2), Mishap::NotEnough)];
-    let paid = order(&world, &simulator, &[]).await;
-    let late = order(&world, &simulator, &refund_faults).await;
+    let refund_faults = [
+        (Refund(1), InjectedFault::LoseResponse),
+        (Refund(2), InjectedFault::NotEnough),
+    ];
+    let paid = create_alipay_order(&world, &simulator, &[]).await;
+    let late = create_alipay_order(&world, &simulator, &refund_faults).await;
     world.cancel(&late.id).await.unwrap();
     for order in [&paid, &late] {
         assert!(simulator.ledger().pay(order.id.as_str()));
@@ -126,7 +135,7 @@ async fn a_late_payment_is_refunded_once_despite_a_lost_response() {
         let (headers, body) = simulator.alipay_notification(order.id.as_str());
         let outcome = world
             .notifications(&gateways)
-            .take("alipay", &headers, &body)
+            .handle("alipay", &headers, &body)
             .await
             .unwrap();
         assert_eq!(outcome, NotificationOutcome::Credited(order.id.clone(), expected));
@@ -143,7 +152,7 @@ async fn a_late_payment_is_refunded_once_despite_a_lost_response() {
     let (headers, body) = simulator.alipay_notification(late.id.as_str());
     let outcome = world
         .notifications(&gateways)
-        .take("alipay", &headers, &body)
+        .handle("alipay", &headers, &body)
         .await
         .unwrap();
     assert_eq!(outcome, NotificationOutcome::Nothing);
@@ -183,7 +192,7 @@ async fn invalid_alipay_settings_are_rejected_with_an_explanation() {
         (with_key_files(&public_key, &public_key), "PKCS#8"),
         (with_key_files(&private_key, &private_key), "PUBLIC KEY"),
     ] {
-        refused(&world.run_cli(&arguments).await, 2, message);
+        assert_fails_with(&world.run_cli(&arguments).await, 2, message);
     }
 
     world.close().await;

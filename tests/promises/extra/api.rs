@@ -10,8 +10,8 @@ use tests::{Proxy, Stock, World, eventually, read, simulator};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::api::{Server, TOKEN, order, problem};
-use crate::commands::refused;
+use crate::api::{Server, TOKEN, assert_problem, order_body};
+use crate::commands::assert_fails_with;
 
 /// Expires the leases on idempotency keys, so that another server can take over their requests.
 async fn expire_request_leases(world: &World) {
@@ -46,7 +46,7 @@ async fn another_server_takes_over_a_request_after_a_crash() {
 
     // A retry is rejected until the dead server's lease expires.
     let server = Server::start(&world, &[]).await;
-    problem(
+    assert_problem(
         &server.close(order.id.as_str(), "k-1", "r").await,
         409,
         "request-in-flight",
@@ -72,7 +72,7 @@ async fn order_routes_require_the_token() {
         let mut request = server
             .client
             .request(method, format!("{}{path}", server.base))
-            .json(&order("A-1", 1, 60));
+            .json(&order_body("A-1", 1, 60));
         if let Some(token) = token {
             request = request.bearer_auth(token);
         }
@@ -116,19 +116,19 @@ async fn the_api_does_not_start_without_a_usable_token_and_address() {
     // A token is required if other machines can connect.
     let mut command = world.command(&["run", "--only", "api", "--listen", "0.0.0.0:0"]);
     command.env_remove("OVERDUE_API_TOKEN");
-    refused(&command.output().await.unwrap(), 2, "set OVERDUE_API_TOKEN");
+    assert_fails_with(&command.output().await.unwrap(), 2, "set OVERDUE_API_TOKEN");
 
     let output = run_api(&[], TOKEN).await;
-    refused(&output, 2, "the role api needs --listen");
+    assert_fails_with(&output, 2, "the role api needs --listen");
 
     let output = run_api(&["--listen", "127.0.0.1:0"], "short").await;
-    refused(&output, 2, "16 bytes or more");
+    assert_fails_with(&output, 2, "16 bytes or more");
 
     // The address may become free, so the exit code is one after which a supervisor retries.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = listener.local_addr().unwrap().to_string();
     let output = run_api(&["--listen", &taken], TOKEN).await;
-    refused(&output, 10, &format!("cannot listen on {taken}"));
+    assert_fails_with(&output, 10, &format!("cannot listen on {taken}"));
 
     world.close().await;
 }
@@ -171,7 +171,7 @@ async fn notification_routes_accept_only_signed_notifications() {
     assert_eq!(send(body).await, 204);
     assert_eq!(world.status(&order.id).await, "paid");
 
-    problem(
+    assert_problem(
         &server.post("/payments/nowhere/notify", json!({})).await,
         404,
         "unknown-gateway",
@@ -207,7 +207,7 @@ async fn a_process_is_not_ready_while_the_database_is_unreachable() {
         server.get("/readyz").await.0.as_u16() == 503
     })
     .await;
-    problem(&server.get("/orders/A-1").await, 503, "database-away");
+    assert_problem(&server.get("/orders/A-1").await, 503, "database-away");
     assert_eq!(server.get("/healthz").await.0.as_u16(), 200, "the process is alive");
 
     proxy.restore();
@@ -276,7 +276,7 @@ async fn a_retry_succeeds_if_the_server_crashed_after_making_the_change() {
         let request = server.client.post(format!("{}/orders", server.base)).bearer_auth(TOKEN);
         request
             .header("Idempotency-Key", "k-1")
-            .json(&order("A-1", 1, 1800))
+            .json(&order_body("A-1", 1, 1800))
             .send()
     });
     eventually("the order is created", async || {
@@ -296,7 +296,7 @@ async fn a_retry_succeeds_if_the_server_crashed_after_making_the_change() {
 
     let server = Server::start(&world, &[]).await;
     let headers = [("Idempotency-Key", "k-1")];
-    let retry = || server.send(Method::POST, "/orders", &headers, Some(order("A-1", 1, 1800)));
+    let retry = || server.send(Method::POST, "/orders", &headers, Some(order_body("A-1", 1, 1800)));
     let (status, created) = retry().await;
 
     assert_eq!(status, 201);

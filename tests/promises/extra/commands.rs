@@ -5,14 +5,14 @@ use std::process::Stdio;
 use tests::{World, eventually, use_own_resolver};
 use tokio::io::AsyncWriteExt;
 
-use crate::commands::{err, out, refused};
+use crate::commands::{assert_fails_with, stderr_of, stdout_of};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn run_and_verify_fail_until_the_topology_is_declared() {
     let world = World::without_topology(&[]).await;
 
-    refused(&world.run_cli(&["run"]).await, 4, "overdue topology declare");
-    refused(
+    assert_fails_with(&world.run_cli(&["run"]).await, 4, "overdue topology declare");
+    assert_fails_with(
         &world.run_cli(&["topology", "verify"]).await,
         1,
         "problems in virtual host",
@@ -22,7 +22,7 @@ async fn run_and_verify_fail_until_the_topology_is_declared() {
     assert_eq!(world.run_cli(&["topology", "verify"]).await.status.code(), Some(0));
 
     // No lane is declared for this timeout.
-    refused(
+    assert_fails_with(
         &world.run_cli(&["run", "--payment-timeouts", "45m"]).await,
         4,
         "overdue.v1.delay.45m",
@@ -49,8 +49,8 @@ async fn publish_reports_invalid_lines_and_publishes_the_others() {
     child.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
     let output = child.wait_with_output().await.unwrap();
 
-    refused(&output, 1, "line 3: character '\\t'");
-    assert!(err(&output).contains("2 orders published"));
+    assert_fails_with(&output, 1, "line 3: character '\\t'");
+    assert!(stderr_of(&output).contains("2 orders published"));
 
     let worker = world.start_worker();
     for order in [&first, &second] {
@@ -79,7 +79,7 @@ async fn publish_bare_sends_one_message_per_order() {
             orders[1].id.as_str(),
         ])
         .await;
-    assert_eq!(output.status.code(), Some(0), "{}", err(&output));
+    assert_eq!(output.status.code(), Some(0), "{}", stderr_of(&output));
 
     for order in &orders {
         world.wait_for_status(&order.id, "closed").await;
@@ -95,9 +95,15 @@ async fn a_small_demo_passes_its_audit() {
     let world = World::without_topology(&[]).await;
 
     let output = world.run_cli(&["demo", "--orders", "60", "--skus", "7"]).await;
-    assert_eq!(output.status.code(), Some(0), "{}{}", out(&output), err(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(0),
+        "{}{}",
+        stdout_of(&output),
+        stderr_of(&output)
+    );
 
-    let text = out(&output);
+    let text = stdout_of(&output);
     for expected in [
         "http://127.0.0.1:",
         "\n60 orders\n",
@@ -118,7 +124,7 @@ async fn a_small_demo_passes_its_audit() {
 
     // The database has this demo's orders, so it cannot serve the demo of another shop.
     let output = world.run_cli(&["demo", "--shop", "mall"]).await;
-    refused(&output, 2, "a virtual host of its own");
+    assert_fails_with(&output, 2, "a virtual host of its own");
 
     world.close().await;
 }
@@ -140,7 +146,7 @@ async fn the_demo_rejects_databases_on_other_machines() {
     for arguments in cases {
         let mut command = world.command(arguments);
         let output = use_own_resolver(&mut command).output().await.unwrap();
-        refused(&output, 2, "is not on this machine");
+        assert_fails_with(&output, 2, "is not on this machine");
     }
 
     world.close().await;

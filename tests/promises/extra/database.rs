@@ -8,7 +8,10 @@ use sqlx::{Connection as _, PgConnection};
 use tests::{PgBouncer, Process, Proxy, World, eventually, run_script};
 use url::Url;
 
-use crate::database::{ANSWER_TIMEOUT, create, execute, fact, login, number, seen, server};
+use crate::database::{
+    RESPONSE_TIMEOUT, execute, host_and_port, post_order, property_value, query_i64_at, session_properties,
+    user_and_password,
+};
 
 /// Enough concurrent requests to use every connection in the API's pool.
 const REQUESTS: i64 = 16;
@@ -16,7 +19,7 @@ const REQUESTS: i64 = 16;
 fn create_pool(url: &str, connections_max: usize, purpose: Purpose) -> SqlxPool {
     let settings = PoolSettings {
         connections_max,
-        statement_timeout: ANSWER_TIMEOUT,
+        statement_timeout: RESPONSE_TIMEOUT,
         purpose,
     };
     SqlxPool::new(&DatabaseUrl::parse(&url.into()).unwrap(), &settings).unwrap()
@@ -99,7 +102,7 @@ async fn connections_follow_the_writable_host_through_failover_and_failback() {
 
     let standby_port = run_script("local", &["standby-up"]).await;
     let standby_host = format!("127.0.0.1:{}", standby_port.trim());
-    let primary = Proxy::to(&server(&world.database_url)).await;
+    let primary = Proxy::to(&host_and_port(&world.database_url)).await;
     let primary_host = format!("127.0.0.1:{}", primary.port());
 
     // With only a standby, the process waits, because the standby may be promoted.
@@ -128,7 +131,7 @@ async fn connections_follow_the_writable_host_through_failover_and_failback() {
     let mut promoted = PgConnection::connect(&standby_url).await.unwrap();
     let primary_lsn = world.query_i64("select (pg_current_wal_lsn() - '0/0')::bigint").await;
     eventually("the standby has caught up", async || {
-        number(&standby_url, "select (pg_last_wal_replay_lsn() - '0/0')::bigint").await >= primary_lsn
+        query_i64_at(&standby_url, "select (pg_last_wal_replay_lsn() - '0/0')::bigint").await >= primary_lsn
     })
     .await;
     primary.cut();
@@ -160,7 +163,11 @@ async fn connections_follow_the_writable_host_through_failover_and_failback() {
 
 fn url_with_hosts(world: &World, hosts: &[&str]) -> String {
     let hosts = hosts.join(",");
-    format!("postgres://{}@{hosts}/{}?sslmode=disable", login(world), world.vhost)
+    format!(
+        "postgres://{}@{hosts}/{}?sslmode=disable",
+        user_and_password(world),
+        world.vhost
+    )
 }
 
 async fn assert_target_session_attrs_select_the_host(url: &str) {
@@ -192,7 +199,7 @@ async fn create_orders_with_retries(base: &str, id_prefix: &str) {
     for number in 0..REQUESTS {
         let id = format!("{id_prefix}-{number}");
         eventually(&format!("the API creates {id}"), async || {
-            create(base, &id).await == 201
+            post_order(base, &id).await == 201
         })
         .await;
     }
@@ -216,7 +223,7 @@ async fn assert_order_closes_on(url: &str, id: &str, process: &Process) {
 
     let closed = format!("select count(*) from orders where id = '{id}' and status = 'closed'");
     eventually(&format!("{id} is closed: {}", process.log_text()), async || {
-        number(url, &closed).await == 1
+        query_i64_at(url, &closed).await == 1
     })
     .await;
 }
@@ -241,8 +248,8 @@ async fn pgbouncer_is_accepted_only_in_session_mode() {
     world.wait_for_status(&order.id, "closed").await;
     process.kill().await;
 
-    let session = seen(&pooler.url).await;
-    assert_eq!(fact(&session, "database"), world.vhost);
+    let session = session_properties(&pooler.url).await;
+    assert_eq!(property_value(&session, "database"), world.vhost);
     pooler.stop().await;
 
     for mode in ["transaction", "statement"] {

@@ -5,7 +5,7 @@ use std::net::{TcpListener, TcpStream};
 use local::{Ports, Profile, Server, Servers};
 use tests::{DevFolder, Process, eventually};
 
-use crate::commands::refused;
+use crate::commands::assert_fails_with;
 
 const CREATE_ORDER: &str = "overdue stock add tea 10; overdue order create A-1 --item tea=2 --payment-timeout 5s";
 
@@ -57,8 +57,8 @@ async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
         .await;
 
     let second_start = folder.overdue(&["dev"]).output().await.unwrap();
-    refused(&second_start, 2, &format!("as process {}", dev.id()));
-    refused(&second_start, 2, console_url);
+    assert_fails_with(&second_start, 2, &format!("as process {}", dev.id()));
+    assert_fails_with(&second_start, 2, console_url);
 
     // A terminal signals the whole process group.
     folder.shell(&format!("kill -s INT -- -{}", dev.id())).await;

@@ -8,7 +8,7 @@ use reqwest::Method;
 use serde_json::json;
 use tests::{PgBouncer, World, env, eventually, management};
 
-use crate::doctor::{doctor, findings, finds};
+use crate::doctor::{doctor_command, findings, wait_for_finding};
 
 #[track_caller]
 fn assert_finding(found: &[(String, String)], expected_object: &str, expected_problem: &str) {
@@ -25,7 +25,7 @@ async fn a_healthy_deployment_has_no_findings() {
     process.wait_for_log("sweeping").await;
 
     eventually("the doctor reports nothing", async || {
-        let found = findings(doctor(&world)).await;
+        let found = findings(doctor_command(&world)).await;
         // Shown if the test fails.
         println!("{found:?}");
         found.is_empty()
@@ -49,7 +49,7 @@ async fn a_healthy_deployment_has_no_findings() {
 #[tokio::test(flavor = "multi_thread")]
 async fn database_problems_are_reported() {
     let world = World::new().await;
-    finds(&world, "sweep", "no process sweeps").await;
+    wait_for_finding(&world, "sweep", "no process sweeps").await;
 
     let create_problems = "
         drop index orders_pending_by_deadline;
@@ -65,7 +65,7 @@ async fn database_problems_are_reported() {
         values ('r', 'x', 'wechat', 'x', 't', 1, 'CNY', 'late', 'needs_person')";
     world.execute(create_problems).await;
 
-    let found = findings(doctor(&world)).await;
+    let found = findings(doctor_command(&world)).await;
     for (object, problem) in [
         ("index orders_pending_by_deadline", "missing or invalid"),
         ("index outbox_timeouts", "missing or invalid"),
@@ -78,7 +78,7 @@ async fn database_problems_are_reported() {
     }
 
     world.execute("delete from overdue_migrations where version > 2").await;
-    let found = findings(doctor(&world)).await;
+    let found = findings(doctor_command(&world)).await;
     assert_finding(&found, "schema", "it has version 2");
 
     world.close().await;
@@ -88,7 +88,7 @@ async fn database_problems_are_reported() {
 async fn an_unusable_server_is_reported_and_the_others_are_still_checked() {
     let world = World::new().await;
     let findings_with = async |name: &str, value: &str| {
-        let mut command = doctor(&world);
+        let mut command = doctor_command(&world);
         command.env(name, value);
         findings(command).await
     };
@@ -124,12 +124,12 @@ async fn an_unusable_server_is_reported_and_the_others_are_still_checked() {
 async fn missing_consumers_and_parked_messages_are_reported() {
     let world = World::new().await;
     let amqp = world.amqp_client().await;
-    finds(&world, "queue overdue.v1.due.payment", "has no consumer").await;
+    wait_for_finding(&world, "queue overdue.v1.due.payment", "has no consumer").await;
 
     // No lane has this routing key.
     amqp.publish("overdue.delay", "17m.payment", b"o-0", BasicProperties::default())
         .await;
-    finds(
+    wait_for_finding(
         &world,
         "queue overdue.v1.parked",
         "1 messages wait to be stored in the table",
@@ -138,7 +138,7 @@ async fn missing_consumers_and_parked_messages_are_reported() {
 
     // Listing moves parked messages from the queue to the table.
     assert!(world.run_cli(&["parked", "list"]).await.status.success());
-    finds(&world, "parked messages", "1 messages need an operator: unroutable").await;
+    wait_for_finding(&world, "parked messages", "1 messages need an operator: unroutable").await;
 
     world.close().await;
 }
@@ -157,7 +157,7 @@ async fn a_damaged_topology_is_reported() {
         )
         .await
         .unwrap();
-    finds(
+    wait_for_finding(
         &world,
         "binding overdue.lanes -> overdue.v1.delay.5s (5s.gateway)",
         "is missing",
@@ -168,11 +168,11 @@ async fn a_damaged_topology_is_reported() {
         .queue_delete("overdue.v1.delay.1d".into(), QueueDeleteOptions::default())
         .await
         .unwrap();
-    finds(&world, "queue overdue.v1.delay.1d", "is missing").await;
+    wait_for_finding(&world, "queue overdue.v1.delay.1d", "is missing").await;
 
     let policy = json!({ "pattern": "^overdue", "definition": { "max-length": 10 }, "apply-to": "queues" });
     management(Method::PUT, &["policies", &world.vhost, "all"], Some(policy)).await;
-    finds(&world, "queue overdue.v1.delay.30m", "the effective max-length is 10").await;
+    wait_for_finding(&world, "queue overdue.v1.delay.30m", "the effective max-length is 10").await;
     management(Method::DELETE, &["policies", &world.vhost, "all"], None).await;
 
     // Without its dead letter exchange, a lane keeps its expired messages.
@@ -182,7 +182,7 @@ async fn a_damaged_topology_is_reported() {
         .unwrap();
     amqp.publish("overdue.delay", "1s.payment", b"o-0", BasicProperties::default())
         .await;
-    finds(&world, "queue overdue.v2.foreign.1s", "holds 1 expired messages").await;
+    wait_for_finding(&world, "queue overdue.v2.foreign.1s", "holds 1 expired messages").await;
 
     world.close().await;
 }

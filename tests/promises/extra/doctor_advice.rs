@@ -14,8 +14,8 @@ use sqlx::{Connection as _, PgConnection};
 use tests::{SHOP_KEY, World, management, read};
 use url::Url;
 
-use crate::doctor::{doctor, report};
-use crate::doctor_advice::{advice, is_gone, look, text};
+use crate::doctor::{doctor_command, run_doctor};
+use crate::doctor_advice::{find_advice, query_string, wait_for_advice, wait_until_resolved};
 
 const DUE_EXCHANGE: &str = "overdue.due";
 
@@ -90,7 +90,7 @@ async fn harmful_queue_policies_are_reported_until_they_are_narrowed() {
     ] {
         let policy = |pattern: &str| json!({ "pattern": pattern, "definition": definition, "apply-to": "queues" });
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy(".*"))).await;
-        let advice = advice(&world, object, problem).await;
+        let advice = wait_for_advice(&world, object, problem).await;
         let policy_name = if kind == "policies" {
             "the policy tidy"
         } else {
@@ -101,7 +101,7 @@ async fn harmful_queue_policies_are_reported_until_they_are_narrowed() {
         // Narrow the pattern as advised, so that it excludes Overdue's queues.
         management(Method::PUT, &[kind, &world.vhost, "tidy"], Some(policy("^shop"))).await;
         let effective_value = problem.split(',').next().unwrap();
-        is_gone(&world, object, effective_value).await;
+        wait_until_resolved(&world, object, effective_value).await;
         management(Method::DELETE, &[kind, &world.vhost, "tidy"], None).await;
     }
 
@@ -116,11 +116,11 @@ async fn an_alternate_exchange_policy_is_reported() {
         json!({ "pattern": "^overdue", "definition": { "alternate-exchange": "amq.fanout" }, "apply-to": "exchanges" });
     management(Method::PUT, &["policies", &world.vhost, "rest"], Some(policy)).await;
 
-    let fix = advice(&world, "exchange overdue.lanes", "alternate exchange").await;
+    let fix = wait_for_advice(&world, "exchange overdue.lanes", "alternate exchange").await;
     assert!(fix.contains("narrow the policy rest"), "{fix}");
 
     management(Method::DELETE, &["policies", &world.vhost, "rest"], None).await;
-    is_gone(&world, "exchange overdue.lanes", "alternate").await;
+    wait_until_resolved(&world, "exchange overdue.lanes", "alternate").await;
 
     world.close().await;
 }
@@ -143,7 +143,7 @@ async fn bindings_that_route_due_messages_back_into_lanes_are_reported() {
         .await
         .unwrap();
     let binding = "binding overdue.due -> overdue.lanes (#)";
-    assert_eq!(advice(&world, binding, "or in a loop").await, "remove it");
+    assert_eq!(wait_for_advice(&world, binding, "or in a loop").await, "remove it");
 
     channel
         .exchange_unbind(
@@ -155,15 +155,15 @@ async fn bindings_that_route_due_messages_back_into_lanes_are_reported() {
         )
         .await
         .unwrap();
-    is_gone(&world, binding, "").await;
+    wait_until_resolved(&world, binding, "").await;
 
     // A loop directly into one lane.
     let lane = "overdue.v1.delay.5s";
     bind_queue(&channel, lane, DUE_EXCHANGE).await;
-    advice(&world, "binding overdue.due -> overdue.v1.delay.5s (#)", "or in a loop").await;
+    wait_for_advice(&world, "binding overdue.due -> overdue.v1.delay.5s (#)", "or in a loop").await;
 
     unbind_queue(&channel, lane, DUE_EXCHANGE).await;
-    is_gone(&world, "binding", "").await;
+    wait_until_resolved(&world, "binding", "").await;
 
     world.close().await;
 }
@@ -181,12 +181,15 @@ async fn another_queue_may_receive_events_but_not_due_messages() {
     bind_queue(&channel, queue, "overdue.events").await;
     bind_queue(&channel, queue, DUE_EXCHANGE).await;
     let binding = "binding overdue.due -> audit-copy (#)";
-    assert_eq!(advice(&world, binding, "copies Overdue's messages").await, "remove it");
+    assert_eq!(
+        wait_for_advice(&world, binding, "copies Overdue's messages").await,
+        "remove it"
+    );
 
     // The binding to events remains, and is not reported.
     unbind_queue(&channel, queue, DUE_EXCHANGE).await;
-    is_gone(&world, binding, "").await;
-    assert!(look(&world, "binding", "").await.is_none());
+    wait_until_resolved(&world, binding, "").await;
+    assert!(find_advice(&world, "binding", "").await.is_none());
 
     world.close().await;
 }
@@ -209,11 +212,11 @@ async fn a_foreign_consumer_of_the_due_queue_is_reported() {
         .await
         .unwrap();
 
-    let fix = advice(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
+    let fix = wait_for_advice(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
     assert!(fix.contains("stop that consumer"), "{fix}");
 
     connection.close(200, "OK".into()).await.unwrap();
-    is_gone(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
+    wait_until_resolved(&world, "queue overdue.v1.due.payment", "has a foreign consumer").await;
 
     world.close().await;
 }
@@ -232,9 +235,9 @@ async fn the_advice_frees_the_sweep_lock_from_another_program() {
         .await
         .unwrap();
 
-    let fix = advice(&world, "sweep", "application \"nightly batch\"").await;
+    let fix = wait_for_advice(&world, "sweep", "application \"nightly batch\"").await;
     execute_advice(&world, &fix).await;
-    is_gone(&world, "sweep", "another program").await;
+    wait_until_resolved(&world, "sweep", "another program").await;
 
     world.close().await;
 }
@@ -243,17 +246,17 @@ async fn the_advice_frees_the_sweep_lock_from_another_program() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_advice_enables_synchronous_commit_for_a_database_or_user() {
     let world = World::new().await;
-    let database = text(&world, "select current_database()::text").await;
-    let user = text(&world, "select current_user::text").await;
+    let database = query_string(&world, "select current_database()::text").await;
+    let user = query_string(&world, "select current_user::text").await;
 
     for set in [
         format!("alter database {database} set synchronous_commit = off"),
         format!("alter role {user} in database {database} set synchronous_commit = off"),
     ] {
         world.execute(&set).await;
-        let fix = advice(&world, "setting synchronous_commit", "is off for").await;
+        let fix = wait_for_advice(&world, "setting synchronous_commit", "is off for").await;
         execute_advice(&world, &fix).await;
-        is_gone(&world, "setting synchronous_commit", "").await;
+        wait_until_resolved(&world, "setting synchronous_commit", "").await;
     }
 
     world.close().await;
@@ -269,14 +272,14 @@ async fn the_advice_enables_disabled_triggers() {
         create table other (status text);
         create trigger order_ended after update of status on other for each row execute function overdue_order_ended()";
     world.execute(disable).await;
-    let fix = advice(&world, "trigger order_ended", "on the table orders").await;
+    let fix = wait_for_advice(&world, "trigger order_ended", "on the table orders").await;
     execute_advice(&world, &fix).await;
-    is_gone(&world, "trigger order_ended", "").await;
+    wait_until_resolved(&world, "trigger order_ended", "").await;
 
     world.execute("alter table orders disable trigger order_moved").await;
-    let fix = advice(&world, "trigger order_moved", "manual changes").await;
+    let fix = wait_for_advice(&world, "trigger order_moved", "manual changes").await;
     execute_advice(&world, &fix).await;
-    is_gone(&world, "trigger order_moved", "").await;
+    wait_until_resolved(&world, "trigger order_moved", "").await;
 
     world.close().await;
 }
@@ -314,11 +317,11 @@ async fn triggers_and_rules_that_prevent_closing_are_reported_before_an_order_is
         ),
     ] {
         world.execute(create).await;
-        let fix = advice(&world, "orders", problem).await;
+        let fix = wait_for_advice(&world, "orders", problem).await;
         assert!(fix.contains("trigger"), "{fix}");
 
         world.execute(remove).await;
-        is_gone(&world, "orders", problem).await;
+        wait_until_resolved(&world, "orders", problem).await;
     }
 
     // The doctor's trial closes have changed nothing.
@@ -334,7 +337,7 @@ async fn the_advice_grants_missing_privileges() {
     let world = World::new().await;
     world.execute(&read("docs/database-roles.sql")).await;
     assert!(
-        look(&world, "role", "").await.is_none(),
+        find_advice(&world, "role", "").await.is_none(),
         "the documented roles have all privileges"
     );
 
@@ -356,9 +359,9 @@ async fn the_advice_grants_missing_privileges() {
         ),
     ] {
         world.execute(revoke).await;
-        let fix = advice(&world, role, problem).await;
+        let fix = wait_for_advice(&world, role, problem).await;
         execute_advice(&world, &fix).await;
-        is_gone(&world, role, problem).await;
+        wait_until_resolved(&world, role, problem).await;
     }
 
     let user = format!("{}_worker", world.vhost);
@@ -366,7 +369,7 @@ async fn the_advice_grants_missing_privileges() {
         .execute(&format!("create user {user} password 'tea' in role overdue_worker"))
         .await;
     assert!(
-        look(&world, &user, "").await.is_none(),
+        find_advice(&world, &user, "").await.is_none(),
         "the worker role suffices for local orders"
     );
     assert_doctor_needs_the_operator_role(&world, &user).await;
@@ -380,10 +383,10 @@ async fn assert_doctor_needs_the_operator_role(world: &World, worker_user: &str)
     let mut url: Url = world.database_url.parse().unwrap();
     url.set_username(worker_user).unwrap();
     url.set_password(Some("tea")).unwrap();
-    let mut command = doctor(world);
+    let mut command = doctor_command(world);
     command.env("OVERDUE_DATABASE_URL", url.as_str());
 
-    let [_, _, fix] = report(command)
+    let [_, _, fix] = run_doctor(command)
         .await
         .into_iter()
         .find(|[_, problem, _]| problem.contains("permission denied"))
@@ -395,11 +398,11 @@ async fn assert_doctor_needs_the_operator_role(world: &World, worker_user: &str)
 /// If orders are in the shop's service, the worker must also be able to write Overdue's copies of them.
 async fn assert_remote_orders_need_another_role(world: &World, user: &str) {
     let find_user_problem = async || {
-        let mut command = doctor(world);
+        let mut command = doctor_command(world);
         command
             .env("OVERDUE_SHOP_URL", "http://127.0.0.1:9")
             .env("OVERDUE_SHOP_SECRET", SHOP_KEY.1);
-        report(command)
+        run_doctor(command)
             .await
             .into_iter()
             .find(|[object, ..]| *object == format!("user {user}"))

@@ -7,9 +7,9 @@ use lapin::types::{AMQPValue, FieldTable};
 use relay::RelaySettings;
 use tests::{AmqpClient, Process, World, env, eventually, run_script};
 
-use crate::doctor::finds;
-use crate::event_queues::copies;
-use crate::events::listen;
+use crate::doctor::wait_for_finding;
+use crate::event_queues::take_event_counts;
+use crate::events::subscribe_to_events;
 
 /// Declares a quorum queue and binds it to events.
 async fn subscribe_quorum(amqp: &AmqpClient, queue: &str, pattern: &str) {
@@ -61,7 +61,7 @@ async fn an_unresponsive_queue_does_not_delay_events_for_other_queues() {
 
     let world = World::new().await;
     let amqp = world.amqp_client().await;
-    listen(&amqp).await;
+    subscribe_to_events(&amqp).await;
     subscribe_quorum(&amqp, "stock", "order.*").await;
     subscribe_quorum(&amqp, "mailer", "order.paid").await;
     suspend_queue(&world, "stock").await;
@@ -81,11 +81,11 @@ async fn an_unresponsive_queue_does_not_delay_events_for_other_queues() {
         world.query_i64(other_events).await == 0
     })
     .await;
-    finds(&world, "queue stock", "does not respond; 700 events wait in the outbox").await;
+    wait_for_finding(&world, "queue stock", "does not respond; 700 events wait in the outbox").await;
 
     // The listener also receives the timer event.
     for (queue, events) in [("listener", EVENTS + 1), ("mailer", EVENTS)] {
-        let received = copies(&amqp, queue).await;
+        let received = take_event_counts(&amqp, queue).await;
         assert_eq!(received.len(), events as usize, "{queue}");
         assert!(received.values().all(|copies| *copies <= 4), "{queue}: {received:?}");
     }
@@ -98,7 +98,7 @@ async fn an_unresponsive_queue_does_not_delay_events_for_other_queues() {
         world.query_i64("select count(*) from outbox").await == 0
     })
     .await;
-    assert_eq!(copies(&amqp, "stock").await.len(), EVENTS as usize);
+    assert_eq!(take_event_counts(&amqp, "stock").await.len(), EVENTS as usize);
 
     process.terminate().await;
     world.close().await;

@@ -6,7 +6,7 @@ use serde_json::json;
 use tests::{Stock, World};
 
 use crate::api::Server;
-use crate::foreign_ids::IDS;
+use crate::foreign_ids::UNUSUAL_IDS;
 
 fn order_path(id: &str) -> String {
     format!("/orders/{}", utf8_percent_encode(id, NON_ALPHANUMERIC))
@@ -22,7 +22,7 @@ async fn unusual_order_ids_work_in_the_api_the_broker_and_the_cli() {
 
     // 128 bytes.
     let longest = "单".repeat(42) + "12";
-    for id in IDS.into_iter().chain([longest.as_str()]) {
+    for id in UNUSUAL_IDS.into_iter().chain([longest.as_str()]) {
         let new = json!({
             "id": id, "items": [{ "sku": "tea", "quantity": 1 }],
             "amount_minor": 1, "currency": "CNY", "payment_timeout_s": 1,

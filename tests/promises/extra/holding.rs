@@ -11,7 +11,7 @@ use tests::{Proxy, Stock, World, eventually, management, wait_for_zero};
 use time::OffsetDateTime;
 use worker::PipelineSettings;
 
-use crate::holding::{MINUTES, arm_unknown, patient_world};
+use crate::holding::{BUFFER_WINDOW, arm_unknown_orders, world_with_long_buffer};
 
 /// Creates orders for one unit of tea each, with deadlines 0.01 ms apart. They reserve the whole stock.
 async fn create_orders(world: &World, count: i64, due_in: &str) {
@@ -95,7 +95,7 @@ async fn killing_a_worker_loses_no_buffered_orders() {
     create_orders(&world, ORDERS, "40 seconds").await;
 
     // With this margin, the relay publishes directly to the due queue.
-    world.lanes = world.lanes.clone().with_margin(MINUTES);
+    world.lanes = world.lanes.clone().with_margin(BUFFER_WINDOW);
     publish_outbox(&world, ORDERS).await;
     let due_soon = "select count(*) from orders where payment_deadline < clock_timestamp() + interval '8 seconds'";
     eventually("the orders are due soon", async || world.query_i64(due_soon).await > 0).await;
@@ -136,7 +136,7 @@ async fn killing_a_worker_loses_no_buffered_orders() {
 async fn repeated_crashes_do_not_park_buffered_orders() {
     const ORDERS: u32 = 12;
 
-    let mut world = patient_world().await;
+    let mut world = world_with_long_buffer().await;
     for _ in 0..ORDERS {
         world.create_order("tea", Duration::from_mins(10)).await;
     }
@@ -191,8 +191,8 @@ async fn a_full_buffer_does_not_delay_a_due_order() {
     // Each of the two pipelines may have received a few more batches when the buffer becomes full.
     const OVERSHOOT_MAX: i64 = 2 * 4 * 2_048 + 256;
 
-    let mut world = patient_world().await;
-    arm_unknown(&world, ORDERS as u32, "10 minutes").await;
+    let mut world = world_with_long_buffer().await;
+    arm_unknown_orders(&world, ORDERS as u32, "10 minutes").await;
     publish_outbox(&world, ORDERS).await;
 
     let worker = world.start_worker();

@@ -8,19 +8,21 @@ use std::time::Duration;
 use database::Purpose;
 use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
-use gateway_sim::Mishap;
+use gateway_sim::InjectedFault;
 use serde_json::{Value, json};
 use shop::Order;
 use store::{GatewayEntry, PaymentOutcome};
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{GatewaySettings, Gateways, NotificationOutcome, PipelineSettings};
 
-use crate::commands::out;
-use crate::money::{refund_becomes, refunds, scene, start, take};
+use crate::commands::stdout_of;
+use crate::money::{
+    count_refunds_in_state, deliver_trade_notification, start_with_simulator, wait_for_one_refund, world_with_simulator,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn incomplete_payment_notifications_are_recorded_for_review() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
     let order = world.order_at("http", &simulator, &[]).await;
     world
@@ -31,7 +33,7 @@ async fn incomplete_payment_notifications_are_recorded_for_review() {
     for (expected_rows, notification) in (1..).zip(&notifications) {
         // The second delivery must not add a row.
         for _ in 0..2 {
-            let outcome = take(&world, &gateways, notification.clone()).await;
+            let outcome = deliver_trade_notification(&world, &gateways, notification.clone()).await;
             let is_recorded = matches!(
                 outcome,
                 NotificationOutcome::Mismatch(..) | NotificationOutcome::UnknownOrder
@@ -81,7 +83,7 @@ async fn assert_operator_sees_notifications(world: &World, count: i64) {
     let with_body = r#"select count(*) from refunds where convert_from(said, 'UTF8') like '%"state":"%'"#;
     assert_eq!(world.query_i64(with_body).await, count);
 
-    let table = out(&world.run_cli(&["refunds", "list"]).await);
+    let table = stdout_of(&world.run_cli(&["refunds", "list"]).await);
     assert!(table.contains("unknown"), "{table}");
     assert!(table.contains("t-3"), "{table}");
     assert!(!table.contains(&oversized_id()), "{table}");
@@ -98,7 +100,7 @@ async fn assert_operator_sees_notifications(world: &World, count: i64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_refunds_go_to_an_operator_and_do_not_block_others() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(
         &simulator,
         GatewaySettings {
@@ -108,7 +110,7 @@ async fn rejected_refunds_go_to_an_operator_and_do_not_block_others() {
     );
 
     let rejections: Vec<_> = (1..=9)
-        .map(|call| (Refund(call), Mishap::Error(400, "INVALID_REQUEST".to_owned())))
+        .map(|call| (Refund(call), InjectedFault::Error(400, "INVALID_REQUEST".to_owned())))
         .collect();
     let mut rejected = Vec::new();
     for _ in 0..3 {
@@ -123,23 +125,23 @@ async fn rejected_refunds_go_to_an_operator_and_do_not_block_others() {
         let (headers, body) = simulator.notification(order.id.as_str());
         world
             .notifications(&gateways)
-            .take("wechat", &headers, &body)
+            .handle("wechat", &headers, &body)
             .await
             .unwrap();
     }
 
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     for order in &rejected {
-        refund_becomes(&world, &order.id, "needs_person").await;
+        wait_for_one_refund(&world, &order.id, "needs_person").await;
     }
-    refund_becomes(&world, &refundable.id, "succeeded").await;
+    wait_for_one_refund(&world, &refundable.id, "succeeded").await;
     assert_eq!(worker.counters().gateway_circuits_open, 0);
 
     // An operator retries one refund, and the gateway rejects it again.
     let refund_no = crate::refunds::refund_no(&world, &rejected[0].id).await;
     let output = world.run_cli(&["refunds", "retry", &refund_no]).await;
     assert_eq!(output.status.code(), Some(0), "{output:?}");
-    refund_becomes(&world, &rejected[0].id, "needs_person").await;
+    wait_for_one_refund(&world, &rejected[0].id, "needs_person").await;
 
     let output = world.run_cli(&["refunds", "retry", "overdue-nothing"]).await;
     assert_eq!(output.status.code(), Some(1), "an unknown refund cannot be retried");
@@ -159,7 +161,7 @@ async fn the_doctor_reports_stalled_refunds() {
         )
         .await;
 
-    crate::doctor::finds(&world, "refunds", "have waited for an hour or more").await;
+    crate::doctor::wait_for_finding(&world, "refunds", "have waited for an hour or more").await;
     world.close().await;
 }
 
@@ -178,7 +180,7 @@ async fn the_doctor_reports_settings_for_a_different_merchant() {
     let simulator = simulator().await;
     let mut doctor = world.command(&["doctor"]);
     doctor.envs(tests::wechat_environment(&simulator));
-    let report = out(&doctor.output().await.unwrap());
+    let report = stdout_of(&doctor.output().await.unwrap());
     assert!(report.contains("is registered for another merchant"), "{report}");
 
     world.close().await;
@@ -201,7 +203,7 @@ fn combined_payment(order: &Order, transaction_id: &str) -> Value {
 
 /// Delivers a notification, which must be credited to this order.
 async fn credit(world: &World, gateways: &Gateways, order: &Order, notification: Value) -> PaymentOutcome {
-    match take(world, gateways, notification).await {
+    match deliver_trade_notification(world, gateways, notification).await {
         NotificationOutcome::Credited(id, outcome) if id == order.id => outcome,
         other => panic!("the payment was not credited to {}: {other:?}", order.id),
     }
@@ -209,7 +211,7 @@ async fn credit(world: &World, gateways: &Gateways, order: &Order, notification:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_pays_several_orders_only_if_all_its_notifications_are_combined() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
     for _ in 0..2 {
@@ -235,7 +237,7 @@ async fn a_transaction_pays_several_orders_only_if_all_its_notifications_are_com
     }
 
     assert_eq!(world.status(&order.id).await, "pending");
-    let for_review = refunds(&world, &order.id, "needs_person").await;
+    let for_review = count_refunds_in_state(&world, &order.id, "needs_person").await;
     assert_eq!(for_review, 2, "one row per transaction");
 
     world.close().await;
@@ -243,7 +245,7 @@ async fn a_transaction_pays_several_orders_only_if_all_its_notifications_are_com
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_notifications_of_one_transaction_pay_only_one_order() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let gateways = gateways(&simulator, fast_gateway_settings());
     let first = world.order_at("http", &simulator, &[]).await;
     let second = world.order_at("http", &simulator, &[]).await;
@@ -259,11 +261,14 @@ async fn concurrent_notifications_of_one_transaction_pay_only_one_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_briefly_missing_trade_or_a_slow_customer_does_not_park_an_order() {
-    let (world, simulator) = scene().await;
-    let missing_once = [(Query(1), Mishap::NotExist), (Query(2), Mishap::PayBefore)];
+    let (world, simulator) = world_with_simulator().await;
+    let missing_once = [
+        (Query(1), InjectedFault::NotExist),
+        (Query(2), InjectedFault::PayBefore),
+    ];
     // More queries than `attempts_max`: waiting for the customer must not count as a failed attempt.
-    let mut slow_customer: Vec<_> = (1..=8).map(|call| (Query(call), Mishap::UserPaying)).collect();
-    slow_customer.push((Query(9), Mishap::PayBefore));
+    let mut slow_customer: Vec<_> = (1..=8).map(|call| (Query(call), InjectedFault::UserPaying)).collect();
+    slow_customer.push((Query(9), InjectedFault::PayBefore));
     let orders = [
         world.order_at_gateway(&simulator, &missing_once).await,
         world.order_at_gateway(&simulator, &slow_customer).await,
@@ -292,13 +297,13 @@ async fn a_briefly_missing_trade_or_a_slow_customer_does_not_park_an_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_parked_message_is_dropped_with_a_note_when_its_order_is_settled() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let errors: Vec<_> = (1..=2)
-        .map(|call| (Query(call), Mishap::Error(400, "TRADE_ERROR".to_owned())))
+        .map(|call| (Query(call), InjectedFault::Error(400, "TRADE_ERROR".to_owned())))
         .collect();
     let paid = world.order_at_gateway(&simulator, &errors).await;
     let stuck = world.order_at_gateway(&simulator, &errors).await;
-    let process = start(&world, &simulator, "worker", &["--gateway-attempts-max", "2"]).await;
+    let process = start_with_simulator(&world, &simulator, "worker", &["--gateway-attempts-max", "2"]).await;
     let amqp = world.amqp_client().await;
 
     // Publish one order at a time, so that they are parked in separate messages.

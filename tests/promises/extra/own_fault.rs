@@ -2,14 +2,14 @@
 
 use tests::{Stock, World, eventually, wait_for_zero};
 
-use crate::own_fault::{make_bad, session, trigger};
+use crate::own_fault::{failing_trigger_sql, mark_as_bad, session_with_locks};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_orders_that_a_trigger_rejects_are_parked_for_any_error_code() {
     for code in ["SH001", "21000", "P0002", "42501", "42P01", "XX000", "54000", "0A000"] {
         let world = World::new().await;
         world.add_stock("tea", 500).await;
-        world.execute(&trigger(code)).await;
+        world.execute(&failing_trigger_sql(code)).await;
 
         let mut good = Vec::new();
         let first_bad = world.overdue_order("tea").await;
@@ -18,7 +18,7 @@ async fn only_orders_that_a_trigger_rejects_are_parked_for_any_error_code() {
         }
         let second_bad = world.overdue_order("tea").await;
         for bad in [&first_bad, &second_bad] {
-            make_bad(&world, bad).await;
+            mark_as_bad(&world, bad).await;
         }
 
         let amqp = world.amqp_client().await;
@@ -61,10 +61,10 @@ async fn an_outage_error_code_for_one_order_does_not_delay_others() {
     for code in ["40001", "53000", "58000", "57000"] {
         let world = World::new().await;
         world.add_stock("tea", 500).await;
-        world.execute(&trigger(code)).await;
+        world.execute(&failing_trigger_sql(code)).await;
 
         let bad = world.overdue_order("tea").await;
-        make_bad(&world, &bad).await;
+        mark_as_bad(&world, &bad).await;
         let mut good = Vec::new();
         for _ in 0..40 {
             good.push(world.overdue_order("tea").await);
@@ -175,7 +175,7 @@ async fn locked_stock_delays_only_the_orders_that_need_it() {
         blocked.push(world.overdue_order("salt").await);
     }
 
-    let mut session = session(&world, "select from inventory where sku_id = 'salt' for update").await;
+    let mut session = session_with_locks(&world, "select from inventory where sku_id = 'salt' for update").await;
     let worker = world.start_worker();
     for (free_order, blocked_order) in free.iter().zip(&blocked) {
         amqp.publish_due(blocked_order.id.as_str().as_bytes()).await;

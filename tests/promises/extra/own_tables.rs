@@ -5,7 +5,7 @@ use serde_json::json;
 use tests::World;
 
 use crate::api::Server;
-use crate::own_tables::{order, world_over};
+use crate::own_tables::{insert_shop_order, world_with_shop_tables};
 
 // The order IDs are numeric, so that they fit both column types.
 const TO_PAY: &str = "842";
@@ -16,12 +16,12 @@ const OVERDUE: &str = "845";
 #[tokio::test(flavor = "multi_thread")]
 async fn api_and_cli_work_through_views() {
     for id_type in ["bigint", r#"varchar(40) collate "und-x-icu""#] {
-        let world = world_over(id_type).await;
+        let world = world_with_shop_tables(id_type).await;
         let server = Server::start(&world, &[]).await;
 
-        order(&world, OVERDUE, -1).await;
+        insert_shop_order(&world, OVERDUE, -1).await;
         for id in [TO_PAY, TO_CANCEL, NOT_DUE] {
-            order(&world, id, 3600).await;
+            insert_shop_order(&world, id, 3600).await;
             assert_shown_as_pending(&world, &server, id).await;
         }
 

@@ -2,29 +2,29 @@
 
 use tests::World;
 
-use crate::parked::{list, park_three, reasons};
+use crate::parked::{list_parked, park_three_messages, reasons};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn listing_and_showing_parked_messages_does_not_change_them() {
     let world = World::new().await;
-    let amqp = park_three(&world).await;
+    let amqp = park_three_messages(&world).await;
 
     for _ in 0..3 {
-        let all = list(&world, &[]).await;
+        let all = list_parked(&world, &[]).await;
         assert_eq!(reasons(&all), ["illegal_order_id", "unknown_order", "unroutable"]);
     }
 
     assert_eq!(
-        reasons(&list(&world, &["--reason", "unroutable"]).await),
+        reasons(&list_parked(&world, &["--reason", "unroutable"]).await),
         ["unroutable"]
     );
     assert_eq!(
-        reasons(&list(&world, &["--order", "o-0"]).await),
+        reasons(&list_parked(&world, &["--order", "o-0"]).await),
         ["unknown_order", "unroutable"]
     );
-    assert!(list(&world, &["--older-than", "1h"]).await.is_empty());
+    assert!(list_parked(&world, &["--older-than", "1h"]).await.is_empty());
 
-    let illegal = list(&world, &["--reason", "illegal_order_id"]).await;
+    let illegal = list_parked(&world, &["--reason", "illegal_order_id"]).await;
     let shown = world
         .run_cli(&["parked", "show", illegal[0]["id"].as_str().unwrap()])
         .await;

@@ -9,63 +9,63 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use gateway_sim::Call::{Close, Query};
-use gateway_sim::{Call, Mishap, Signer, State};
+use gateway_sim::{Call, InjectedFault, Signer, State};
 use order::OrderId;
 use shop::Order;
 use tests::{Stock, eventually, fast_gateway_settings, wait_for_zero};
 use worker::GatewaySettings;
 
-use crate::payments::Scene;
+use crate::payments::PaymentFixture;
 
-async fn create_orders(scene: &Scene, count: usize) -> Vec<Order> {
-    join_all((0..count).map(|_| scene.order(&[]))).await
+async fn create_orders(scene: &PaymentFixture, count: usize) -> Vec<Order> {
+    join_all((0..count).map(|_| scene.create_order(&[]))).await
 }
 
-async fn publish_all_due(scene: &Scene, orders: &[Order]) {
+async fn publish_all_due(scene: &PaymentFixture, orders: &[Order]) {
     for order in orders {
-        scene.due(order).await;
+        scene.publish_due(order).await;
     }
 }
 
-async fn wait_for_all_closed(scene: &Scene, orders: &[Order]) {
+async fn wait_for_all_closed(scene: &PaymentFixture, orders: &[Order]) {
     for order in orders {
         scene.world.wait_for_status(&order.id, "closed").await;
     }
 }
 
-fn trade_state(scene: &Scene, order: &Order) -> State {
+fn trade_state(scene: &PaymentFixture, order: &Order) -> State {
     scene.simulator.ledger().trade(order.id.as_str()).unwrap().state
 }
 
 /// Returns a plan that injects this fault into more queries than a worker attempts.
-fn on_every_query(fault: Mishap) -> Vec<(Call, Mishap)> {
+fn on_every_query(fault: InjectedFault) -> Vec<(Call, InjectedFault)> {
     (1..=50).map(|number| (Query(number), fault.clone())).collect()
 }
 
 /// Like [`on_every_query`], for a trade that is paid before the first query.
-fn paid_with(fault: Mishap) -> Vec<(Call, Mishap)> {
+fn paid_with(fault: InjectedFault) -> Vec<(Call, InjectedFault)> {
     let mut plan = on_every_query(fault);
-    plan.push((Query(1), Mishap::PayBefore));
+    plan.push((Query(1), InjectedFault::PayBefore));
     plan
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_closes_despite_any_single_gateway_fault() {
-    let scene = Scene::open().await;
+    let scene = PaymentFixture::start().await;
     let mut faults = vec![
-        Mishap::LoseRequest,
-        Mishap::LoseAnswer,
-        Mishap::Hang(2_500),
-        Mishap::Html(502),
-        Mishap::Empty(404),
-        Mishap::Empty(503),
-        Mishap::Unsigned,
-        Mishap::BadSignature,
-        Mishap::Probe,
-        Mishap::Stale,
-        Mishap::UnknownKey,
-        Mishap::OtherTrade,
-        Mishap::Drip(20),
+        InjectedFault::LoseRequest,
+        InjectedFault::LoseResponse,
+        InjectedFault::Hang(2_500),
+        InjectedFault::Html(502),
+        InjectedFault::Empty(404),
+        InjectedFault::Empty(503),
+        InjectedFault::Unsigned,
+        InjectedFault::BadSignature,
+        InjectedFault::Probe,
+        InjectedFault::Stale,
+        InjectedFault::UnknownKey,
+        InjectedFault::OtherTrade,
+        InjectedFault::Drip(20),
     ];
     for (status, code) in [
         (500, "SYSTEM_ERROR"),
@@ -82,18 +82,18 @@ async fn an_order_closes_despite_any_single_gateway_fault() {
         (400, "ORDERPAID"),
         (418, "SOMETHING_NEW"),
     ] {
-        faults.push(Mishap::Error(status, code.to_owned()));
+        faults.push(InjectedFault::Error(status, code.to_owned()));
     }
 
     let mut orders = Vec::new();
     for call in [Query(1), Close(1), Query(2)] {
         for fault in &faults {
-            let order = scene.order(&[(call, fault.clone())]).await;
+            let order = scene.create_order(&[(call, fault.clone())]).await;
             orders.push((format!("{fault:?} at {call:?}"), order));
         }
     }
     for (_, order) in &orders {
-        scene.due(order).await;
+        scene.publish_due(order).await;
     }
 
     for (case, order) in &orders {
@@ -110,7 +110,7 @@ async fn an_order_closes_despite_any_single_gateway_fault() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_that_appears_after_the_close_is_closed_or_refunded() {
-    let scene = Scene::asking(GatewaySettings {
+    let scene = PaymentFixture::with_settings(GatewaySettings {
         look_again_after: Duration::from_secs(3),
         ..fast_gateway_settings()
     })
@@ -121,12 +121,12 @@ async fn a_trade_that_appears_after_the_close_is_closed_or_refunded() {
     let unpaid = world.order_without_trade("wechat").await;
     let paid = world.order_without_trade("wechat").await;
     for order in [&unpaid, &paid] {
-        scene.due(order).await;
+        scene.publish_due(order).await;
         world.wait_for_status(&order.id, "closed").await;
     }
 
     // A duplicate message finds no trade either, which must not cancel the later check.
-    scene.due(&unpaid).await;
+    scene.publish_due(&unpaid).await;
     eventually("the duplicate is handled", async || {
         scene.worker.counters().unchanged == 1
     })
@@ -158,31 +158,34 @@ async fn a_trade_that_appears_after_the_close_is_closed_or_refunded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_with_unresolvable_trades_are_parked_unchanged() {
-    let scene = Scene::asking(GatewaySettings {
+    let scene = PaymentFixture::with_settings(GatewaySettings {
         attempts_max: 3,
         ..fast_gateway_settings()
     })
     .await;
 
     let cases = [
-        ("payment_mismatch", paid_with(Mishap::WrongAmount)),
-        ("payment_mismatch", paid_with(Mishap::WrongApplication)),
+        ("payment_mismatch", paid_with(InjectedFault::WrongAmount)),
+        ("payment_mismatch", paid_with(InjectedFault::WrongApplication)),
         (
             "refunded_at_gateway",
-            on_every_query(Mishap::State("REFUND".to_owned())),
+            on_every_query(InjectedFault::State("REFUND".to_owned())),
         ),
         // The details must differ, or orders of one batch would share a parked message.
-        ("payment_unknown", on_every_query(Mishap::State("NEW_STATE".to_owned()))),
         (
             "payment_unknown",
-            on_every_query(Mishap::Error(400, "TRADE_ERROR".to_owned())),
+            on_every_query(InjectedFault::State("NEW_STATE".to_owned())),
         ),
-        ("payment_unknown", on_every_query(Mishap::UserPaying)),
+        (
+            "payment_unknown",
+            on_every_query(InjectedFault::Error(400, "TRADE_ERROR".to_owned())),
+        ),
+        ("payment_unknown", on_every_query(InjectedFault::UserPaying)),
     ];
     let mut expected_reasons = BTreeMap::new();
     for (reason, plan) in &cases {
-        let order = scene.order(plan).await;
-        scene.due(&order).await;
+        let order = scene.create_order(plan).await;
+        scene.publish_due(&order).await;
         expected_reasons.insert(order.id.to_string(), (*reason).to_owned());
     }
 
@@ -194,10 +197,10 @@ async fn orders_with_unresolvable_trades_are_parked_unchanged() {
     };
     let overlong = scene.world.create(&overlong).await.unwrap();
     scene.world.set_deadline(&overlong.id, -1.0).await;
-    scene.due(&overlong).await;
+    scene.publish_due(&overlong).await;
     expected_reasons.insert(overlong.id.to_string(), "illegal_trade_no".to_owned());
 
-    let parked = scene.foreign.take_parked(expected_reasons.len()).await;
+    let parked = scene.amqp.take_parked(expected_reasons.len()).await;
     let reasons: BTreeMap<String, String> = parked
         .iter()
         .map(|parked| {
@@ -228,7 +231,7 @@ async fn orders_with_unresolvable_trades_are_parked_unchanged() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rotating_the_gateways_keys_causes_no_errors() {
-    let scene = Scene::open().await;
+    let scene = PaymentFixture::start().await;
 
     for signer in [Signer::Certificate1, Signer::Certificate2, Signer::Certificate1] {
         let orders = create_orders(&scene, 20).await;
@@ -259,8 +262,10 @@ async fn a_configuration_error_opens_the_circuit_and_changes_no_order() {
         "MCH_NOT_EXISTS",
         "APPID_MCHID_NOT_MATCH",
     ] {
-        let scene = Scene::asking(settings.clone()).await;
-        scene.simulator.outage(Some(Mishap::Error(401, code.to_owned())));
+        let scene = PaymentFixture::with_settings(settings.clone()).await;
+        scene
+            .simulator
+            .set_outage(Some(InjectedFault::Error(401, code.to_owned())));
         let orders = create_orders(&scene, 20).await;
         publish_all_due(&scene, &orders).await;
 
@@ -276,7 +281,7 @@ async fn a_configuration_error_opens_the_circuit_and_changes_no_order() {
         assert_eq!(counters.gateway_circuits_open, 1, "{code}");
         assert!(counters.gateway_calls <= 15, "{code}: {} calls", counters.gateway_calls);
 
-        scene.simulator.outage(None);
+        scene.simulator.set_outage(None);
         wait_for_all_closed(&scene, &orders).await;
         scene.close().await;
     }
@@ -284,15 +289,15 @@ async fn a_configuration_error_opens_the_circuit_and_changes_no_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_the_gateway_rejects_does_not_block_others() {
-    let scene = Scene::asking(GatewaySettings {
+    let scene = PaymentFixture::with_settings(GatewaySettings {
         attempts_max: 3,
         ..fast_gateway_settings()
     })
     .await;
 
-    let poison = on_every_query(Mishap::Error(400, "PARAM_ERROR".to_owned()));
-    let poisoned = scene.order(&poison).await;
-    scene.due(&poisoned).await;
+    let poison = on_every_query(InjectedFault::Error(400, "PARAM_ERROR".to_owned()));
+    let poisoned = scene.create_order(&poison).await;
+    scene.publish_due(&poisoned).await;
 
     let orders = create_orders(&scene, 30).await;
     publish_all_due(&scene, &orders).await;
@@ -300,14 +305,14 @@ async fn an_order_that_the_gateway_rejects_does_not_block_others() {
 
     // Failures count against an order only while calls for other orders succeed, so keep those coming.
     eventually("the rejected order is parked", async || {
-        let other = scene.order(&[]).await;
-        scene.due(&other).await;
+        let other = scene.create_order(&[]).await;
+        scene.publish_due(&other).await;
         scene.world.wait_for_status(&other.id, "closed").await;
         scene.worker.counters().parked == 1
     })
     .await;
 
-    assert_eq!(scene.foreign.take_parked(1).await[0].reason(), "payment_unknown");
+    assert_eq!(scene.amqp.take_parked(1).await[0].reason(), "payment_unknown");
     assert_eq!(scene.world.status(&poisoned.id).await, "pending");
     assert_eq!(scene.worker.counters().gateway_deferred, 0);
 
@@ -317,12 +322,12 @@ async fn an_order_that_the_gateway_rejects_does_not_block_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_gateway_does_not_delay_orders_without_a_trade() {
     // The calls hang for the whole test.
-    let scene = Scene::asking(GatewaySettings {
+    let scene = PaymentFixture::with_settings(GatewaySettings {
         call_timeout: Duration::from_secs(600),
         ..fast_gateway_settings()
     })
     .await;
-    scene.simulator.outage(Some(Mishap::Hang(600_000)));
+    scene.simulator.set_outage(Some(InjectedFault::Hang(600_000)));
 
     let with_trade = create_orders(&scene, 300).await;
     publish_all_due(&scene, &with_trade).await;
@@ -337,7 +342,7 @@ async fn a_slow_gateway_does_not_delay_orders_without_a_trade() {
         r#"{{"v":1,"orders":[{{"id":"{}"}},{{"id":"{}"}}]}}"#,
         with_trade[0].id, without_trade[0].id
     );
-    scene.foreign.publish_due(mixed_message.as_bytes()).await;
+    scene.amqp.publish_due(mixed_message.as_bytes()).await;
     publish_all_due(&scene, &without_trade[1..]).await;
 
     wait_for_all_closed(&scene, &without_trade).await;
@@ -357,14 +362,14 @@ async fn a_slow_gateway_does_not_delay_orders_without_a_trade() {
 async fn gateway_calls_run_concurrently_up_to_the_limit() {
     // A call that timed out would be retried and counted twice.
     let call_timeout = Duration::from_secs(60);
-    let scene = Scene::asking(GatewaySettings {
+    let scene = PaymentFixture::with_settings(GatewaySettings {
         calls_in_flight_max: 128,
         call_timeout,
         ..fast_gateway_settings()
     })
     .await;
     // Much longer than a slow machine takes to make a call, so that calls pile up.
-    scene.simulator.delay(Duration::from_millis(200));
+    scene.simulator.set_delay(Duration::from_millis(200));
 
     let count: u32 = 2_000;
     let create_due_orders = format!(
@@ -387,7 +392,7 @@ async fn gateway_calls_run_concurrently_up_to_the_limit() {
     for chunk in ids.chunks(256) {
         let entries: Vec<String> = chunk.iter().map(|id| format!(r#"{{"id":"{id}"}}"#)).collect();
         let body = format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(","));
-        scene.foreign.publish_due(body.as_bytes()).await;
+        scene.amqp.publish_due(body.as_bytes()).await;
     }
     wait_for_zero("all orders are closed", async || {
         u64::from(count) - scene.worker.counters().closed
@@ -421,7 +426,7 @@ async fn gateway_calls_run_concurrently_up_to_the_limit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_calls_respect_the_rate_limit() {
     let rate = NonZeroU32::new(50);
-    let scene = Scene::asking(GatewaySettings {
+    let scene = PaymentFixture::with_settings(GatewaySettings {
         calls_per_second_max: rate,
         ..fast_gateway_settings()
     })

@@ -4,24 +4,25 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
-use gateway_sim::{Mishap, State};
+use gateway_sim::{InjectedFault, State};
 use sqlx::PgTransaction;
 use store::{Actor, ItemReply, PaymentOutcome};
 use tests::{Stock, World, eventually, fast_gateway_settings, gateways};
 use worker::{GatewaySettings, NotificationError, NotificationOutcome, PipelineSettings};
 
 use crate::refunds::{
-    closing, deliver, is_passing, late_payment, notify, refund_becomes, refund_no, refund_state, scene,
+    close_request, create_order_paid_late, deliver, is_transient, notify, refund_no, refund_state, set_up,
+    wait_for_refund_state,
 };
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_pays_a_pending_order_and_refunds_a_closed_one() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     let pending = world
-        .order_at_gateway(&simulator, &[(Query(1), Mishap::PayBefore)])
+        .order_at_gateway(&simulator, &[(Query(1), InjectedFault::PayBefore)])
         .await;
     assert!(simulator.ledger().pay(pending.id.as_str()));
-    let late = late_payment(&world, &simulator, &[]).await;
+    let late = create_order_paid_late(&world, &simulator, &[]).await;
 
     for (order, expected) in [(&pending, PaymentOutcome::Paid), (&late, PaymentOutcome::Late)] {
         let outcome = notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
@@ -42,7 +43,7 @@ async fn a_notification_pays_a_pending_order_and_refunds_a_closed_one() {
     assert_eq!(world.query_i64(logged).await, 1);
 
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
-    refund_becomes(&world, &late.id, "succeeded").await;
+    wait_for_refund_state(&world, &late.id, "succeeded").await;
     assert_eq!(world.status(&late.id).await, "closed");
 
     let refunds = simulator.ledger().refunds();
@@ -61,9 +62,9 @@ async fn a_notification_pays_a_pending_order_and_refunds_a_closed_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn notifications_in_any_order_and_number_refund_once() {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    let orders = join_all((0..10).map(|_| late_payment(&world, &simulator, &[]))).await;
+    let orders = join_all((0..10).map(|_| create_order_paid_late(&world, &simulator, &[]))).await;
 
     // Deliver five copies of each notification concurrently, in alternating sequence.
     let mut ids: Vec<_> = orders.iter().map(|order| &order.id).collect();
@@ -81,7 +82,7 @@ async fn notifications_in_any_order_and_number_refund_once() {
     .await;
 
     for order in &orders {
-        refund_becomes(&world, &order.id, "succeeded").await;
+        wait_for_refund_state(&world, &order.id, "succeeded").await;
 
         // Notifications after the refund change nothing either.
         let id = order.id.as_str();
@@ -125,14 +126,14 @@ async fn the_order_lock_decides_a_race_between_close_and_notification() {
 
 /// Queues both operations behind a lock, releases it, and checks the outcome. Returns false if either timed out.
 async fn try_race(winner: Winner) -> bool {
-    let (world, simulator, gateways) = scene().await;
+    let (world, simulator, gateways) = set_up().await;
     let store = world.store();
     let notifications = world.notifications(&gateways);
     let actor = Actor::on_timeout("test");
 
     // Open the connections and prepare the statements, so that the second operation starts quickly.
     let warm_up = world.order_at_gateway(&simulator, &[]).await;
-    let _ = store.settle(&[closing(&warm_up)], &actor, None).await;
+    let _ = store.settle(&[close_request(&warm_up)], &actor, None).await;
     simulator.ledger().pay_closed(warm_up.id.as_str());
     deliver(&notifications, simulator.notification(warm_up.id.as_str())).await;
 
@@ -142,8 +143,8 @@ async fn try_race(winner: Winner) -> bool {
     simulator.ledger().pay_closed(order.id.as_str());
 
     let (headers, body) = simulator.notification(order.id.as_str());
-    let requests = [closing(&order)];
-    let notification = async move { notifications.take("wechat", &headers, &body).await };
+    let requests = [close_request(&order)];
+    let notification = async move { notifications.handle("wechat", &headers, &body).await };
     let close = async move { store.settle(&requests, &actor, None).await };
     let (notified, closed) = match winner {
         Winner::Notification => run_queued_behind(&world, lock, notification, close).await,
@@ -162,7 +163,7 @@ async fn try_race(winner: Winner) -> bool {
             .items
             .values()
             .any(|reply| matches!(reply, ItemReply::Locked(_))),
-        Err(error) => is_passing(error),
+        Err(error) => is_transient(error),
     };
     if notification_timed_out || close_timed_out {
         world.close().await;
@@ -214,7 +215,7 @@ async fn run_queued_behind<A: Send + 'static, B: Send + 'static>(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_workers_request_each_refund_only_once() {
-    let (world, simulator, _) = scene().await;
+    let (world, simulator, _) = set_up().await;
     // A call that timed out would be retried and counted twice.
     let gateways = gateways(
         &simulator,
@@ -224,7 +225,9 @@ async fn two_workers_request_each_refund_only_once() {
         },
     );
 
-    let orders = join_all((0..20).map(|_| late_payment(&world, &simulator, &[(Refund(1), Mishap::Slow(500))]))).await;
+    let orders =
+        join_all((0..20).map(|_| create_order_paid_late(&world, &simulator, &[(Refund(1), InjectedFault::Slow(500))])))
+            .await;
     for order in &orders {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     }
@@ -232,7 +235,7 @@ async fn two_workers_request_each_refund_only_once() {
     let start_worker = || world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
     let workers = [start_worker(), start_worker()];
     for order in &orders {
-        refund_becomes(&world, &order.id, "succeeded").await;
+        wait_for_refund_state(&world, &order.id, "succeeded").await;
     }
 
     let refunds = simulator.ledger().refunds();
@@ -247,7 +250,7 @@ async fn two_workers_request_each_refund_only_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refund_is_retried_until_it_succeeds_or_needs_an_operator() {
-    let (world, simulator, _) = scene().await;
+    let (world, simulator, _) = set_up().await;
     let gateways = gateways(
         &simulator,
         GatewaySettings {
@@ -256,33 +259,33 @@ async fn a_refund_is_retried_until_it_succeeds_or_needs_an_operator() {
         },
     );
 
-    let abnormal = late_payment(&world, &simulator, &[(Refund(1), Mishap::Abnormal)]).await;
+    let abnormal = create_order_paid_late(&world, &simulator, &[(Refund(1), InjectedFault::Abnormal)]).await;
 
-    let plan: Vec<_> = (1..=3).map(|call| (Refund(call), Mishap::NotEnough)).collect();
-    let low_balance = late_payment(&world, &simulator, &plan).await;
+    let plan: Vec<_> = (1..=3).map(|call| (Refund(call), InjectedFault::NotEnough)).collect();
+    let low_balance = create_order_paid_late(&world, &simulator, &plan).await;
 
     let plan = [
-        (Refund(1), Mishap::Error(500, "SYSTEM_ERROR".to_owned())),
-        (Refund(2), Mishap::Unsigned),
-        (Refund(3), Mishap::LoseAnswer),
-        (Refund(4), Mishap::Html(502)),
+        (Refund(1), InjectedFault::Error(500, "SYSTEM_ERROR".to_owned())),
+        (Refund(2), InjectedFault::Unsigned),
+        (Refund(3), InjectedFault::LoseResponse),
+        (Refund(4), InjectedFault::Html(502)),
     ];
-    let flaky = late_payment(&world, &simulator, &plan).await;
+    let flaky = create_order_paid_late(&world, &simulator, &plan).await;
 
     let plan: Vec<_> = (1..=60)
-        .map(|call| (Refund(call), Mishap::Error(400, "RULE_LIMIT".to_owned())))
+        .map(|call| (Refund(call), InjectedFault::Error(400, "RULE_LIMIT".to_owned())))
         .collect();
-    let rejected = late_payment(&world, &simulator, &plan).await;
+    let rejected = create_order_paid_late(&world, &simulator, &plan).await;
 
     for order in [&abnormal, &low_balance, &flaky, &rejected] {
         notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
     }
 
     let worker = world.start_worker_with_gateways(gateways.clone(), PipelineSettings::default());
-    refund_becomes(&world, &low_balance.id, "succeeded").await;
-    refund_becomes(&world, &flaky.id, "succeeded").await;
-    refund_becomes(&world, &abnormal.id, "needs_person").await;
-    refund_becomes(&world, &rejected.id, "needs_person").await;
+    wait_for_refund_state(&world, &low_balance.id, "succeeded").await;
+    wait_for_refund_state(&world, &flaky.id, "succeeded").await;
+    wait_for_refund_state(&world, &abnormal.id, "needs_person").await;
+    wait_for_refund_state(&world, &rejected.id, "needs_person").await;
 
     let listed = world
         .run_cli(&["refunds", "list", "--state", "needs_person", "--json"])

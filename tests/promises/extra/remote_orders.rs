@@ -8,7 +8,7 @@ use store::{Actor, ItemReply, OrderStore, PageRequest, StoreError};
 use tests::{Fault, ShopService, Stock, World, eventually};
 use worker::Gateways;
 
-use crate::remote_orders::{Scene, id, load, store, sweeping};
+use crate::remote_orders::{RemoteFixture, id, load_close_requests, new_remote_store, start_remote_sweep};
 
 /// Adds the overdue orders `o-0`, `o-1`, … to the shop, and returns a message body that names them all.
 fn add_overdue_orders(shop: &ShopService, count: usize) -> String {
@@ -54,11 +54,11 @@ async fn a_failed_call_is_retried_and_the_order_closes_once() {
 
 async fn assert_closes_once_after(path: &'static str, fault: Fault) {
     let case = format!("{fault:?} at {path}");
-    let scene = Scene::open().await;
+    let scene = RemoteFixture::start().await;
     scene.shop.add_order("a", -1);
     scene.shop.inject_fault(path, fault, 1);
 
-    scene.due("a").await;
+    scene.publish_due("a").await;
     let closed = "select count(*) from orders where status = 'closed'";
     eventually(&format!("the order closes after {case}"), async || {
         scene.count(closed).await == 1
@@ -67,7 +67,7 @@ async fn assert_closes_once_after(path: &'static str, fault: Fault) {
 
     assert_eq!(scene.shop.status("a"), "closed", "{case}");
     assert_eq!(scene.shop.stock(), Stock::available(1), "{case}");
-    assert_eq!(scene.announced("order.closed", "a").await, 1, "{case}");
+    assert_eq!(scene.event_count("order.closed", "a").await, 1, "{case}");
     let logged = "select count(*) from order_log where to_status = 'closed'";
     assert_eq!(scene.count(logged).await, 1, "{case}");
     assert_eq!(scene.count("select count(*) from parked").await, 0, "{case}");
@@ -77,19 +77,19 @@ async fn assert_closes_once_after(path: &'static str, fault: Fault) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_stays_pending_while_the_service_returns_an_unknown_status() {
-    let scene = Scene::open().await;
+    let scene = RemoteFixture::start().await;
     scene.shop.add_order("a", -1);
     scene
         .shop
         .inject_fault("/orders/load", Fault::OverrideOutcome("overdue".to_owned()), usize::MAX);
 
-    scene.due("a").await;
+    scene.publish_due("a").await;
     eventually("the load is retried", async || scene.shop.calls("/orders/load") >= 3).await;
     assert_eq!(scene.shop.status("a"), "pending");
     assert_eq!(scene.shop.calls("/orders/settle"), 0);
 
     scene.shop.clear_faults();
-    scene.is("a", "closed").await;
+    scene.wait_for_shop_status("a", "closed").await;
     scene.close().await;
 }
 
@@ -99,18 +99,18 @@ async fn an_order_that_fails_its_whole_request_does_not_block_others() {
 
     // Some frameworks return 404 for the whole request if a row that one order refers to is missing.
     for fault in [poisoned(500), poisoned(404), Fault::InvalidJson("o-7".to_owned())] {
-        let scene = Scene::open().await;
+        let scene = RemoteFixture::start().await;
         let body = add_overdue_orders(&scene.shop, 40);
         scene.shop.inject_fault("/orders/load", fault, usize::MAX);
 
-        scene.foreign.publish_due(body.as_bytes()).await;
+        scene.amqp.publish_due(body.as_bytes()).await;
         eventually("all others are closed", async || {
             scene.shop.stock() == Stock::available(39).reserved(1)
         })
         .await;
 
         scene.shop.clear_faults();
-        scene.is("o-7", "closed").await;
+        scene.wait_for_shop_status("o-7", "closed").await;
         scene.close().await;
     }
 }
@@ -118,7 +118,7 @@ async fn an_order_that_fails_its_whole_request_does_not_block_others() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_request_that_is_too_large_or_takes_too_long_is_split() {
     for status in [413, 504] {
-        let scene = Scene::open().await;
+        let scene = RemoteFixture::start().await;
         let body = add_overdue_orders(&scene.shop, 100);
         scene
             .shop
@@ -127,7 +127,7 @@ async fn a_request_that_is_too_large_or_takes_too_long_is_split() {
             .shop
             .inject_fault("/orders/settle", Fault::TooManyItems(status, 10), usize::MAX);
 
-        scene.foreign.publish_due(body.as_bytes()).await;
+        scene.amqp.publish_due(body.as_bytes()).await;
 
         eventually("all orders are closed", async || {
             scene.shop.stock() == Stock::available(100)
@@ -144,19 +144,19 @@ async fn a_request_that_is_too_large_or_takes_too_long_is_split() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_shops_clock_decides_unless_it_is_far_off() {
-    let scene = Scene::open().await;
+    let scene = RemoteFixture::start().await;
 
     // The order is due in three seconds by Overdue's clock, but overdue by the shop's.
     scene.shop.add_order("soon", 3);
     scene.shop.clock_ahead(time::Duration::seconds(4));
-    scene.due("soon").await;
-    scene.is("soon", "closed").await;
+    scene.publish_due("soon").await;
+    scene.wait_for_shop_status("soon", "closed").await;
 
     // While the clocks differ by minutes, even an overdue order stays pending.
     scene.shop.add_order("off", -1);
     scene.shop.clock_ahead(time::Duration::minutes(10));
     let loads = scene.shop.calls("/orders/load");
-    scene.due("off").await;
+    scene.publish_due("off").await;
     eventually("the load is retried", async || {
         scene.shop.calls("/orders/load") > loads + 1
     })
@@ -164,7 +164,7 @@ async fn the_shops_clock_decides_unless_it_is_far_off() {
     assert_eq!(scene.shop.status("off"), "pending");
 
     scene.shop.clock_ahead(time::Duration::ZERO);
-    scene.is("off", "closed").await;
+    scene.wait_for_shop_status("off", "closed").await;
     scene.close().await;
 }
 
@@ -177,7 +177,7 @@ async fn the_sweep_finds_orders_of_the_shop_whose_messages_were_lost() {
     }
     shop.add_order("not-due", 600);
 
-    let sweep = sweeping(&world, &shop, &Gateways::none());
+    let sweep = start_remote_sweep(&world, &shop, &Gateways::none());
     eventually("all that are due are closed", async || {
         shop.stock() == Stock::available(700).reserved(1)
     })
@@ -196,7 +196,7 @@ async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
         shop.add_order(&format!("lost-{number}"), -5);
     }
     shop.page_max(10);
-    let store = store(&world, &shop);
+    let store = new_remote_store(&world, &shop);
 
     let mut seen = 0;
     let mut after = None;
@@ -226,7 +226,7 @@ async fn a_rate_limit_on_the_sweep_does_not_prevent_closing() {
     let world = World::new().await;
     let shop = ShopService::default();
     shop.add_order("a", -5);
-    let store = store(&world, &shop);
+    let store = new_remote_store(&world, &shop);
 
     shop.inject_fault("/orders/overdue", Fault::RateLimited, 1);
     let page = PageRequest {
@@ -239,7 +239,7 @@ async fn a_rate_limit_on_the_sweep_does_not_prevent_closing() {
     }
     assert_eq!(shop.calls("/orders/overdue"), 1, "the second call is not sent");
 
-    let closings = load(&*store, &["a"]).await;
+    let closings = load_close_requests(&*store, &["a"]).await;
     let settled = store
         .settle(&closings, &Actor::on_timeout("worker"), None)
         .await
@@ -257,12 +257,12 @@ async fn the_sweep_reloads_orders_whose_copies_are_still_pending() {
     for id in ["ended", "closed"] {
         shop.add_order(id, -300);
     }
-    load(&*store(&world, &shop), &["ended", "closed"]).await;
+    load_close_requests(&*new_remote_store(&world, &shop), &["ended", "closed"]).await;
 
     shop.change("ended", |order| order.status = "cancelled".to_owned());
     shop.without_sweep();
 
-    let sweep = sweeping(&world, &shop, &Gateways::none());
+    let sweep = start_remote_sweep(&world, &shop, &Gateways::none());
     let ended = "select count(*) from orders where (id, status) in (('ended', 'cancelled'), ('closed', 'closed'))";
     eventually("both copies are updated", async || world.query_i64(ended).await == 2).await;
 

@@ -7,11 +7,11 @@ use time::format_description::well_known::Rfc3339;
 use worker::{NotificationError, NotificationOutcome};
 
 use crate::remote_orders::id;
-use crate::remote_payments::{notifications, trade, with_gateway};
+use crate::remote_payments::{add_order_with_trade, notifications, start_with_gateway};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_pays_an_order_that_was_never_loaded() {
-    let (scene, simulator) = with_gateway().await;
+    let (scene, simulator) = start_with_gateway().await;
     scene.shop.add_order("order-1001", 1800);
     scene.shop.change("order-1001", |order| {
         order.payment = json!({ "gateway": "wechat", "prepay": "created" })
@@ -21,14 +21,14 @@ async fn a_notification_pays_an_order_that_was_never_loaded() {
 
     let notifications = notifications(&scene, &simulator);
     let (headers, body) = simulator.notification("order-1001");
-    let outcome = notifications.take("wechat", &headers, &body).await.unwrap();
+    let outcome = notifications.handle("wechat", &headers, &body).await.unwrap();
 
     assert_eq!(
         outcome,
         NotificationOutcome::Credited(id("order-1001"), store::PaymentOutcome::Paid)
     );
     assert_eq!(scene.shop.status("order-1001"), "paid");
-    assert_eq!(scene.announced("order.paid", "order-1001").await, 1);
+    assert_eq!(scene.event_count("order.paid", "order-1001").await, 1);
 
     scene.close().await;
 }
@@ -37,12 +37,12 @@ async fn a_notification_pays_an_order_that_was_never_loaded() {
 /// The notification is rejected until then, so that the gateway sends it again.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_of_an_unknown_trade_goes_to_an_operator_only_after_a_day() {
-    let (scene, simulator) = with_gateway().await;
+    let (scene, simulator) = start_with_gateway().await;
     scene
         .world
         .execute("insert into order_book (is_elsewhere) values (true)")
         .await;
-    trade(&scene.shop, &simulator, "a");
+    add_order_with_trade(&scene.shop, &simulator, "a");
     scene.shop.change("a", |order| order.payment["gateway"] = json!("http"));
     simulator.ledger().pay("trade-a");
 
@@ -51,7 +51,7 @@ async fn a_payment_of_an_unknown_trade_goes_to_an_operator_only_after_a_day() {
         let paid_at = hours_ago.map(|hours| OffsetDateTime::now_utc() - time::Duration::hours(hours));
         simulator.ledger().set_paid_at("trade-a", paid_at);
         let (headers, body) = simulator.service_notification("trade-a");
-        notifications.take("http", &headers, &body).await
+        notifications.handle("http", &headers, &body).await
     };
 
     for hours_ago in [Some(0), Some(18), None] {
@@ -69,8 +69,8 @@ async fn a_payment_of_an_unknown_trade_goes_to_an_operator_only_after_a_day() {
     assert_eq!(scene.count(for_review).await, 1);
 
     // Loading the order matches the payment to it.
-    scene.due("a").await;
-    scene.is("a", "paid").await;
+    scene.publish_due("a").await;
+    scene.wait_for_shop_status("a", "paid").await;
     eventually("the payment needs no review", async || {
         scene.count(for_review).await == 0
     })
@@ -82,12 +82,12 @@ async fn a_payment_of_an_unknown_trade_goes_to_an_operator_only_after_a_day() {
 /// The shop reopens a closed order and reuses its trade number, with or without reporting the new trade's time.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restarted_trade_with_the_same_number_is_queried_again() {
-    let (scene, simulator) = with_gateway().await;
+    let (scene, simulator) = start_with_gateway().await;
 
     for (name, has_created_at) in [("dated", true), ("undated", false)] {
-        trade(&scene.shop, &simulator, name);
-        scene.due(name).await;
-        scene.is(name, "closed").await;
+        add_order_with_trade(&scene.shop, &simulator, name);
+        scene.publish_due(name).await;
+        scene.wait_for_shop_status(name, "closed").await;
         let closed_trades = format!("select count(*) from payments where order_id = '{name}' and state = 'closed'");
         eventually("the trade is closed", async || scene.count(&closed_trades).await == 1).await;
 
@@ -106,9 +106,9 @@ async fn a_restarted_trade_with_the_same_number_is_queried_again() {
             }
         });
         simulator.ledger().pay_closed(&format!("trade-{name}"));
-        scene.due(name).await;
+        scene.publish_due(name).await;
 
-        scene.is(name, "paid").await;
+        scene.wait_for_shop_status(name, "paid").await;
         let paid = format!(
             "select count(*) from orders where id = '{name}' and status = 'paid' and transaction_id is not null"
         );

@@ -2,7 +2,7 @@
 
 use tests::{Stock, World, eventually};
 
-use crate::repairs::type_in;
+use crate::repairs::run_runbook_section;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_runbook_repairs_overwritten_stock_and_requeues_parked_orders() {
@@ -28,7 +28,7 @@ async fn the_runbook_repairs_overwritten_stock_and_requeues_parked_orders() {
     })
     .await;
 
-    type_in(&world, "A stock import has overwritten", "").await;
+    run_runbook_section(&world, "A stock import has overwritten", "").await;
 
     for order in &orders {
         world.wait_for_status(&order.id, "closed").await;

@@ -320,11 +320,11 @@ async fn assert_unneeded_privileges_are_denied(roles: &DatabaseRoles<'_>) {
         ("relay", "select * from operator_actions"),
         ("worker", "select * from order_trail"),
     ] {
-        assert!(roles.is_refused(role, statement).await, "{role} may {statement}");
+        assert!(roles.is_denied(role, statement).await, "{role} may {statement}");
     }
 
     // As a control, a permitted statement is not reported as denied.
-    assert!(!roles.is_refused("worker", "select * from orders").await);
+    assert!(!roles.is_denied("worker", "select * from orders").await);
 }
 
 async fn wait_for_count(world: &World, query: &str, count: i64) {

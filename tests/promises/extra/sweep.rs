@@ -1,10 +1,10 @@
 //! The sweep, which settles overdue orders without a message, in the face of gateway outages and locked rows.
 
-use gateway_sim::Mishap;
+use gateway_sim::InjectedFault;
 use tests::{Stock, World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{Gateways, PipelineSettings};
 
-use crate::sweep::{AT_ONCE, Sweeping, rounds};
+use crate::sweep::{FAST_SWEEP, RunningSweep, wait_for_rounds};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_outage_defers_only_the_orders_at_that_gateway() {
@@ -15,16 +15,16 @@ async fn gateway_outage_defers_only_the_orders_at_that_gateway() {
     let unpaid = world.order_at_gateway(&simulator, &[]).await;
     assert!(simulator.ledger().pay(paid.id.as_str()));
 
-    simulator.outage(Some(Mishap::Error(503, "SYSTEM_ERROR".to_owned())));
+    simulator.set_outage(Some(InjectedFault::Error(503, "SYSTEM_ERROR".to_owned())));
     let without_gateway = world.overdue_order("tea").await;
-    let sweep = Sweeping::start(&world, gateways(&simulator, fast_gateway_settings()), AT_ONCE);
+    let sweep = RunningSweep::start(&world, gateways(&simulator, fast_gateway_settings()), FAST_SWEEP);
     world.wait_for_status(&without_gateway.id, "closed").await;
-    eventually("two orders are stuck", async || sweep.counted().stuck == 2).await;
+    eventually("two orders are stuck", async || sweep.counters().stuck == 2).await;
 
-    let calls = sweep.counted().gateway_calls;
-    rounds(&sweep, 5).await;
+    let calls = sweep.counters().gateway_calls;
+    wait_for_rounds(&sweep, 5).await;
     assert!(
-        sweep.counted().gateway_calls <= calls + 1,
+        sweep.counters().gateway_calls <= calls + 1,
         "stuck orders are not queried in every round"
     );
     assert_eq!(world.status(&paid.id).await, "pending");
@@ -32,17 +32,17 @@ async fn gateway_outage_defers_only_the_orders_at_that_gateway() {
     sweep.stop().await;
 
     // A new sweep starts without the back-off of the previous one.
-    simulator.outage(None);
-    let sweep = Sweeping::start(&world, gateways(&simulator, fast_gateway_settings()), AT_ONCE);
+    simulator.set_outage(None);
+    let sweep = RunningSweep::start(&world, gateways(&simulator, fast_gateway_settings()), FAST_SWEEP);
     world.wait_for_status(&paid.id, "paid").await;
     world.wait_for_status(&unpaid.id, "closed").await;
 
     // The orders were created overdue, so they count as moved, and not as rescued after a lost message.
     eventually("both are counted", async || {
-        sweep.counted().moved == 2 && sweep.counted().stuck == 0
+        sweep.counters().moved == 2 && sweep.counters().stuck == 0
     })
     .await;
-    assert_eq!(sweep.counted().rescued, 0);
+    assert_eq!(sweep.counters().rescued, 0);
 
     sweep.stop().await;
     world.assert_audit_clean().await;
@@ -57,7 +57,7 @@ async fn trade_missing_at_the_close_is_queried_again_and_refunded() {
     let order = world.order_without_trade("wechat").await;
     let gateways = gateways(&simulator, fast_gateway_settings());
 
-    let sweep = Sweeping::start(&world, gateways.clone(), AT_ONCE);
+    let sweep = RunningSweep::start(&world, gateways.clone(), FAST_SWEEP);
     world.wait_for_status(&order.id, "closed").await;
     let armed = format!(
         "select count(*) from outbox where event is null and order_id = '{}'",
@@ -92,11 +92,11 @@ async fn locked_order_does_not_block_other_orders() {
 
     // A long transaction, such as a forgotten psql session, locks one order.
     let lock = world.lock_order(&locked.id).await;
-    let sweep = Sweeping::start(&world, Gateways::none(), AT_ONCE);
+    let sweep = RunningSweep::start(&world, Gateways::none(), FAST_SWEEP);
     for order in &others {
         world.wait_for_status(&order.id, "closed").await;
     }
-    eventually("the locked order is stuck", async || sweep.counted().stuck == 1).await;
+    eventually("the locked order is stuck", async || sweep.counters().stuck == 1).await;
     sweep.stop().await;
 
     // A worker does the same with a message for two orders: it defers the locked one and closes the other.

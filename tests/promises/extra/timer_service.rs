@@ -14,8 +14,8 @@ use tests::{AmqpClient, World, eventually, wait_for_zero};
 use worker::OutcomeKind;
 
 use crate::api::Server;
-use crate::events::{assert_message, document};
-use crate::timer_service::{AT, becomes, look};
+use crate::events::{assert_message, asyncapi_document};
+use crate::timer_service::{FAR_FUTURE, find_timer, wait_for_timer_state};
 
 const SUCCESS: i32 = 0;
 const FAILURE: i32 = 1;
@@ -43,12 +43,12 @@ async fn publish_gzipped(amqp: &AmqpClient, commands: &Value) {
 
 /// Checks the commands against the documented schema, and publishes them.
 async fn publish_valid(amqp: &AmqpClient, commands: &Value) {
-    assert_message(&document(), "TimerCommands", "payload", commands);
+    assert_message(&asyncapi_document(), "TimerCommands", "payload", commands);
     publish_gzipped(amqp, commands).await;
 }
 
 async fn publish_arm_sms(amqp: &AmqpClient, subject: &str) {
-    let body = json!({ "v": 1, "arm": [{ "kind": "sms", "subject": subject, "due": AT }] }).to_string();
+    let body = json!({ "v": 1, "arm": [{ "kind": "sms", "subject": subject, "due": FAR_FUTURE }] }).to_string();
     amqp.publish("overdue.commands", "", body.as_bytes(), BasicProperties::default())
         .await;
 }
@@ -56,7 +56,7 @@ async fn publish_arm_sms(amqp: &AmqpClient, subject: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn cli_arms_lists_and_cancels_timers() {
     let world = World::new().await;
-    let arm_receipt = ["arm receipt 842317 --due-at", AT, r#"--data {"a":1}"#].join(" ");
+    let arm_receipt = ["arm receipt 842317 --due-at", FAR_FUTURE, r#"--data {"a":1}"#].join(" ");
     timer_cli(&world, &arm_receipt, SUCCESS).await;
     timer_cli(&world, "arm sms 842317 --after 10m", SUCCESS).await;
 
@@ -84,7 +84,7 @@ async fn cli_arms_lists_and_cancels_timers() {
     let relay = world.start_relay();
     let worker = world.start_worker();
     timer_cli(&world, "arm sms 842317 --after 0s", SUCCESS).await;
-    becomes(&world, "sms:842317", TimerState::Fired).await;
+    wait_for_timer_state(&world, "sms:842317", TimerState::Fired).await;
     let output = timer_cli(&world, "cancel sms 842317", FAILURE).await;
     assert!(output.contains("has already fired at"));
 
@@ -122,28 +122,31 @@ async fn valid_commands_are_applied_and_invalid_ones_are_parked_individually() {
 
     // Three commands are invalid: the kind "recipt", the due time "soon", and the cancel without a subject.
     let partly_invalid = json!({ "v": 1, "arm": [
-        { "kind": "receipt", "subject": "1", "due": AT, "data": { "n": 2 }, "version": 2 },
-        { "kind": "recipt", "subject": "1", "due": AT },
+        { "kind": "receipt", "subject": "1", "due": FAR_FUTURE, "data": { "n": 2 }, "version": 2 },
+        { "kind": "recipt", "subject": "1", "due": FAR_FUTURE },
         { "kind": "receipt", "subject": "2", "due": "soon" },
-        { "kind": "sms", "subject": "1", "due": AT },
+        { "kind": "sms", "subject": "1", "due": FAR_FUTURE },
     ], "cancel": [{ "kind": "receipt", "subject": "3", "version": 9 }, { "kind": "receipt" }] });
     publish_gzipped(&amqp, &partly_invalid).await;
-    becomes(&world, "receipt:3", TimerState::Cancelled).await;
+    wait_for_timer_state(&world, "receipt:3", TimerState::Cancelled).await;
 
     // Commands with a lower version than the timer's are ignored. The cancel after them shows when they are processed.
     let outdated = json!({ "v": 1, "arm": [
         { "kind": "receipt", "subject": "1", "due": "2200-01-01T00:00:00Z", "version": 1 },
-        { "kind": "receipt", "subject": "3", "due": AT, "version": 8 },
+        { "kind": "receipt", "subject": "3", "due": FAR_FUTURE, "version": 8 },
     ] });
     publish_valid(&amqp, &outdated).await;
     publish_valid(&amqp, &json!({ "v": 1, "cancel": [{ "kind": "sms", "subject": "1" }] })).await;
-    becomes(&world, "sms:1", TimerState::Cancelled).await;
+    wait_for_timer_state(&world, "sms:1", TimerState::Cancelled).await;
 
-    let armed = look(&world, "receipt:1").await.unwrap();
+    let armed = find_timer(&world, "receipt:1").await.unwrap();
     assert_eq!(armed.state, TimerState::Armed);
     assert_eq!(armed.revision, 1);
     assert_eq!(armed.data.as_deref(), Some(r#"{"n":2}"#));
-    assert_eq!(look(&world, "receipt:3").await.unwrap().state, TimerState::Cancelled);
+    assert_eq!(
+        find_timer(&world, "receipt:3").await.unwrap().state,
+        TimerState::Cancelled
+    );
 
     amqp.publish("overdue.commands", "x", b"nonsense", BasicProperties::default())
         .await;
@@ -189,7 +192,7 @@ async fn commands_survive_a_missing_binding_and_a_database_that_rejects_them_all
         .await
         .unwrap();
     assert!(world.run_cli(&["parked", "requeue", "--all"]).await.status.success());
-    becomes(&world, "sms:1", TimerState::Armed).await;
+    wait_for_timer_state(&world, "sms:1", TimerState::Armed).await;
 
     // If a constraint rejects all commands, the database is the problem, so they are retried instead of parked.
     world
@@ -258,14 +261,16 @@ async fn order_timeline_includes_its_timers() {
     server.send(Method::PUT, &reminder, &[], Some(in_a_minute)).await;
     server.send(Method::POST, &format!("{reminder}/fire"), &[], None).await;
     let sms = format!("/timers/sms/{}", order.id);
-    server.send(Method::PUT, &sms, &[], Some(json!({ "due_at": AT }))).await;
+    server
+        .send(Method::PUT, &sms, &[], Some(json!({ "due_at": FAR_FUTURE })))
+        .await;
 
     let (_, timeline) = server.get(&format!("/orders/{}/timeline", order.id)).await;
     let entries = timeline["entries"].as_array().unwrap();
     let steps: Vec<&Value> = entries.iter().map(|entry| &entry["what"]).collect();
     assert_eq!(steps, ["created", "timer fired", "timer armed"]);
     for entry in entries {
-        let shows_due_time = entry["detail"].as_str().unwrap().contains(AT);
+        let shows_due_time = entry["detail"].as_str().unwrap().contains(FAR_FUTURE);
         assert_eq!(shows_due_time, entry["what"] == "timer armed", "{entry}");
     }
 
@@ -314,14 +319,14 @@ async fn parked_timer_can_be_requeued_and_is_dropped_once_it_has_fired() {
     let parked = "select count(*) from parked where state = 'held' and reason = 'unexpected_timer'";
     eventually("the timers are parked", async || world.query_i64(parked).await >= 1).await;
     worker.kill().await;
-    assert_eq!(look(&world, "recipt:1").await.unwrap().state, TimerState::Armed);
+    assert_eq!(find_timer(&world, "recipt:1").await.unwrap().state, TimerState::Armed);
 
     // This worker accepts every kind.
     let worker = world.start(&["run", "--only", "worker"]);
     let output = world.run_cli(&["parked", "requeue", "--all"]).await;
     assert!(output.status.success(), "{output:?}");
-    becomes(&world, "recipt:1", TimerState::Fired).await;
-    becomes(&world, "recipt:2", TimerState::Fired).await;
+    wait_for_timer_state(&world, "recipt:1", TimerState::Fired).await;
+    wait_for_timer_state(&world, "recipt:2", TimerState::Fired).await;
 
     // The parked message of a timer that has fired since is dropped automatically. That of an unknown timer stays.
     let insert_parked = "

@@ -10,12 +10,15 @@ use serde_json::{Value, json};
 use tests::{World, eventually};
 use worker::OutcomeKind;
 
-use crate::timers::{arm, events, fires, id, listening, look, outbox, working};
+use crate::timers::{
+    arm_after, load_timer, outbox_count, start_relay_and_worker, subscribe_to_timers, take_timer_events, timer_id,
+    wait_until_fired,
+};
 
 #[tokio::test]
 async fn stale_and_forged_messages_fire_no_timer() {
     let world = World::new().await;
-    let amqp = listening(&world).await;
+    let amqp = subscribe_to_timers(&world).await;
 
     // Ten seconds are enough to move one and to cancel another, also on a busy machine.
     for (name, after_s) in [
@@ -24,15 +27,15 @@ async fn stale_and_forged_messages_fire_no_timer() {
         ("cancelled:1", 10),
         ("pulled:1", 3600),
     ] {
-        arm(&world, name, Duration::from_secs(after_s)).await;
+        arm_after(&world, name, Duration::from_secs(after_s)).await;
     }
-    let roles = working(&world);
-    eventually("the outbox is empty", async || outbox(&world).await == 0).await;
+    let roles = start_relay_and_worker(&world);
+    eventually("the outbox is empty", async || outbox_count(&world).await == 0).await;
 
     // Postpone one timer, pull one forward and cancel one, which makes their published messages stale.
-    arm(&world, "moved:1", Duration::from_secs(3600)).await;
-    arm(&world, "pulled:1", Duration::from_millis(100)).await;
-    let is_cancelled = cancel_timer(&mut *world.connection().await, &id("cancelled:1"))
+    arm_after(&world, "moved:1", Duration::from_secs(3600)).await;
+    arm_after(&world, "pulled:1", Duration::from_millis(100)).await;
+    let is_cancelled = cancel_timer(&mut *world.connection().await, &timer_id("cancelled:1"))
         .await
         .unwrap();
     assert!(is_cancelled);
@@ -43,7 +46,7 @@ async fn stale_and_forged_messages_fire_no_timer() {
     amqp.publish("overdue.delay", "1s.timer", forged, BasicProperties::default())
         .await;
 
-    fires(&world, "pulled:1").await;
+    wait_until_fired(&world, "pulled:1").await;
     eventually("the stale messages are processed", async || {
         roles.timers(OutcomeKind::Waiting) >= 2 && roles.timers(OutcomeKind::Unchanged) >= 1
     })
@@ -57,9 +60,13 @@ async fn stale_and_forged_messages_fire_no_timer() {
 
     // Only the timer that was pulled forward has fired.
     for name in ["early:1", "moved:1"] {
-        assert_eq!(look(&world, name).await.state, TimerState::Armed, "{name}");
+        assert_eq!(load_timer(&world, name).await.state, TimerState::Armed, "{name}");
     }
-    let ids: Vec<Value> = events(&amqp, 1).await.iter().map(|event| event["id"].clone()).collect();
+    let ids: Vec<Value> = take_timer_events(&amqp, 1)
+        .await
+        .iter()
+        .map(|event| event["id"].clone())
+        .collect();
     assert_eq!(ids, [json!("timer:pulled:1:2")]);
 
     roles.stop().await;
@@ -70,7 +77,7 @@ async fn stale_and_forged_messages_fire_no_timer() {
 async fn locked_timer_does_not_delay_other_timers() {
     let world = World::new().await;
     for name in ["locked:1", "free:1", "free:2"] {
-        arm(&world, name, Duration::ZERO).await;
+        arm_after(&world, name, Duration::ZERO).await;
     }
 
     let mut connection = world.connection().await;
@@ -80,16 +87,16 @@ async fn locked_timer_does_not_delay_other_timers() {
         .await
         .unwrap();
 
-    let roles = working(&world);
-    fires(&world, "free:1").await;
-    fires(&world, "free:2").await;
+    let roles = start_relay_and_worker(&world);
+    wait_until_fired(&world, "free:1").await;
+    wait_until_fired(&world, "free:2").await;
     eventually("the locked timer is deferred", async || {
         roles.timers(OutcomeKind::ReloadLater) >= 1
     })
     .await;
 
     transaction.rollback().await.unwrap();
-    fires(&world, "locked:1").await;
+    wait_until_fired(&world, "locked:1").await;
 
     roles.stop().await;
     drop(connection);
@@ -99,14 +106,14 @@ async fn locked_timer_does_not_delay_other_timers() {
 #[tokio::test]
 async fn many_timers_with_large_payloads_fire_together() {
     let world = World::new().await;
-    let amqp = listening(&world).await;
+    let amqp = subscribe_to_timers(&world).await;
     let insert_timers = "
         insert into timers (kind, subject, due_at, data)
         select 'big', n::text, now() - interval '1 minute', to_json(repeat('x', 8190)) from generate_series(1, 300) n";
     world.execute(insert_timers).await;
 
-    let roles = working(&world);
-    let ids: HashSet<String> = events(&amqp, 300)
+    let roles = start_relay_and_worker(&world);
+    let ids: HashSet<String> = take_timer_events(&amqp, 300)
         .await
         .iter()
         .map(|event| event["id"].as_str().unwrap().to_owned())

@@ -11,22 +11,22 @@ use reqwest::Method;
 use serde_json::json;
 use tests::{World, env, eventually, management};
 
-use crate::topology::{live, standard};
+use crate::topology::{live_topology, standard_topology};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn importing_definitions_and_declaring_create_the_same_topology() {
     let declared = World::new().await;
     let imported = World::without_topology(&[]).await;
-    let definitions = standard().definitions(&imported.vhost);
+    let definitions = standard_topology().definitions(&imported.vhost);
     management(Method::POST, &["definitions", &imported.vhost], Some(definitions)).await;
 
-    let expected = live(&declared.vhost).await;
+    let expected = live_topology(&declared.vhost).await;
     assert_eq!(expected["queues"].as_array().map(Vec::len), Some(52));
-    assert_eq!(live(&imported.vhost).await, expected);
+    assert_eq!(live_topology(&imported.vhost).await, expected);
 
     // Declaring after an import succeeds and changes nothing.
-    declare(&standard(), &imported.broker()).await.unwrap();
-    assert_eq!(live(&imported.vhost).await, expected);
+    declare(&standard_topology(), &imported.broker()).await.unwrap();
+    assert_eq!(live_topology(&imported.vhost).await, expected);
 
     declared.close().await;
     imported.close().await;
@@ -37,7 +37,9 @@ async fn verify_reports_every_deviation() {
     let world = World::new().await;
     let admin = Management::new(&env("OVERDUE_MANAGEMENT_URL").into()).unwrap();
     let findings = async || {
-        let verification = verify(&standard(), &world.broker(), Some(&admin)).await.unwrap();
+        let verification = verify(&standard_topology(), &world.broker(), Some(&admin))
+            .await
+            .unwrap();
         assert_eq!(verification.unchecked, Vec::<String>::new());
         verification
             .findings
@@ -106,7 +108,7 @@ async fn legacy_bindings_are_reported_and_removed_by_declare() {
     let world = World::new().await;
     let admin = Management::new(&env("OVERDUE_MANAGEMENT_URL").into()).unwrap();
     assert!(world.run_cli(&["topology", "declare"]).await.status.success());
-    let before = live(&world.vhost).await;
+    let before = live_topology(&world.vhost).await;
 
     let channel = world.amqp_client().await.channel;
     for (source, key) in [
@@ -118,7 +120,9 @@ async fn legacy_bindings_are_reported_and_removed_by_declare() {
 
         let binding = format!("binding {source} -> overdue.v1.delay.30m ({key}): belongs to an earlier version");
         eventually(&binding, async || {
-            let verification = verify(&standard(), &world.broker(), Some(&admin)).await.unwrap();
+            let verification = verify(&standard_topology(), &world.broker(), Some(&admin))
+                .await
+                .unwrap();
             verification.findings.iter().any(|finding| {
                 finding.to_string().starts_with(&binding) && finding.advice == "run `overdue topology declare`"
             })
@@ -127,7 +131,7 @@ async fn legacy_bindings_are_reported_and_removed_by_declare() {
     }
 
     assert!(world.run_cli(&["topology", "declare"]).await.status.success());
-    assert_eq!(live(&world.vhost).await, before);
+    assert_eq!(live_topology(&world.vhost).await, before);
 
     world.close().await;
 }
@@ -167,7 +171,7 @@ async fn messages_in_legacy_lanes_are_still_delivered() {
     amqp.wait_for_message_count(lane, 1).await;
 
     // Declaring unbinds the legacy lane, so the second message is routed only once.
-    declare(&standard(), &world.broker()).await.unwrap();
+    declare(&standard_topology(), &world.broker()).await.unwrap();
     let later = world.overdue_order("tea").await;
     amqp.publish(
         "overdue.delay",

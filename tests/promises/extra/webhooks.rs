@@ -9,7 +9,9 @@ use serde_json::Value;
 use tests::{EndpointFile, Process, Receiver, Reply, World, endpoint, eventually, use_own_resolver};
 use url::Url;
 
-use crate::webhooks::{announce, arrived, one, queues, start};
+use crate::webhooks::{
+    lane_message_counts, publish_closed_events, received_event_ids, single_id, start_webhook_process,
+};
 
 /// A part of every [`Receiver`]'s URL. Endpoint URLs can contain secrets, so it must not be logged or listed.
 const URL_SECRET: &str = "of-the-shop";
@@ -19,7 +21,7 @@ async fn failed_deliveries_are_retried_with_the_same_id_and_rejected_ones_are_pa
     let world = World::new().await;
     let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
     let amqp = world.amqp_client().await;
     let webhook_ids = |id: &str| -> Vec<String> {
         receiver
@@ -38,7 +40,7 @@ async fn failed_deliveries_are_retried_with_the_same_id_and_rejected_ones_are_pa
         ("dropped", Reply::Disconnect),
     ] {
         receiver.respond_with(move |_| reply.clone());
-        announce(&world, one(id)).await;
+        publish_closed_events(&world, single_id(id)).await;
         // The first retry is due after about five seconds.
         eventually("the event is in a lane", async || messages_in_lanes(&world).await == 1).await;
 
@@ -55,11 +57,11 @@ async fn failed_deliveries_are_retried_with_the_same_id_and_rejected_ones_are_pa
         Some("asks-for-time") => Reply::Status(429, vec![("retry-after", "3600".to_owned())], Duration::ZERO),
         _ => Reply::status(204),
     });
-    announce(&world, one("refused")).await;
+    publish_closed_events(&world, single_id("refused")).await;
     eventually("the event is in a lane", async || messages_in_lanes(&world).await == 1).await;
 
     // Once the endpoint accepts another event, the rejected one must be the problem, and is parked.
-    announce(&world, one("fine")).await;
+    publish_closed_events(&world, single_id("fine")).await;
     let parked = amqp.take_parked(1).await.remove(0);
     assert_eq!(parked.reason(), "webhook_refused");
     assert_eq!(parked.header("x-overdue-endpoint").as_deref(), Some("shop"));
@@ -67,9 +69,9 @@ async fn failed_deliveries_are_retried_with_the_same_id_and_rejected_ones_are_pa
     assert_eq!(parked.routing_key, "1s.webhook.shop");
 
     // `Retry-After` selects the lane.
-    announce(&world, one("asks-for-time")).await;
+    publish_closed_events(&world, single_id("asks-for-time")).await;
     eventually("the event waits in a lane of at least an hour", async || {
-        let longest_used_lane = queues(&world)
+        let longest_used_lane = lane_message_counts(&world)
             .await
             .into_iter()
             .filter(|(_, messages)| *messages > 0)
@@ -83,7 +85,11 @@ async fn failed_deliveries_are_retried_with_the_same_id_and_rejected_ones_are_pa
 }
 
 async fn messages_in_lanes(world: &World) -> u64 {
-    queues(world).await.iter().map(|(_, messages)| messages).sum()
+    lane_message_counts(world)
+        .await
+        .iter()
+        .map(|(_, messages)| messages)
+        .sum()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -92,9 +98,9 @@ async fn circuit_opens_for_an_unavailable_endpoint_and_probes_use_no_attempts() 
     let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 1")]);
     receiver.respond_with(|_| Reply::status(503));
-    let process = start(&world, &file, &["--listen", "127.0.0.1:0"]).await;
+    let process = start_webhook_process(&world, &file, &["--listen", "127.0.0.1:0"]).await;
 
-    announce(&world, (0..200).map(|number| format!("e-{number}"))).await;
+    publish_closed_events(&world, (0..200).map(|number| format!("e-{number}"))).await;
     process.wait_for_log("deliveries to an endpoint are paused").await;
     let base = process.http_base().await;
     let metrics = scrape_metrics(&base).await;
@@ -109,7 +115,10 @@ async fn circuit_opens_for_an_unavailable_endpoint_and_probes_use_no_attempts() 
 
     receiver.respond_with(|_| Reply::status(204));
     process.wait_for_log("responds again").await;
-    eventually("all events have arrived", async || arrived(&receiver).len() == 200).await;
+    eventually("all events have arrived", async || {
+        received_event_ids(&receiver).len() == 200
+    })
+    .await;
     let metrics = scrape_metrics(&base).await;
     assert!(metrics.contains("overdue_webhook_circuit_open{endpoint=\"shop\"} 0"));
     assert_eq!(world.query_i64("select count(*) from parked").await, 0);
@@ -151,10 +160,10 @@ async fn endless_and_slow_responses_neither_block_deliveries_nor_exhaust_memory(
         Some("sleep") => Reply::Status(204, Vec::new(), Duration::from_secs(60)),
         _ => Reply::status(204),
     });
-    let process = start(&world, &file, &["--listen", "127.0.0.1:0"]).await;
+    let process = start_webhook_process(&world, &file, &["--listen", "127.0.0.1:0"]).await;
     let base = process.http_base().await;
 
-    announce(&world, ["flood", "sleep", "fine"].into_iter().map(str::to_owned)).await;
+    publish_closed_events(&world, ["flood", "sleep", "fine"].into_iter().map(str::to_owned)).await;
     // The endless response counts as a success, because its body is not read to the end.
     eventually("two events are delivered", async || {
         delivery_count(&base, "delivered").await == 2
@@ -180,9 +189,9 @@ async fn endpoint_that_returns_410_is_stopped_until_an_operator_resumes_it() {
     let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 1")]);
     receiver.respond_with(|_| Reply::status(410));
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
-    announce(&world, (0..20).map(|number| format!("e-{number}"))).await;
+    publish_closed_events(&world, (0..20).map(|number| format!("e-{number}"))).await;
     process.wait_for_log("it is stopped").await;
     process.wait_for_log("its events wait in its queue").await;
     let stopped = "select count(*) from webhook_endpoints where name = 'shop' and reason like '%410%'";
@@ -193,7 +202,7 @@ async fn endpoint_that_returns_410_is_stopped_until_an_operator_resumes_it() {
 
     // The stop survives a restart.
     process.kill().await;
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
     process.wait_for_log("its events wait in its queue").await;
 
     let output = world
@@ -207,7 +216,7 @@ async fn endpoint_that_returns_410_is_stopped_until_an_operator_resumes_it() {
     receiver.respond_with(|_| Reply::status(204));
     let output = world.run_cli(&["webhook", "resume", "shop"]).await;
     assert!(output.status.success(), "{output:?}");
-    eventually("all have arrived", async || arrived(&receiver).len() == 20).await;
+    eventually("all have arrived", async || received_event_ids(&receiver).len() == 20).await;
 
     let output = world.run_cli(&["webhook", "resume", "shop"]).await;
     assert_eq!(output.status.code(), Some(1), "the endpoint is not stopped");
@@ -240,9 +249,9 @@ async fn rejected_events_are_requeued_by_filter_and_exhausted_ones_are_parked() 
         let is_fine = received.event()["id"].as_str().is_some_and(|id| id.starts_with("fine"));
         Reply::status(if is_fine { 204 } else { 422 })
     });
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
-    announce(&world, (0..5).map(|number| format!("e-{number}"))).await;
+    publish_closed_events(&world, (0..5).map(|number| format!("e-{number}"))).await;
     eventually("both endpoints reject all events", async || {
         receiver.received().len() >= 10
     })
@@ -252,7 +261,7 @@ async fn rejected_events_are_requeued_by_filter_and_exhausted_ones_are_parked() 
     let parked = "select count(*) from parked where state = 'held' and reason = 'webhook_refused'";
     // An event must be accepted after the rejections are recorded. That moment is not observable, so keep sending.
     eventually("the events are parked for both endpoints", async || {
-        announce(&world, one("fine")).await;
+        publish_closed_events(&world, single_id("fine")).await;
         world.query_i64(parked).await == 10
     })
     .await;
@@ -336,7 +345,7 @@ async fn private_addresses_are_rejected_before_connecting() {
     use_own_resolver(&mut command);
     let process = world.start_command(command);
 
-    announce(&world, one("e-1")).await;
+    publish_closed_events(&world, single_id("e-1")).await;
     process.wait_for_log("not a public address").await;
     assert_eq!(receiver.connection_count(), 0);
 
@@ -352,9 +361,9 @@ async fn untrusted_certificate_is_rejected() {
     let amqp_url = tests::env("OVERDUE_TEST_TLS_AMQP_URL");
     let (_, address) = amqp_url.rsplit_once('@').unwrap();
     let file = EndpointFile::create(&world, &[endpoint("shop", &format!("https://{address}/"), "")]);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
-    announce(&world, one("e-1")).await;
+    publish_closed_events(&world, single_id("e-1")).await;
     process.wait_for_log("certificate").await;
 
     process.kill().await;
@@ -367,15 +376,18 @@ async fn killed_process_loses_no_events() {
     let receiver = Receiver::start().await;
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "concurrency = 8")]);
     receiver.respond_with(|_| Reply::Status(204, Vec::new(), Duration::from_millis(20)));
-    let mut process = start(&world, &file, &[]).await;
+    let mut process = start_webhook_process(&world, &file, &[]).await;
 
-    announce(&world, (0..400).map(|number| format!("e-{number}"))).await;
+    publish_closed_events(&world, (0..400).map(|number| format!("e-{number}"))).await;
     for kill_after in [50, 150] {
-        eventually("some have arrived", async || arrived(&receiver).len() >= kill_after).await;
+        eventually("some have arrived", async || {
+            received_event_ids(&receiver).len() >= kill_after
+        })
+        .await;
         process.kill().await;
-        process = start(&world, &file, &[]).await;
+        process = start_webhook_process(&world, &file, &[]).await;
     }
-    eventually("all have arrived", async || arrived(&receiver).len() == 400).await;
+    eventually("all have arrived", async || received_event_ids(&receiver).len() == 400).await;
 
     // Events that were in flight at a kill are redelivered, perhaps after all others.
     let amqp = world.amqp_client().await;
@@ -394,9 +406,9 @@ async fn rate_limited_events_stay_queued_after_a_410() {
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "per_second = 2")]);
     let output = world.run_cli(&["topology", "declare", "--webhooks", file.path()]).await;
     assert!(output.status.success(), "{output:?}");
-    announce(&world, (0..5).map(|number| format!("evt_{number}"))).await;
+    publish_closed_events(&world, (0..5).map(|number| format!("evt_{number}"))).await;
 
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
     process.wait_for_log("an endpoint accepts no more events (410)").await;
     process.stop().await;
 
@@ -413,7 +425,7 @@ async fn event_without_an_id_is_retried_with_the_same_generated_id() {
     let receiver = Receiver::start().await;
     receiver.respond_with(|_| Reply::status(500));
     let file = EndpointFile::create(&world, &[endpoint("shop", &receiver.url(), "")]);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
     let amqp = world.amqp_client().await;
     amqp.publish("overdue.events", "order.closed", b"{}", BasicProperties::default())

@@ -4,18 +4,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_sim::Call::Query;
-use gateway_sim::{ALIPAY_APP_ID, APPID, MINI_PROGRAM_APPID, Mishap, PUBLIC_KEY_ID, Signer, Simulator};
+use gateway_sim::{ALIPAY_APP_ID, APPID, InjectedFault, MINI_PROGRAM_APPID, PUBLIC_KEY_ID, Signer, Simulator};
 use http::Response;
 use order::TradeState;
 use payment::{
-    Alipay, AlipaySettings, GatewayFault, Language, Notification, PaymentGateway, V3Credentials, WeChatPay,
+    Alipay, AlipaySettings, GatewayError, Language, Notification, PaymentGateway, V3Credentials, WeChatPay,
     WeChatSettings,
 };
 use signed::Environment;
 use tests::{alipay_settings, simulator, v3_credentials, wechat, wechat_settings};
 use time::format_description::well_known::Rfc2822;
 
-use crate::wechat::{FixedClock, FixedNonce, NOW, Scripted};
+use crate::wechat::{FixedClock, FixedNonce, NOW, ScriptedTransport};
 
 fn environment() -> Environment {
     Environment::system(Duration::from_secs(2)).unwrap()
@@ -26,8 +26,8 @@ async fn query_with_faults(
     simulator: &Simulator,
     client: &dyn PaymentGateway,
     number: u32,
-    mishaps: &[Mishap],
-) -> Result<TradeState, GatewayFault> {
+    mishaps: &[InjectedFault],
+) -> Result<TradeState, GatewayError> {
     for mishap in mishaps {
         simulator.ledger().plan("trade_1", Query(number), mishap.clone());
     }
@@ -46,14 +46,24 @@ async fn a_not_found_response_is_trusted_only_if_signed() {
         };
 
         assert_eq!(
-            query_with_faults(&simulator, &*client, 1, &[Mishap::NotExist]).await,
+            query_with_faults(&simulator, &*client, 1, &[InjectedFault::NotExist]).await,
             Ok(TradeState::NotFound),
             "{gateway}"
         );
 
-        for (number, forgery) in (2..).zip([Mishap::Unsigned, Mishap::BadSignature, Mishap::UnknownKey]) {
-            let result = query_with_faults(&simulator, &*client, number, &[Mishap::NotExist, forgery.clone()]).await;
-            let is_rejected = matches!(result, Err(GatewayFault::Rejected { .. } | GatewayFault::Protocol(_)));
+        for (number, forgery) in (2..).zip([
+            InjectedFault::Unsigned,
+            InjectedFault::BadSignature,
+            InjectedFault::UnknownKey,
+        ]) {
+            let result = query_with_faults(
+                &simulator,
+                &*client,
+                number,
+                &[InjectedFault::NotExist, forgery.clone()],
+            )
+            .await;
+            let is_rejected = matches!(result, Err(GatewayError::Rejected { .. } | GatewayError::Protocol(_)));
             assert!(is_rejected, "{gateway}, {forgery:?}: {result:?}");
         }
 
@@ -157,17 +167,17 @@ async fn a_missing_wechat_public_key_is_reported_with_its_settings() {
     assert!(error.contains("OVERDUE_WECHAT_PUBLIC_KEY_FILE"), "{error}");
 
     // The advice is also given if the response is signed with an unknown certificate.
-    simulator.ledger().plan("trade_1", Query(2), Mishap::UnknownKey);
+    simulator.ledger().plan("trade_1", Query(2), InjectedFault::UnknownKey);
     let error = client.query("trade_1").await.unwrap_err();
     assert!(
-        matches!(&error, GatewayFault::Misconfigured(message) if message.contains("OVERDUE_WECHAT_PUBLIC_KEY_ID")),
+        matches!(&error, GatewayError::Misconfigured(message) if message.contains("OVERDUE_WECHAT_PUBLIC_KEY_ID")),
         "{error:?}"
     );
 }
 
 #[tokio::test]
 async fn an_authentication_error_mentions_a_large_clock_skew() {
-    let transport = Arc::<Scripted>::default();
+    let transport = Arc::<ScriptedTransport>::default();
     let environment = Environment {
         transport: transport.clone(),
         clock: Arc::new(FixedClock),
@@ -183,10 +193,10 @@ async fn an_authentication_error_mentions_a_large_clock_skew() {
             .header("Date", date)
             .body(br#"{"code":"SIGN_ERROR","message":"x"}"#.to_vec())
             .unwrap();
-        *transport.answer.lock().unwrap() = Some(response);
+        *transport.response.lock().unwrap() = Some(response);
 
         let error = client.query("trade_1").await.unwrap_err();
-        assert!(matches!(&error, GatewayFault::Unauthenticated(_)), "{error:?}");
+        assert!(matches!(&error, GatewayError::Unauthenticated(_)), "{error:?}");
 
         let message = error.to_string();
         assert_eq!(message.contains("clock"), hint.is_some(), "{message}");

@@ -9,12 +9,15 @@ use store::{Actor, ItemReply, Payment, PaymentOutcome};
 use tests::{Stock, eventually, fast_gateway_settings, gateways_of};
 use worker::{NotificationOutcome, PipelineSettings};
 
-use super::{create_payable_order, notify_from_wechat, refund_becomes, refunds, scene, start, state, trade_becomes};
+use super::{
+    count_refunds_in_state, create_payable_order, gateway_trade_state, notify_from_wechat, start_with_simulator,
+    wait_for_one_refund, wait_for_trade_state, world_with_simulator,
+};
 use crate::helpers::{wait_for_lock_waiters, wait_for_rows};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replaced_trade_is_still_queried() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let paid = create_payable_order(&world, &simulator).await;
     let unpaid = create_payable_order(&world, &simulator).await;
     let notified = create_payable_order(&world, &simulator).await;
@@ -44,16 +47,16 @@ async fn a_replaced_trade_is_still_queried() {
         let make_due = format!("update orders set payment_deadline = now() where id = '{}'", order.id);
         world.execute(&make_due).await;
     }
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     world.wait_for_status(&paid.id, "paid").await;
     world.wait_for_status(&unpaid.id, "closed").await;
 
     for order in [&paid, &notified] {
-        assert_eq!(state(&simulator, order.id.as_str()), State::Paid);
-        trade_becomes(&simulator, &format!("{}-2", order.id), State::Closed).await;
+        assert_eq!(gateway_trade_state(&simulator, order.id.as_str()), State::Paid);
+        wait_for_trade_state(&simulator, &format!("{}-2", order.id), State::Closed).await;
     }
     for trade in [unpaid.id.to_string(), format!("{}-2", unpaid.id)] {
-        assert_eq!(state(&simulator, &trade), State::Closed);
+        assert_eq!(gateway_trade_state(&simulator, &trade), State::Closed);
     }
     wait_for_rows(&world, "payments where state = 'open'", 0).await;
 
@@ -64,7 +67,7 @@ async fn a_replaced_trade_is_still_queried() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_with_several_payments_keeps_one_and_refunds_the_others() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let other_gateway = tests::simulator().await;
     let pending = create_payable_order(&world, &simulator).await;
     let cancelled = create_payable_order(&world, &simulator).await;
@@ -93,19 +96,19 @@ async fn an_order_with_several_payments_keeps_one_and_refunds_the_others() {
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
 
     world.wait_for_status(&pending.id, "paid").await;
-    refund_becomes(&world, &pending.id, "succeeded").await;
+    wait_for_one_refund(&world, &pending.id, "succeeded").await;
     eventually("both payments of the cancelled order are refunded", async || {
-        refunds(&world, &cancelled.id, "succeeded").await == 2
+        count_refunds_in_state(&world, &cancelled.id, "succeeded").await == 2
     })
     .await;
     for order in [&pending, &cancelled] {
-        trade_becomes(&simulator, &format!("{}-3", order.id), State::Closed).await;
+        wait_for_trade_state(&simulator, &format!("{}-3", order.id), State::Closed).await;
     }
 
     let refunded_trades = |order: &Order| {
         [&simulator, &other_gateway]
             .iter()
-            .filter(|gateway| state(gateway, order.id.as_str()) == State::Refunded)
+            .filter(|gateway| gateway_trade_state(gateway, order.id.as_str()) == State::Refunded)
             .count()
     };
     assert_eq!(refunded_trades(&pending), 1);
@@ -139,7 +142,7 @@ fn payment_of(order: &Order, trade_no: &str) -> Payment {
 /// A refund would also return the money of the other orders that the transaction pays.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_combined_payment_is_not_refunded_as_a_duplicate() {
-    let (world, _) = scene().await;
+    let (world, _) = world_with_simulator().await;
     let order = world.create_order("tea", Duration::from_hours(1)).await;
     let pay = async |payment: Payment| {
         let actor = Actor::on_timeout("worker");
@@ -156,13 +159,13 @@ async fn a_combined_payment_is_not_refunded_as_a_duplicate() {
 
     let duplicate = payment_of(&order, "alone");
     assert_eq!(pay(duplicate).await, Some(ItemReply::Done(PaymentOutcome::Duplicate)));
-    assert_eq!(refunds(&world, &order.id, "needs_person").await, 1);
+    assert_eq!(count_refunds_in_state(&world, &order.id, "needs_person").await, 1);
     world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn trades_of_an_order_paid_by_other_means_are_closed_or_recorded_for_review() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let cash_only = create_payable_order(&world, &simulator).await;
     let paid_twice = create_payable_order(&world, &simulator).await;
     let paid_twice_without_id = create_payable_order(&world, &simulator).await;
@@ -187,16 +190,19 @@ async fn trades_of_an_order_paid_by_other_means_are_closed_or_recorded_for_revie
         NotificationOutcome::Credited(paid_twice.id.clone(), PaymentOutcome::Disputed)
     );
 
-    let process = start(&world, &simulator, "relay,worker", &[]).await;
-    trade_becomes(&simulator, cash_only.id.as_str(), State::Closed).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
+    wait_for_trade_state(&simulator, cash_only.id.as_str(), State::Closed).await;
     for order in [&paid_twice, &paid_twice_without_id] {
-        refund_becomes(&world, &order.id, "needs_person").await;
+        wait_for_one_refund(&world, &order.id, "needs_person").await;
     }
 
     // A payment that was made before the shop marked the order as paid is the one that the shop meant.
     let recorded = format!("payments where order_id = '{}' and state = 'paid'", gateway_only.id);
     wait_for_rows(&world, &recorded, 1).await;
-    assert_eq!(refunds(&world, &gateway_only.id, "needs_person").await, 0);
+    assert_eq!(
+        count_refunds_in_state(&world, &gateway_only.id, "needs_person").await,
+        0
+    );
     assert_eq!(simulator.ledger().refunds().len(), 0, "an operator decides");
     process.stop().await;
 
@@ -214,7 +220,7 @@ async fn trades_of_an_order_paid_by_other_means_are_closed_or_recorded_for_revie
 /// While closing waits for the order's lock, the shop moves its payment to another gateway, where it is paid.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_closed_at_one_gateway_does_not_close_an_order_paid_at_another() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let other_gateway = tests::simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
 
@@ -227,7 +233,7 @@ async fn a_trade_closed_at_one_gateway_does_not_close_an_order_paid_at_another()
     amqp.publish_due(order.id.as_str().as_bytes()).await;
     wait_for_lock_waiters(&world, 1).await;
     assert_eq!(
-        state(&simulator, order.id.as_str()),
+        gateway_trade_state(&simulator, order.id.as_str()),
         State::Closed,
         "the first gateway has confirmed"
     );

@@ -3,16 +3,18 @@
 use std::time::Duration;
 
 use gateway_sim::Call::Query;
-use gateway_sim::{Mishap, State};
+use gateway_sim::{InjectedFault, State};
 use tests::{eventually, fast_gateway_settings, gateways};
 use worker::{GatewaySettings, PipelineSettings};
 
-use super::{create_payable_order, refund_becomes, scene, start, trade_becomes};
+use super::{
+    create_payable_order, start_with_simulator, wait_for_one_refund, wait_for_trade_state, world_with_simulator,
+};
 use crate::helpers::count_rows;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_of_a_cancelled_order_is_refunded_even_if_its_message_is_lost() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let paid = create_payable_order(&world, &simulator).await;
     let unpaid = create_payable_order(&world, &simulator).await;
     for order in [&paid, &unpaid] {
@@ -25,9 +27,9 @@ async fn a_payment_of_a_cancelled_order_is_refunded_even_if_its_message_is_lost(
         .await;
     assert!(simulator.ledger().pay(paid.id.as_str()));
 
-    let process = start(&world, &simulator, "worker,sweep", &[]).await;
-    refund_becomes(&world, &paid.id, "succeeded").await;
-    trade_becomes(&simulator, unpaid.id.as_str(), State::Closed).await;
+    let process = start_with_simulator(&world, &simulator, "worker,sweep", &[]).await;
+    wait_for_one_refund(&world, &paid.id, "succeeded").await;
+    wait_for_trade_state(&simulator, unpaid.id.as_str(), State::Closed).await;
 
     process.stop().await;
     world.assert_audit_clean().await;
@@ -36,10 +38,10 @@ async fn a_payment_of_a_cancelled_order_is_refunded_even_if_its_message_is_lost(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_trade_is_queried_until_it_appears_or_expires() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_without_trade("wechat").await;
     world.cancel(&order.id).await.unwrap();
-    let process = start(&world, &simulator, "relay,worker,sweep", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker,sweep", &[]).await;
 
     // Two messages cause one query each. The payment stays open, because the trade may still appear.
     eventually("the gateway was queried twice", async || {
@@ -54,7 +56,7 @@ async fn a_missing_trade_is_queried_until_it_appears_or_expires() {
     let in_a_minute = "select count(*) from payments where ask_at <= now() + interval '1 minute'";
     assert_eq!(world.query_i64(in_a_minute).await, 1, "another query is scheduled");
     world.execute("update payments set ask_at = now()").await;
-    refund_becomes(&world, &order.id, "succeeded").await;
+    wait_for_one_refund(&world, &order.id, "succeeded").await;
 
     // A payment whose trade has expired is closed.
     let expired = world.order_without_trade("wechat").await;
@@ -85,7 +87,7 @@ async fn a_missing_trade_is_queried_until_it_appears_or_expires() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_old_refund_goes_to_an_operator_even_while_the_circuit_is_open() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let order = world.order_at_gateway(&simulator, &[]).await;
     world.cancel(&order.id).await.unwrap();
     assert!(simulator.ledger().pay(order.id.as_str()));
@@ -98,13 +100,13 @@ async fn an_old_refund_goes_to_an_operator_even_while_the_circuit_is_open() {
     let (headers, body) = simulator.notification(order.id.as_str());
     world
         .notifications(&gateways)
-        .take("wechat", &headers, &body)
+        .handle("wechat", &headers, &body)
         .await
         .unwrap();
 
-    simulator.outage(Some(Mishap::Error(401, "SIGN_ERROR".to_owned())));
+    simulator.set_outage(Some(InjectedFault::Error(401, "SIGN_ERROR".to_owned())));
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
-    refund_becomes(&world, &order.id, "needs_person").await;
+    wait_for_one_refund(&world, &order.id, "needs_person").await;
     eventually("the circuit is open", async || {
         worker.counters().gateway_circuits_open == 1
     })
@@ -116,9 +118,9 @@ async fn an_old_refund_goes_to_an_operator_even_while_the_circuit_is_open() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_amount_mismatch_found_by_a_query_is_recorded_for_review() {
-    let (world, simulator) = scene().await;
-    let mut plan: Vec<_> = (1..=9).map(|call| (Query(call), Mishap::WrongAmount)).collect();
-    plan.push((Query(1), Mishap::PayBefore));
+    let (world, simulator) = world_with_simulator().await;
+    let mut plan: Vec<_> = (1..=9).map(|call| (Query(call), InjectedFault::WrongAmount)).collect();
+    plan.push((Query(1), InjectedFault::PayBefore));
     let cancelled = world.order_at_gateway(&simulator, &plan).await;
     let pending = world.order_at_gateway(&simulator, &plan).await;
     world.cancel(&cancelled.id).await.unwrap();
@@ -130,7 +132,7 @@ async fn an_amount_mismatch_found_by_a_query_is_recorded_for_review() {
     let amqp = world.amqp_client().await;
     for order in [&cancelled, &pending] {
         amqp.publish_due(order.id.as_str().as_bytes()).await;
-        refund_becomes(&world, &order.id, "needs_person").await;
+        wait_for_one_refund(&world, &order.id, "needs_person").await;
     }
 
     assert_eq!(

@@ -9,7 +9,7 @@ use shop::{NewOrder, Order, OrderError};
 use store::{GatewayConflict, GatewayEntry};
 use tests::{World, fast_gateway_settings, gateways};
 
-use super::{create_payable_order, refund_becomes, scene, start};
+use super::{create_payable_order, start_with_simulator, wait_for_one_refund, world_with_simulator};
 use crate::helpers::count_rows;
 
 // SQLSTATE codes from `docs/contract.md`.
@@ -33,7 +33,7 @@ async fn error_code_of(world: &World, statement: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restarting_a_payment_resets_its_expiry() {
-    let (world, _) = scene().await;
+    let (world, _) = world_with_simulator().await;
     let order = world.create_order("tea", Duration::from_hours(1)).await;
     let start_payment = format!("select overdue_begin_payment('{}', 'wechat', 'again-1')", order.id);
     world.execute(&start_payment).await;
@@ -50,7 +50,7 @@ async fn restarting_a_payment_resets_its_expiry() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_payment_can_start_for_an_order_that_has_ended() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let closed = world.overdue_order("tea").await;
     let cancelled = create_payable_order(&world, &simulator).await;
     let paid = create_payable_order(&world, &simulator).await;
@@ -129,8 +129,8 @@ async fn assert_existing_trade_is_refunded(world: &World, simulator: &Simulator,
         ))
         .await;
 
-    let process = start(world, simulator, "worker,sweep", &[]).await;
-    refund_becomes(world, &closed.id, "succeeded").await;
+    let process = start_with_simulator(world, simulator, "worker,sweep", &[]).await;
+    wait_for_one_refund(world, &closed.id, "succeeded").await;
     process.stop().await;
 }
 
@@ -174,7 +174,7 @@ async fn conflicting_gateway_settings_of_two_processes_are_detected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_and_payments_that_the_gateway_would_reject_cannot_be_created() {
-    let (world, simulator) = scene().await;
+    let (world, simulator) = world_with_simulator().await;
     let client = world.client(1, Purpose::Shop);
     let entries = gateways(&simulator, fast_gateway_settings()).entries();
     let conflicts = store::register_gateways(&client, &entries, Some("wechat")).await;

@@ -6,7 +6,7 @@ use tests::manual::{code_blocks, section, statements};
 use tests::{Stock, World, eventually};
 
 use crate::helpers::count_rows;
-use crate::rights::NOTHING_FOR_PUBLIC;
+use crate::rights::REVOKE_ALL_FROM_PUBLIC;
 
 /// Runs statements as a temporary role that has only the `grants` that the manual gives to the role `shop`.
 async fn execute_as_shop(world: &World, grants: &str, statements: &str) {
@@ -91,7 +91,7 @@ async fn the_documented_sql_and_privileges_create_and_pay_an_order() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
     let [create, pay, grants] = contract_sql();
-    world.execute(NOTHING_FOR_PUBLIC).await;
+    world.execute(REVOKE_ALL_FROM_PUBLIC).await;
 
     execute_as_shop(&world, &grants, &create.replace("begin;", "").replace("commit;", "")).await;
     let id = OrderId::new("842317").unwrap();

@@ -49,7 +49,7 @@ async fn messages_being_requeued_are_locked_against_other_operators() {
         let carols_table = ParkedTable::new(world.client(1, Purpose::Shop));
         let ids_to_drop = ids.clone();
         drop_task = Some(tokio::spawn(async move {
-            let transition = (ParkedState::Held, ParkedState::Dropped);
+            let transition = (ParkedState::OnHold, ParkedState::Dropped);
             carols_table.change(&ids_to_drop, transition, "carol").await
         }));
         let workers_table = table.clone();

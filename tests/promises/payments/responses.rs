@@ -2,28 +2,28 @@
 
 use futures_util::future::join_all;
 use gateway_sim::Call::{Close, Query};
-use gateway_sim::{Mishap, State};
+use gateway_sim::{InjectedFault, State};
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{GatewaySettings, Gateways, PipelineSettings};
 
-use super::Scene;
+use super::PaymentFixture;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unverifiable_responses_never_close_an_order() {
-    let fixture = Scene::open().await;
-    let order = fixture.order(&[]).await;
+    let fixture = PaymentFixture::start().await;
+    let order = fixture.create_order(&[]).await;
 
     for mishap in [
-        Mishap::Unsigned,
-        Mishap::BadSignature,
-        Mishap::Probe,
-        Mishap::Stale,
-        Mishap::UnknownKey,
+        InjectedFault::Unsigned,
+        InjectedFault::BadSignature,
+        InjectedFault::Probe,
+        InjectedFault::Stale,
+        InjectedFault::UnknownKey,
     ] {
-        fixture.simulator.outage(Some(mishap.clone()));
+        fixture.simulator.set_outage(Some(mishap.clone()));
         let errors_before = fixture.worker.counters().gateway_errors;
 
-        fixture.due(&order).await;
+        fixture.publish_due(&order).await;
         eventually("the response is rejected", async || {
             fixture.worker.counters().gateway_errors > errors_before
         })
@@ -31,34 +31,34 @@ async fn unverifiable_responses_never_close_an_order() {
         assert_eq!(fixture.world.status(&order.id).await, "pending", "{mishap:?}");
     }
 
-    fixture.simulator.outage(None);
+    fixture.simulator.set_outage(None);
     fixture.world.wait_for_status(&order.id, "closed").await;
     fixture.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replayed_responses_are_rejected() {
-    let fixture = Scene::open().await;
+    let fixture = PaymentFixture::start().await;
 
     // The gateway replays its last response, which reports another trade as closed.
-    let first = fixture.order(&[]).await;
-    fixture.due(&first).await;
+    let first = fixture.create_order(&[]).await;
+    fixture.publish_due(&first).await;
     fixture.world.wait_for_status(&first.id, "closed").await;
     let order = fixture
-        .order(&[(Query(1), Mishap::Replay), (Query(2), Mishap::PayBefore)])
+        .create_order(&[(Query(1), InjectedFault::Replay), (Query(2), InjectedFault::PayBefore)])
         .await;
-    fixture.due(&order).await;
+    fixture.publish_due(&order).await;
     fixture.world.wait_for_status(&order.id, "paid").await;
 
     // The gateway replays a response about the same trade from before the payment.
     let order = fixture
-        .order(&[(Query(2), Mishap::Replay), (Query(3), Mishap::PayBefore)])
+        .create_order(&[(Query(2), InjectedFault::Replay), (Query(3), InjectedFault::PayBefore)])
         .await;
     fixture
         .simulator
         .ledger()
-        .plan(order.id.as_str(), Close(1), Mishap::PretendToClose);
-    fixture.due(&order).await;
+        .plan(order.id.as_str(), Close(1), InjectedFault::PretendToClose);
+    fixture.publish_due(&order).await;
     fixture.world.wait_for_status(&order.id, "paid").await;
     assert!(fixture.worker.counters().gateway_errors >= 2);
     fixture.close().await;
@@ -66,7 +66,7 @@ async fn replayed_responses_are_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_trade_not_found_response_is_judged_by_the_prepay_state() {
-    let fixture = Scene::open().await;
+    let fixture = PaymentFixture::start().await;
     let world = &fixture.world;
 
     // The shop never called the gateway, so one response suffices.
@@ -75,9 +75,12 @@ async fn a_trade_not_found_response_is_judged_by_the_prepay_state() {
     // The shop called the gateway with an unknown result. Closing needs two responses, some time apart.
     // The first trade never appears, the second appears on the second query, and the third is paid by then.
     let attempted = world.order_without_trade("wechat").await;
-    let delayed = fixture.order(&[(Query(1), Mishap::NotExist)]).await;
+    let delayed = fixture.create_order(&[(Query(1), InjectedFault::NotExist)]).await;
     let paid = fixture
-        .order(&[(Query(1), Mishap::NotExist), (Query(2), Mishap::PayBefore)])
+        .create_order(&[
+            (Query(1), InjectedFault::NotExist),
+            (Query(2), InjectedFault::PayBefore),
+        ])
         .await;
     for id in [&attempted.id, &delayed.id, &paid.id] {
         let update = format!("update payments set prepay = 'attempted' where order_id = '{id}'");
@@ -93,7 +96,7 @@ async fn a_trade_not_found_response_is_judged_by_the_prepay_state() {
     drop(connection);
 
     for order in [&never_sent, &attempted, &delayed, &paid, &denied] {
-        fixture.due(order).await;
+        fixture.publish_due(order).await;
     }
 
     world.wait_for_status(&never_sent.id, "closed").await;
@@ -110,7 +113,7 @@ async fn a_trade_not_found_response_is_judged_by_the_prepay_state() {
     assert_eq!(world.query_i64(&apart).await, 1);
     assert!(fixture.worker.counters().retried >= 1);
 
-    let parked = fixture.foreign.take_parked(1).await.remove(0);
+    let parked = fixture.amqp.take_parked(1).await.remove(0);
     assert_eq!(parked.reason(), "trade_missing");
     assert_eq!(world.status(&denied.id).await, "pending");
     fixture.close().await;
@@ -119,15 +122,15 @@ async fn a_trade_not_found_response_is_judged_by_the_prepay_state() {
 /// Error responses are unsigned, so "not found" is not trusted after the gateway has reported the trade.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_is_parked_if_its_known_trade_is_reported_as_not_found() {
-    let fixture = Scene::open().await;
-    let server_error = || Mishap::Error(500, "SYSTEM_ERROR".to_owned());
+    let fixture = PaymentFixture::start().await;
+    let server_error = || InjectedFault::Error(500, "SYSTEM_ERROR".to_owned());
     let mut plan = vec![(Close(1), server_error()), (Close(2), server_error())];
-    plan.extend((3..20).map(|call| (Query(call), Mishap::NotExist)));
-    let order = fixture.order(&plan).await;
+    plan.extend((3..20).map(|call| (Query(call), InjectedFault::NotExist)));
+    let order = fixture.create_order(&plan).await;
     fixture.world.execute("update payments set prepay = 'none'").await;
 
-    fixture.due(&order).await;
-    assert_eq!(fixture.foreign.take_parked(1).await[0].reason(), "trade_missing");
+    fixture.publish_due(&order).await;
+    assert_eq!(fixture.amqp.take_parked(1).await[0].reason(), "trade_missing");
     assert_eq!(fixture.world.status(&order.id).await, "pending");
     fixture.close().await;
 }
@@ -135,14 +138,14 @@ async fn an_order_is_parked_if_its_known_trade_is_reported_as_not_found() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_outage_does_not_use_up_attempts() {
     // With three attempts an order would be parked long before the gateway is back.
-    let fixture = Scene::asking(GatewaySettings {
+    let fixture = PaymentFixture::with_settings(GatewaySettings {
         attempts_max: 3,
         tries: 1,
         ..fast_gateway_settings()
     })
     .await;
-    fixture.simulator.outage(Some(Mishap::LoseRequest));
-    let orders = join_all((0..60).map(async |_| fixture.order(&[]).await)).await;
+    fixture.simulator.set_outage(Some(InjectedFault::LoseRequest));
+    let orders = join_all((0..60).map(async |_| fixture.create_order(&[]).await)).await;
 
     // One message, because an order that arrives alone can use its attempts before enough failures show the outage.
     let entries: Vec<_> = orders
@@ -150,7 +153,7 @@ async fn a_gateway_outage_does_not_use_up_attempts() {
         .map(|order| serde_json::json!({ "id": order.id.as_str() }))
         .collect();
     fixture
-        .foreign
+        .amqp
         .publish_due(serde_json::json!({ "v": 1, "orders": entries }).to_string().as_bytes())
         .await;
 
@@ -168,7 +171,7 @@ async fn a_gateway_outage_does_not_use_up_attempts() {
         counters.gateway_calls
     );
 
-    fixture.simulator.outage(None);
+    fixture.simulator.set_outage(None);
     for order in &orders {
         fixture.world.wait_for_status(&order.id, "closed").await;
     }

@@ -6,7 +6,7 @@ use serde_json::json;
 use tests::{SHOP_KEY, World};
 use tokio::process::Command;
 
-use crate::api::{Server, problem};
+use crate::api::{Server, assert_problem};
 
 /// Settings for a shop's service. Nothing listens on this port.
 const REMOTE_SETTINGS: [(&str, &str); 2] = [
@@ -78,13 +78,13 @@ async fn remote_orders_cannot_be_created_or_changed_through_overdue() {
     let server = Server::start(&world, &REMOTE_SETTINGS).await;
 
     let new = json!({ "id": "A-1", "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY" });
-    problem(&server.post("/orders", new).await, 409, "orders-elsewhere");
+    assert_problem(&server.post("/orders", new).await, 409, "orders-elsewhere");
     for path in ["/orders/A-1/pay", "/orders/A-1/cancel"] {
-        problem(&server.post(path, json!({})).await, 409, "orders-elsewhere");
+        assert_problem(&server.post(path, json!({})).await, 409, "orders-elsewhere");
     }
 
     let unseen = server.get("/orders/A-1").await;
-    problem(&unseen, 404, "unknown-order");
+    assert_problem(&unseen, 404, "unknown-order");
     let (_, body) = unseen;
     assert!(
         body["detail"].as_str().unwrap().contains("has not been seen here"),

@@ -4,7 +4,7 @@ use order::OrderId;
 use store::{Actor, CloseRequest, ItemReply, OrderStore as _, StoreError};
 use tests::{Fault, ShopService, Stock, World};
 
-use super::{id, load, store};
+use super::{id, load_close_requests, new_remote_store};
 
 /// Counts the local copies of orders with this status.
 async fn count_orders(world: &World, status: &str) -> i64 {
@@ -20,8 +20,8 @@ async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
     shop.add_order("ours", -1);
     shop.add_order("theirs", -1);
 
-    let crashed_store = store(&world, &shop);
-    let requests = load(&*crashed_store, &["ours", "theirs"]).await;
+    let crashed_store = new_remote_store(&world, &shop);
+    let requests = load_close_requests(&*crashed_store, &["ours", "theirs"]).await;
     shop.inject_fault("/orders/settle", Fault::ResponseLost, 1);
     let actor = Actor::on_timeout("worker");
     crashed_store.settle(&requests[..1], &actor, None).await.unwrap_err();
@@ -29,7 +29,7 @@ async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
     assert_eq!(count_orders(&world, "pending").await, 2);
 
     // The order stays pending until the shop confirms who closed it.
-    let next = store(&world, &shop);
+    let next = new_remote_store(&world, &shop);
     for fault in [
         Fault::OmitOrder("ours".to_owned()),
         Fault::OverrideOutcome("later".to_owned()),
@@ -71,10 +71,10 @@ async fn a_reopened_order_needs_a_new_deadline() {
     let world = World::new().await;
     let shop = ShopService::default();
     shop.add_order("a", -5);
-    let store = store(&world, &shop);
+    let store = new_remote_store(&world, &shop);
     let actor = Actor::on_timeout("worker");
 
-    let requests = load(&*store, &["a"]).await;
+    let requests = load_close_requests(&*store, &["a"]).await;
     assert!(matches!(
         store.settle(&requests, &actor, None).await.unwrap().items[&id("a")],
         ItemReply::Done(_)
@@ -83,14 +83,14 @@ async fn a_reopened_order_needs_a_new_deadline() {
     // Reopened with the same deadline: rejected.
     shop.change("a", |order| order.status = "pending".to_owned());
     let loaded = store.load(&[id("a")], None).await.unwrap();
-    let ItemReply::Refused(reason) = &loaded.items[&id("a")] else {
+    let ItemReply::Rejected(reason) = &loaded.items[&id("a")] else {
         panic!("{loaded:?}")
     };
     assert!(reason.contains("another deadline"), "{reason}");
 
     // With a new deadline, it closes again.
     shop.change("a", |order| order.payment_deadline += time::Duration::seconds(1));
-    let requests = load(&*store, &["a"]).await;
+    let requests = load_close_requests(&*store, &["a"]).await;
     assert!(matches!(
         store.settle(&requests, &actor, None).await.unwrap().items[&id("a")],
         ItemReply::Done(_)
@@ -113,10 +113,10 @@ async fn a_reopened_order_needs_a_new_deadline() {
         order.status = "pending".to_owned();
         order.payment_deadline = closed_on + time::Duration::seconds(1);
     });
-    load(&*store, &["a"]).await;
+    load_close_requests(&*store, &["a"]).await;
     shop.change("a", |order| order.payment_deadline = closed_on);
     let loaded = store.load(&[id("a")], None).await.unwrap();
-    let ItemReply::Refused(reason) = &loaded.items[&id("a")] else {
+    let ItemReply::Rejected(reason) = &loaded.items[&id("a")] else {
         panic!("{loaded:?}")
     };
     assert!(reason.contains("another deadline"), "{reason}");
@@ -129,8 +129,8 @@ async fn an_order_closed_by_the_shop_stays_pending_until_the_shop_confirms_that(
     let world = World::new().await;
     let shop = ShopService::default();
     shop.add_order("a", -5);
-    let store = store(&world, &shop);
-    load(&*store, &["a"]).await;
+    let store = new_remote_store(&world, &shop);
+    load_close_requests(&*store, &["a"]).await;
     shop.change("a", |order| order.status = "closed".to_owned());
 
     let load_with = async |fault| {
@@ -142,14 +142,14 @@ async fn an_order_closed_by_the_shop_stays_pending_until_the_shop_confirms_that(
     let locked = load_with(Fault::OverrideOutcome("locked".to_owned())).await;
     assert!(matches!(locked, ItemReply::Locked(_)));
     let rejected = load_with(Fault::OverrideOutcome("refused".to_owned())).await;
-    assert!(matches!(rejected, ItemReply::Refused(_)));
+    assert!(matches!(rejected, ItemReply::Rejected(_)));
     let invalid = load_with(Fault::OverrideOutcome("twice".to_owned())).await;
     assert!(matches!(invalid, ItemReply::Locked(_)));
     let omitted = load_with(Fault::OmitOrder("a".to_owned())).await;
     assert!(matches!(omitted, ItemReply::Locked(_)));
     assert_eq!(count_orders(&world, "pending").await, 1);
 
-    load(&*store, &["a"]).await;
+    load_close_requests(&*store, &["a"]).await;
     assert_eq!(count_orders(&world, "cancelled").await, 1);
     world.close().await;
 }
@@ -161,8 +161,8 @@ async fn a_deleted_order_is_cancelled_locally_and_closes_if_the_shop_restores_it
     for id in ["a", "b"] {
         shop.add_order(id, -100);
     }
-    let store = store(&world, &shop);
-    load(&*store, &["a", "b"]).await;
+    let store = new_remote_store(&world, &shop);
+    load_close_requests(&*store, &["a", "b"]).await;
     assert_eq!(count_orders(&world, "pending").await, 2);
 
     let order = shop.remove_order("a");
@@ -174,7 +174,7 @@ async fn a_deleted_order_is_cancelled_locally_and_closes_if_the_shop_restores_it
     assert_eq!(world.status(&id("b")).await, "pending");
 
     shop.restore_order("a", order);
-    let requests = load(&*store, &["a"]).await;
+    let requests = load_close_requests(&*store, &["a"]).await;
     let closed = store
         .settle(&requests, &Actor::on_timeout("worker"), None)
         .await
@@ -189,8 +189,8 @@ async fn the_order_is_reloaded_before_a_timed_out_close_is_retried() {
     let world = World::new().await;
     let shop = ShopService::default();
     shop.add_order("a", -1);
-    let store = store(&world, &shop);
-    let requests = load(&*store, &["a"]).await;
+    let store = new_remote_store(&world, &shop);
+    let requests = load_close_requests(&*store, &["a"]).await;
 
     shop.inject_fault("/orders/settle", Fault::Timeout, 1);
     let actor = Actor::on_timeout("worker");
@@ -217,7 +217,7 @@ async fn successful_calls_of_a_batch_count_even_if_another_call_fails() {
     shop.items_max(10);
     let names: Vec<String> = (0..30).map(|number| format!("o-{number}")).collect();
     names.iter().for_each(|id| shop.add_order(id, -1));
-    let store = store(&world, &shop);
+    let store = new_remote_store(&world, &shop);
 
     // One of the three loads is rate limited.
     shop.inject_fault("/orders/load", Fault::Status(429), 1);
@@ -237,7 +237,7 @@ async fn successful_calls_of_a_batch_count_even_if_another_call_fails() {
     assert_eq!(done, 20);
 
     // One order makes its call fail. `Slow` makes the caller split the batch until that order is isolated.
-    let requests = load(&*store, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
+    let requests = load_close_requests(&*store, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
     shop.inject_fault("/orders/settle", Fault::Poisoned(500, "o-15".to_owned()), usize::MAX);
     let actor = Actor::on_timeout("worker");
     let failed = store.settle(&requests, &actor, None).await;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use gateway_sim::{Call, Mishap, Simulator};
+use gateway_sim::{Call, InjectedFault, Simulator};
 use store::{Actor, OrderStore as _};
 use tests::{Fault, ShopOrder, eventually};
 use time::OffsetDateTime;
 use worker::NotificationOutcome;
 
-use super::{notifications, register_remote_store, trade, with_gateway};
-use crate::remote_orders::{id, load, store};
+use super::{add_order_with_trade, notifications, register_remote_store, start_with_gateway};
+use crate::remote_orders::{id, load_close_requests, new_remote_store};
 
 async fn wait_for_refund(simulator: &Simulator, trade_no: &str) {
     eventually(&format!("{trade_no} is refunded"), async || {
@@ -21,9 +21,9 @@ async fn wait_for_refund(simulator: &Simulator, trade_no: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_payment_is_refunded_and_a_second_payment_needs_an_operator() {
-    let (fixture, simulator) = with_gateway().await;
+    let (fixture, simulator) = start_with_gateway().await;
     for id in ["late", "twice"] {
-        trade(&fixture.shop, &simulator, id);
+        add_order_with_trade(&fixture.shop, &simulator, id);
         simulator.ledger().pay(&format!("trade-{id}"));
     }
     fixture.shop.change("late", |order| order.status = "closed".to_owned());
@@ -32,8 +32,8 @@ async fn a_late_payment_is_refunded_and_a_second_payment_needs_an_operator() {
         order.transaction_id = Some("cash".to_owned());
     });
 
-    fixture.due("late").await;
-    fixture.due("twice").await;
+    fixture.publish_due("late").await;
+    fixture.publish_due("twice").await;
 
     wait_for_refund(&simulator, "trade-late").await;
     let disputed = "select count(*) from refunds where order_id = 'twice' and state = 'needs_person'";
@@ -51,11 +51,11 @@ async fn a_late_payment_is_refunded_and_a_second_payment_needs_an_operator() {
 /// The shop has closed the order at Overdue's request, and a payment arrives before Overdue has recorded that.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_close_event_is_published_even_if_a_late_payment_is_reported_first() {
-    let (fixture, simulator) = with_gateway().await;
-    trade(&fixture.shop, &simulator, "a");
+    let (fixture, simulator) = start_with_gateway().await;
+    add_order_with_trade(&fixture.shop, &simulator, "a");
 
-    let crashed_store = store(&fixture.world, &fixture.shop);
-    let requests = load(&*crashed_store, &["a"]).await;
+    let crashed_store = new_remote_store(&fixture.world, &fixture.shop);
+    let requests = load_close_requests(&*crashed_store, &["a"]).await;
     fixture.shop.inject_fault("/orders/settle", Fault::ResponseLost, 1);
     crashed_store
         .settle(&requests, &Actor::on_timeout("worker"), None)
@@ -72,14 +72,14 @@ async fn the_close_event_is_published_even_if_a_late_payment_is_reported_first()
 
     let notifications = notifications(&fixture, &simulator);
     let (headers, body) = simulator.notification("trade-a");
-    let outcome = notifications.take("wechat", &headers, &body).await.unwrap();
+    let outcome = notifications.handle("wechat", &headers, &body).await.unwrap();
     assert_eq!(
         outcome,
         NotificationOutcome::Credited(id("a"), store::PaymentOutcome::Late)
     );
 
     assert_eq!(fixture.shop.status("a"), "closed");
-    assert_eq!(fixture.announced("order.closed", "a").await, 1);
+    assert_eq!(fixture.event_count("order.closed", "a").await, 1);
     wait_for_refund(&simulator, "trade-a").await;
     fixture.close().await;
 }
@@ -87,9 +87,9 @@ async fn the_close_event_is_published_even_if_a_late_payment_is_reported_first()
 /// The customer pays and the shop refunds, both before Overdue first loads the order.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_that_the_shop_has_recorded_and_refunded_needs_no_operator() {
-    let (fixture, simulator) = with_gateway().await;
+    let (fixture, simulator) = start_with_gateway().await;
     for (name, status) in [("whole", "cancelled"), ("partly", "paid")] {
-        trade(&fixture.shop, &simulator, name);
+        add_order_with_trade(&fixture.shop, &simulator, name);
         let trade_no = format!("trade-{name}");
         simulator.ledger().pay(&trade_no);
         let transaction = simulator.ledger().trade(&trade_no).unwrap().transaction_id.unwrap();
@@ -110,7 +110,7 @@ async fn a_payment_that_the_shop_has_recorded_and_refunded_needs_no_operator() {
         fixture.shop.record_transaction(name, &transaction);
         fixture.shop.change(name, |order| order.status = status.to_owned());
 
-        fixture.due(name).await;
+        fixture.publish_due(name).await;
         let recorded = format!("select count(*) from payments where order_id = '{name}' and state = 'paid'");
         eventually("the payment is recorded", async || fixture.count(&recorded).await == 1).await;
         let local_copy = format!("select count(*) from orders where id = '{name}' and status = '{status}'");
@@ -127,12 +127,12 @@ async fn a_payment_that_the_shop_has_recorded_and_refunded_needs_no_operator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refunded_payment_does_not_pay_a_reopened_order() {
-    let (fixture, simulator) = with_gateway().await;
-    trade(&fixture.shop, &simulator, "late");
+    let (fixture, simulator) = start_with_gateway().await;
+    add_order_with_trade(&fixture.shop, &simulator, "late");
     simulator.ledger().pay("trade-late");
     fixture.shop.change("late", |order| order.status = "closed".to_owned());
 
-    fixture.due("late").await;
+    fixture.publish_due("late").await;
     let refunds = "select count(*) from refunds where order_id = 'late'";
     eventually("the refund is recorded", async || fixture.count(refunds).await == 1).await;
 
@@ -140,11 +140,11 @@ async fn a_refunded_payment_does_not_pay_a_reopened_order() {
         order.status = "pending".to_owned();
         order.payment_deadline += time::Duration::seconds(1);
     });
-    fixture.due("late").await;
+    fixture.publish_due("late").await;
     let reopenings = "select count(*) from order_log where to_status = 'pending'";
     eventually("the reopening is logged", async || fixture.count(reopenings).await == 1).await;
 
-    fixture.is("late", "closed").await;
+    fixture.wait_for_shop_status("late", "closed").await;
     assert_eq!(fixture.count(refunds).await, 1);
     fixture.close().await;
 }
@@ -152,16 +152,16 @@ async fn a_refunded_payment_does_not_pay_a_reopened_order() {
 /// While the result of the refund is unknown, the order can neither be marked as paid nor closed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reopened_order_is_parked_if_its_refund_needs_an_operator() {
-    let (fixture, simulator) = with_gateway().await;
-    trade(&fixture.shop, &simulator, "late");
+    let (fixture, simulator) = start_with_gateway().await;
+    add_order_with_trade(&fixture.shop, &simulator, "late");
     for call in 1..=60 {
-        let rejection = Mishap::Error(400, "RULE_LIMIT".to_owned());
+        let rejection = InjectedFault::Error(400, "RULE_LIMIT".to_owned());
         simulator.ledger().plan("trade-late", Call::Refund(call), rejection);
     }
 
     simulator.ledger().pay("trade-late");
     fixture.shop.change("late", |order| order.status = "closed".to_owned());
-    fixture.due("late").await;
+    fixture.publish_due("late").await;
     let tried = "select count(*) from refunds where order_id = 'late' and attempts > 0";
     eventually("the refund is rejected", async || fixture.count(tried).await == 1).await;
 
@@ -172,8 +172,8 @@ async fn a_reopened_order_is_parked_if_its_refund_needs_an_operator() {
         order.payment_deadline = OffsetDateTime::now_utc();
     });
 
-    fixture.due("late").await;
-    assert_eq!(fixture.foreign.take_parked(1).await[0].reason(), "refused_by_database");
+    fixture.publish_due("late").await;
+    assert_eq!(fixture.amqp.take_parked(1).await[0].reason(), "refused_by_database");
     assert_eq!(fixture.shop.status("late"), "pending");
 
     fixture.worker.stop().await;
@@ -183,8 +183,8 @@ async fn a_reopened_order_is_parked_if_its_refund_needs_an_operator() {
 /// The shop has recorded the payment itself and then cancelled the order, so the refund is its responsibility.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_that_the_shop_has_recorded_is_not_refunded() {
-    let (fixture, simulator) = with_gateway().await;
-    trade(&fixture.shop, &simulator, "own");
+    let (fixture, simulator) = start_with_gateway().await;
+    add_order_with_trade(&fixture.shop, &simulator, "own");
     simulator.ledger().pay("trade-own");
     let transaction = simulator.ledger().trade("trade-own").unwrap().transaction_id.unwrap();
     fixture.shop.record_transaction("own", &transaction);
@@ -192,14 +192,14 @@ async fn a_payment_that_the_shop_has_recorded_is_not_refunded() {
         .shop
         .change("own", |order| order.status = "cancelled".to_owned());
 
-    fixture.due("own").await;
+    fixture.publish_due("own").await;
     let recorded = "select count(*) from payments where order_id = 'own' and state = 'paid'";
     eventually("the payment is recorded", async || fixture.count(recorded).await == 1).await;
 
     assert_eq!(fixture.world.status(&id("own")).await, "cancelled");
     assert_eq!(fixture.count("select count(*) from refunds").await, 0);
     assert_eq!(
-        fixture.announced("order.paid", "own").await,
+        fixture.event_count("order.paid", "own").await,
         0,
         "a cancelled order must not be shipped"
     );

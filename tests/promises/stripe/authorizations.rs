@@ -1,9 +1,9 @@
 //! Payments with manual capture, which are authorized first and captured later.
 
-use gateway_sim::{Call, Mishap, State};
+use gateway_sim::{Call, InjectedFault, State};
 
 use super::shop::StripeShop;
-use crate::money::trade_becomes;
+use crate::money::wait_for_trade_state;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_authorization_is_released_only_if_all_its_orders_have_ended_unpaid() {
@@ -28,7 +28,7 @@ async fn an_authorization_is_released_only_if_all_its_orders_have_ended_unpaid()
     shop.let_a_week_pass().await;
 
     let process = shop.start();
-    trade_becomes(&shop.simulator, "cs_cancelled", State::Closed).await;
+    wait_for_trade_state(&shop.simulator, "cs_cancelled", State::Closed).await;
     shop.sweep_until(0, "payments where state = 'open' and under_way_at is null")
         .await;
 
@@ -41,11 +41,13 @@ async fn an_authorization_is_released_only_if_all_its_orders_have_ended_unpaid()
 async fn an_authorization_that_races_the_cancel_needs_an_operator_even_if_the_response_is_lost() {
     let shop = StripeShop::open().await;
     let id = shop.checkout("pi_1").await;
-    shop.ledger().plan("pi_1", Call::Close(1), Mishap::AuthorizeBefore);
-    shop.ledger().plan("pi_1", Call::Close(1), Mishap::LoseAnswer);
+    shop.ledger()
+        .plan("pi_1", Call::Close(1), InjectedFault::AuthorizeBefore);
+    shop.ledger().plan("pi_1", Call::Close(1), InjectedFault::LoseResponse);
 
     // Worker and sweep may both cancel, and the second call may overtake the first.
-    shop.ledger().plan("pi_1", Call::Close(2), Mishap::AuthorizeBefore);
+    shop.ledger()
+        .plan("pi_1", Call::Close(2), InjectedFault::AuthorizeBefore);
     shop.let_a_week_pass().await;
 
     let process = shop.start();

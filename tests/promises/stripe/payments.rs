@@ -4,13 +4,13 @@
 
 use std::time::Duration;
 
-use gateway_sim::{Mishap, State, stripe_charge_id, stripe_intent_id};
+use gateway_sim::{InjectedFault, State, stripe_charge_id, stripe_intent_id};
 use serde_json::json;
 use tests::eventually;
 use worker::NotificationOutcome;
 
 use super::shop::StripeShop;
-use crate::api::{Server, problem};
+use crate::api::{Server, assert_problem};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_id_is_recorded_over_http_only_while_the_order_can_be_paid() {
@@ -24,9 +24,9 @@ async fn an_id_is_recorded_over_http_only_while_the_order_can_be_paid() {
     let record = |trade_no| server.post(&path, json!({ "gateway": "stripe", "trade_no": trade_no }));
 
     assert_eq!(record("cs_1").await.0, 200);
-    problem(&record("pi_1_secret_2").await, 422, "invalid-order");
+    assert_problem(&record("pi_1_secret_2").await, 422, "invalid-order");
     shop.world.cancel(&id).await.unwrap();
-    problem(&record("cs_2").await, 409, "order-not-pending");
+    assert_problem(&record("cs_2").await, 409, "order-not-pending");
 
     assert_eq!(shop.count("payments").await, 1);
 
@@ -42,7 +42,7 @@ async fn the_intent_of_a_session_is_closed_through_its_session() {
         shop.create_order_for(&stripe_intent_id(session)).await;
     }
     assert!(shop.ledger().decline("cs_declined"));
-    assert!(shop.ledger().begin_debit("cs_bounced"));
+    assert!(shop.ledger().start_debit("cs_bounced"));
     assert!(shop.ledger().decline("cs_bounced"));
     shop.let_a_week_pass().await;
 
@@ -158,11 +158,11 @@ async fn an_event_is_rejected_until_its_query_succeeds() {
     let id = shop.checkout("pi_1").await;
     shop.ledger().pay("pi_1");
 
-    shop.simulator.outage(Some(Mishap::Empty(503)));
+    shop.simulator.set_outage(Some(InjectedFault::Empty(503)));
     assert!(shop.notify("pi_1").await.is_err());
     assert_eq!(shop.world.status(&id).await, "pending");
 
-    shop.simulator.outage(None);
+    shop.simulator.set_outage(None);
     shop.notify("pi_1").await.unwrap();
     assert_eq!(shop.world.status(&id).await, "paid");
     shop.world.close().await;

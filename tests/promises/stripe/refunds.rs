@@ -1,6 +1,6 @@
 //! Refunds of late payments.
 
-use gateway_sim::{Call, Mishap, stripe_charge_id};
+use gateway_sim::{Call, InjectedFault, stripe_charge_id};
 use tests::eventually;
 
 use super::shop::StripeShop;
@@ -27,7 +27,7 @@ fn fail_refund(shop: &StripeShop) -> String {
 async fn a_stored_error_does_not_block_the_retry() {
     let shop = StripeShop::open().await;
     pay_late(&shop, "pi_1").await;
-    shop.ledger().plan("pi_1", Call::Refund(1), Mishap::NotEnough);
+    shop.ledger().plan("pi_1", Call::Refund(1), InjectedFault::NotEnough);
 
     let process = shop.start();
     shop.wait_for_rows(1, "refunds where state = 'succeeded'").await;

@@ -105,7 +105,7 @@ impl StripeShop {
     ) -> Result<NotificationOutcome, NotificationError> {
         self.world
             .notifications(&gateways(&self.simulator, fast_gateway_settings()))
-            .take("stripe", &headers, &body)
+            .handle("stripe", &headers, &body)
             .await
     }
 

@@ -19,7 +19,7 @@ async fn orders_wait_for_the_result_of_their_payments() {
     let shop = StripeShop::open().await;
     let debit = shop.checkout("cs_debit").await;
     let voucher = shop.checkout("pi_voucher").await;
-    assert!(shop.ledger().begin_debit("cs_debit"));
+    assert!(shop.ledger().start_debit("cs_debit"));
     assert!(shop.ledger().issue_voucher("pi_voucher"));
     shop.let_a_week_pass().await;
 
@@ -44,7 +44,7 @@ async fn waiting_for_debit() -> (StripeShop, order::OrderId) {
     shop.ledger().decline("pi_1");
     let event = shop.simulator.stripe_notification("pi_1");
 
-    assert!(shop.ledger().begin_debit("pi_1"));
+    assert!(shop.ledger().start_debit("pi_1"));
     shop.let_a_week_pass().await;
     shop.deliver(event).await.unwrap();
     (shop, id)
@@ -110,7 +110,7 @@ async fn remote_orders_wait_for_the_result_of_their_payments() {
         });
         shop.ledger().open(&format!("cs_{id}"), 1999, "CNY");
     }
-    shop.ledger().begin_debit("cs_debit");
+    shop.ledger().start_debit("cs_debit");
 
     let server = service.listen().await;
     let process = shop.world.start_command(with_service(shop.command(), &server));
@@ -134,7 +134,7 @@ async fn a_watch_reports_no_problem_and_releases_nothing() {
     let shop = StripeShop::open().await;
     let debit = shop.checkout("pi_debit").await;
     let cancelled = shop.checkout("pi_hold").await;
-    assert!(shop.ledger().begin_debit("pi_debit"));
+    assert!(shop.ledger().start_debit("pi_debit"));
     assert!(shop.ledger().authorize("pi_hold"));
     shop.world.cancel(&cancelled).await.unwrap();
     shop.world.set_deadline(&debit, -1.0).await;

@@ -11,7 +11,10 @@ use store::{FireRequest, ItemReply, Timers};
 use tests::{World, eventually};
 use worker::OutcomeKind;
 
-use super::{SUBSCRIBER, arm, events, fires, id, listening, load_fire_request, look, outbox, working};
+use super::{
+    SUBSCRIBER, arm_after, load_fire_request, load_timer, outbox_count, start_relay_and_worker, subscribe_to_timers,
+    take_timer_events, timer_id, wait_until_fired,
+};
 
 const NOW: TimerDue = TimerDue::After(Duration::ZERO);
 
@@ -44,17 +47,17 @@ async fn a_timer_that_is_moved_or_cancelled_after_the_load_does_not_fire() {
     let world = World::new().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
 
-    arm(&world, "plain:1", Duration::ZERO).await;
+    arm_after(&world, "plain:1", Duration::ZERO).await;
     assert!(load_and_fire(&timers, "plain:1").await);
 
-    arm(&world, "moved:1", Duration::ZERO).await;
+    arm_after(&world, "moved:1", Duration::ZERO).await;
     let stale = load_fire_request(&timers, "moved:1").await;
-    arm(&world, "moved:1", Duration::from_secs(60)).await;
+    arm_after(&world, "moved:1", Duration::from_secs(60)).await;
     assert!(!try_fire(&timers, stale).await);
 
-    arm(&world, "cancelled:1", Duration::ZERO).await;
+    arm_after(&world, "cancelled:1", Duration::ZERO).await;
     let stale = load_fire_request(&timers, "cancelled:1").await;
-    let is_cancelled = cancel_timer(&mut *world.connection().await, &id("cancelled:1")).await;
+    let is_cancelled = cancel_timer(&mut *world.connection().await, &timer_id("cancelled:1")).await;
     assert!(is_cancelled.unwrap());
     assert!(!try_fire(&timers, stale).await);
 
@@ -66,8 +69,8 @@ async fn a_timer_that_is_moved_or_cancelled_after_the_load_does_not_fire() {
 async fn a_stale_request_does_not_fire_a_new_revision_with_the_same_due_time() {
     let world = World::new().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
-    arm(&world, "again:1", Duration::ZERO).await;
-    let due = TimerDue::At(Deadline::at(look(&world, "again:1").await.due_at));
+    arm_after(&world, "again:1", Duration::ZERO).await;
+    let due = TimerDue::At(Deadline::at(load_timer(&world, "again:1").await.due_at));
     let stale = load_fire_request(&timers, "again:1").await;
 
     // Another worker fires the timer first.
@@ -75,9 +78,9 @@ async fn a_stale_request_does_not_fire_a_new_revision_with_the_same_due_time() {
 
     // An identical call may be a retry after a lost response, so only new data creates a revision.
     let mut connection = world.connection().await;
-    let revision = arm_timer(&mut connection, &id("again:1"), due, None).await;
+    let revision = arm_timer(&mut connection, &timer_id("again:1"), due, None).await;
     assert_eq!(revision.unwrap(), 1);
-    let revision = arm_timer(&mut connection, &id("again:1"), due, Some("1")).await;
+    let revision = arm_timer(&mut connection, &timer_id("again:1"), due, Some("1")).await;
     assert_eq!(revision.unwrap(), 2);
     drop(connection);
 
@@ -91,22 +94,22 @@ async fn a_stale_request_does_not_fire_a_new_revision_with_the_same_due_time() {
 async fn a_timer_that_is_being_rearmed_fires_only_its_new_revision() {
     let world = World::new().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
-    arm(&world, "locked:1", Duration::ZERO).await;
+    arm_after(&world, "locked:1", Duration::ZERO).await;
 
     // The owner's uncommitted transaction locks the row.
     let mut connection = world.connection().await;
     let mut transaction = connection.begin().await.unwrap();
-    let revision = arm_timer(&mut transaction, &id("locked:1"), NOW, Some("2")).await;
+    let revision = arm_timer(&mut transaction, &timer_id("locked:1"), NOW, Some("2")).await;
     assert_eq!(revision.unwrap(), 2);
 
     let request = load_fire_request(&timers, "locked:1").await;
     assert_eq!(request.revision, 1, "the uncommitted revision is not visible");
     let reply = timers.fire(std::slice::from_ref(&request), None).await.unwrap();
-    assert!(matches!(reply.items[&id("locked:1")], ItemReply::Locked(_)));
+    assert!(matches!(reply.items[&timer_id("locked:1")], ItemReply::Locked(_)));
 
     transaction.commit().await.unwrap();
     let reply = timers.fire(&[request], None).await.unwrap();
-    assert!(matches!(reply.items[&id("locked:1")], ItemReply::Changed));
+    assert!(matches!(reply.items[&timer_id("locked:1")], ItemReply::Changed));
 
     assert!(load_and_fire(&timers, "locked:1").await);
     assert_eq!(event_ids(&world).await, ["timer:locked:1:2"]);
@@ -118,7 +121,7 @@ async fn a_timer_that_is_being_rearmed_fires_only_its_new_revision() {
 #[tokio::test]
 async fn arming_waits_for_a_concurrent_firing_and_creates_a_new_revision() {
     let world = World::new().await;
-    arm(&world, "first:1", Duration::ZERO).await;
+    arm_after(&world, "first:1", Duration::ZERO).await;
 
     let mut worker = world.connection().await;
     let mut firing = worker.begin().await.unwrap();
@@ -127,7 +130,7 @@ async fn arming_waits_for_a_concurrent_firing_and_creates_a_new_revision() {
         .await
         .unwrap();
 
-    let first = id("first:1");
+    let first = timer_id("first:1");
     let mut owner = world.connection().await;
     let arming = arm_timer(&mut owner, &first, NOW, None);
     let committing = async {
@@ -137,7 +140,7 @@ async fn arming_waits_for_a_concurrent_firing_and_creates_a_new_revision() {
     let (revision, ()) = tokio::join!(arming, committing);
 
     assert_eq!(revision.unwrap(), 2);
-    assert_eq!(look(&world, "first:1").await.state, TimerState::Armed);
+    assert_eq!(load_timer(&world, "first:1").await.state, TimerState::Armed);
 
     drop(owner);
     drop(worker);
@@ -147,30 +150,30 @@ async fn arming_waits_for_a_concurrent_firing_and_creates_a_new_revision() {
 #[tokio::test]
 async fn concurrent_arming_fires_the_last_revision_and_no_revision_twice() {
     let world = World::new().await;
-    let amqp = listening(&world).await;
-    let roles = working(&world);
+    let amqp = subscribe_to_timers(&world).await;
+    let roles = start_relay_and_worker(&world);
 
     let clients = (0..4).map(async |client: u32| {
         for round in 0..40 {
             let data = format!("[{client},{round}]");
             let mut connection = world.connection().await;
-            arm_timer(&mut connection, &id("hot:1"), NOW, Some(&data))
+            arm_timer(&mut connection, &timer_id("hot:1"), NOW, Some(&data))
                 .await
                 .unwrap();
         }
     });
     futures_util::future::join_all(clients).await;
-    let last = fires(&world, "hot:1").await;
+    let last = wait_until_fired(&world, "hot:1").await;
 
     // The metric is incremented after the commit, so wait until it matches the queue.
     let all_sent = async || {
         let fired = roles.timers(OutcomeKind::Fired);
-        fired > 0 && outbox(&world).await == 0 && u64::from(amqp.message_count(SUBSCRIBER).await) == fired
+        fired > 0 && outbox_count(&world).await == 0 && u64::from(amqp.message_count(SUBSCRIBER).await) == fired
     };
     eventually("all events are published and counted", all_sent).await;
 
     let fired = roles.timers(OutcomeKind::Fired);
-    let ids: Vec<String> = events(&amqp, usize::try_from(fired).unwrap())
+    let ids: Vec<String> = take_timer_events(&amqp, usize::try_from(fired).unwrap())
         .await
         .iter()
         .map(|event| event["id"].as_str().unwrap().to_owned())

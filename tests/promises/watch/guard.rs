@@ -12,8 +12,8 @@ use store::{Actor, Mode, StoreError};
 use tests::{World, fast_gateway_command, simulator, wait_for_zero};
 
 use super::{SWEEPING, insert_order, report, wait_for_initial_listing};
-use crate::api::{Server, problem};
-use crate::console::stage::Stage;
+use crate::api::{Server, assert_problem};
+use crate::console::stage::TestConsole;
 
 const ORDERS: u32 = 10_000;
 
@@ -183,7 +183,7 @@ async fn watch_rejects_writes_from_api_console_and_cli_but_fires_timers() {
     let mut settings = tests::wechat_environment(&simulator);
     settings.push(("OVERDUE_WATCH", "1".to_owned()));
     let settings: Vec<(&str, &str)> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
-    let stage = Stage::with(&world, &[&["run"], &SWEEPING[..]].concat(), &settings).await;
+    let stage = TestConsole::start_with(&world, &[&["run"], &SWEEPING[..]].concat(), &settings).await;
     let api = Server::start(&world, &settings).await;
 
     assert_eq!(api.get(&format!("/orders/{due}")).await.1["status"], "pending");
@@ -197,7 +197,7 @@ async fn watch_rejects_writes_from_api_console_and_cli_but_fires_timers() {
     let log = stage.process.log_text();
     assert!(!log.contains("cannot settle the stock"), "{log}");
 
-    stage.end().await;
+    stage.stop().await;
     api.process.kill().await;
     world.close().await;
 }
@@ -211,7 +211,7 @@ async fn assert_api_rejects_writes(api: &Server, id: &str) {
         api.post(&format!("/orders/{id}/cancel"), json!({})).await,
         api.close(id, "key", "a test").await,
     ] {
-        problem(&response, 503, "watching");
+        assert_problem(&response, 503, "watching");
     }
 }
 
@@ -226,14 +226,14 @@ async fn assert_api_rejects_notification(api: &Server, simulator: &Simulator, tr
     assert_eq!(request.send().await.unwrap().status(), 503);
 }
 
-async fn assert_console_rejects_writes(stage: &Stage, id: &str) {
+async fn assert_console_rejects_writes(stage: &TestConsole, id: &str) {
     for (action, form) in [
         ("order-close", vec![("order", id)]),
         ("order-extend", vec![("order", id), ("minutes", "5")]),
         ("refund-resolve", vec![("refund_no", "overdue-1"), ("note", "by hand")]),
         ("refund-retry", vec![("refund_no", "overdue-1")]),
     ] {
-        let page = stage.done(action, &form).await;
+        let page = stage.perform(action, &form).await;
         assert!(
             page.contains("changes no order, stock, payment or refund"),
             "{action}: {page}"

@@ -7,13 +7,13 @@ use tests::{Process, ShopService, WatchReport, World, eventually, fast_gateway_c
 use super::{
     SWEEPING, assert_blocker, assert_group, wait_for_count, wait_for_initial_listing, wait_for_watched_orders,
 };
-use crate::own_tables::{order, world_over};
+use crate::own_tables::{insert_shop_order, world_with_shop_tables};
 use crate::remote_orders::with_service;
 use crate::rights::DatabaseRoles;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watching_views_needs_only_read_privileges() {
-    let world = world_over("bigint").await;
+    let world = world_with_shop_tables("bigint").await;
     world
         .execute("create index on shop.orders (state, (pay_until at time zone 'UTC'), (no::text))")
         .await;
@@ -23,9 +23,9 @@ async fn watching_views_needs_only_read_privileges() {
         .execute(&format!("revoke update on orders, inventory from {worker}"))
         .await;
 
-    let unpaid = order(&world, "1", -60).await;
-    let closed = order(&world, "2", -60).await;
-    let later = order(&world, "3", 3600).await;
+    let unpaid = insert_shop_order(&world, "1", -60).await;
+    let closed = insert_shop_order(&world, "2", -60).await;
+    let later = insert_shop_order(&world, "3", 3600).await;
     let before = world.table_digests().await;
 
     let start = |role, only, mode| roles.start(role, &[&["run", "--only", only, mode], &SWEEPING[..]].concat());

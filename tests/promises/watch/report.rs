@@ -4,16 +4,16 @@
 use std::time::Duration;
 
 use database::Purpose;
-use gateway_sim::{Mishap, Simulator, State};
-use store::ObstacleKind::{Gateway, Order};
-use store::{Obstacle, WatchLog};
+use gateway_sim::{InjectedFault, Simulator, State};
+use store::BlockerKind::{Gateway, Order};
+use store::{Blocker, WatchLog};
 use tests::{WatchReport, World, eventually, simulator};
 
 use super::{
     SWEEPING, arm_now, assert_blocker, assert_group, close_by_job, insert_order, report, start_watching,
     start_watching_with_gateways, wait_for_count, wait_for_watched_orders,
 };
-use crate::console::stage::Stage;
+use crate::console::stage::TestConsole;
 
 /// Returns the exit code and the text of `overdue watch`.
 async fn run_watch_command(world: &World) -> (Option<i32>, String) {
@@ -186,7 +186,7 @@ async fn assert_text_report(world: &World, closed_paid: &str, transaction: &str)
 }
 
 async fn assert_console_report(world: &World, transaction: &str) {
-    let stage = Stage::with(world, &["run", "--watch", "--only", "console"], &[]).await;
+    let stage = TestConsole::start_with(world, &["run", "--watch", "--only", "console"], &[]).await;
 
     let page = stage.page("/console/watch").await;
     for part in [
@@ -200,7 +200,7 @@ async fn assert_console_report(world: &World, transaction: &str) {
     }
     assert!(!stage.page("/console").await.contains("past their deadline"));
 
-    stage.end().await;
+    stage.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -241,7 +241,7 @@ async fn missing_timeouts_parked_orders_gateway_outages_and_wrong_stock_are_bloc
     arm_now(&world, &underpaid).await;
     wait_for_watched_orders(&world, 2, "decision = 'close' or problem like 'payment_mismatch%'").await;
 
-    simulator.outage(Some(Mishap::Html(502)));
+    simulator.set_outage(Some(InjectedFault::Html(502)));
     let unanswered = world.order_at_gateway(&simulator, &[]).await.id.to_string();
     arm_now(&world, &unanswered).await;
     world.execute("update inventory set reserved = 0").await;
@@ -262,7 +262,7 @@ async fn missing_timeouts_parked_orders_gateway_outages_and_wrong_stock_are_bloc
         assert_blocker(&found, part);
     }
 
-    simulator.outage(None);
+    simulator.set_outage(None);
     eventually("the gateway responds again", async || {
         report(&world).await.has("unanswered", &[])
     })
@@ -279,7 +279,7 @@ async fn missing_timeouts_parked_orders_gateway_outages_and_wrong_stock_are_bloc
 async fn gateway_outage_does_not_hide_that_an_order_would_be_parked() {
     let world = World::without_topology(&[]).await;
     let log = WatchLog::new(world.client(1, Purpose::Settle));
-    let blocker = |id: &str, kind, detail: &str| Obstacle {
+    let blocker = |id: &str, kind, detail: &str| Blocker {
         id: id.parse().unwrap(),
         kind,
         detail: detail.to_owned(),
@@ -287,10 +287,10 @@ async fn gateway_outage_does_not_hide_that_an_order_would_be_parked() {
     let parked = |id| blocker(id, Order, "payment_mismatch");
     let outage = |id| blocker(id, Gateway, "HTTP 502");
 
-    log.record_obstacles(&[parked("a"), outage("b"), outage("c"), parked("c")])
+    log.record_blockers(&[parked("a"), outage("b"), outage("c"), parked("c")])
         .await
         .unwrap();
-    log.record_obstacles(&[outage("a"), parked("b"), outage("d")])
+    log.record_blockers(&[outage("a"), parked("b"), outage("d")])
         .await
         .unwrap();
 

@@ -41,7 +41,7 @@ async fn a_statement_that_fails_for_one_order_rejects_only_that_order() {
     let requests = load_for_close(&*store, &["1007"]).await;
     assert!(matches!(
         store.settle(&requests, &actor(), None).await,
-        Err(StoreError::Refused(_))
+        Err(StoreError::Rejected(_))
     ));
     world.close().await;
 }

@@ -62,7 +62,7 @@ pub(crate) fn assert_all_done<T: Debug>(reply: &Reply<T>) {
 #[track_caller]
 pub(crate) fn assert_rejected<T: Debug>(reply: &Reply<T>, order: &str, fragment: &str) {
     assert!(
-        matches!(reply_of(reply, order), ItemReply::Refused(reason) if reason.contains(fragment)),
+        matches!(reply_of(reply, order), ItemReply::Rejected(reason) if reason.contains(fragment)),
         "{order}: {reply:?}"
     );
 }

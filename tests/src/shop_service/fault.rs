@@ -2,11 +2,11 @@
 
 use http::{HeaderValue, Response};
 use serde_json::{Value, json};
-use signed::{NoAnswer, TransportFault};
+use signed::{TransportError, TransportErrorKind};
 
 use super::signing::{MULTI_STATUS, signed_response, unsigned_response};
 
-pub(super) type HttpResult = Result<Response<Vec<u8>>, TransportFault>;
+pub(super) type HttpResult = Result<Response<Vec<u8>>, TransportError>;
 
 /// A fault to inject into the shop's service.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,8 +48,8 @@ impl Fault {
         let empty_response = |status| unsigned_response(status, Vec::new());
 
         let failure = match self {
-            Self::ConnectionRefused => transport_error("connection refused", NoAnswer::Lost),
-            Self::Timeout => transport_error("timed out", NoAnswer::TimedOut),
+            Self::ConnectionRefused => transport_error("connection refused", TransportErrorKind::Lost),
+            Self::Timeout => transport_error("timed out", TransportErrorKind::TimedOut),
             Self::Status(status) => Ok(empty_response(*status)),
             Self::TooManyItems(status, max) if item_count(body) > *max => Ok(empty_response(*status)),
             Self::Poisoned(status, id) if body.to_string().contains(&quoted(id)) => Ok(empty_response(*status)),
@@ -69,7 +69,7 @@ impl Fault {
     pub(super) fn corrupt_response(&self, path: &str, request_nonce: &str, mut body: Value) -> HttpResult {
         if let Some(items) = body["items"].as_array_mut() {
             if *self == Self::ResponseLost {
-                return transport_error("connection reset", NoAnswer::Lost);
+                return transport_error("connection reset", TransportErrorKind::Lost);
             }
             self.corrupt_items(path, items);
         }
@@ -111,9 +111,9 @@ impl Fault {
     }
 }
 
-fn transport_error(message: &str, kind: NoAnswer) -> HttpResult {
-    Err(TransportFault {
-        what: message.to_owned(),
+fn transport_error(message: &str, kind: TransportErrorKind) -> HttpResult {
+    Err(TransportError {
+        message: message.to_owned(),
         kind,
     })
 }

@@ -28,7 +28,7 @@ impl World {
     #[must_use]
     pub fn client(&self, connections_max: usize, purpose: Purpose) -> Client {
         let client = Client::new(&self.url(), &self.pool_settings(connections_max, purpose)).expect("a pool");
-        client.answering_within(self.response_timeout)
+        client.with_response_timeout(self.response_timeout)
     }
 
     /// Acquires a connection, e.g. for the functions of the `shop` crate.

@@ -34,7 +34,7 @@ impl World {
     #[must_use]
     pub fn start_relay_with(&self, settings: RelaySettings) -> Roles {
         let settings = RelaySettings {
-            answer_timeout: self.response_timeout,
+            response_timeout: self.response_timeout,
             confirm_timeout: settings.confirm_timeout.min(Duration::from_secs(5)),
             ..settings
         };

@@ -44,7 +44,10 @@ pub(crate) async fn alarms(
     for queue in queues.iter().filter(|queue| queue.name.starts_with("overdue.")) {
         let object = format!("queue {}", queue.name);
         if stuck.contains(&queue.name) {
-            let problem = format!("holds {} expired messages that no queue accepts", queue.held());
+            let problem = format!(
+                "holds {} expired messages that no queue accepts",
+                queue.awaiting_dead_lettering()
+            );
             findings.push(Finding::new(&object, problem, stuck_advice(&version)));
         }
 
@@ -125,7 +128,7 @@ async fn stuck_queues(
 fn names_with_expired_messages(queues: &[QueueState]) -> HashSet<String> {
     queues
         .iter()
-        .filter(|queue| queue.held() > 0)
+        .filter(|queue| queue.awaiting_dead_lettering() > 0)
         .map(|queue| queue.name.clone())
         .collect()
 }

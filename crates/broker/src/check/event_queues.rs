@@ -13,8 +13,7 @@ use crate::topology::routing::topic_matches;
 use crate::{Broker, BrokerError, Management, ManagementError, QueueState};
 
 /// Number of events that wait in the outbox because a queue did not accept them, by type.
-// RENAME: RejectedEvents
-pub type RefusedEvents = BTreeMap<String, i64>;
+pub type RejectedEvents = BTreeMap<String, i64>;
 
 /// Time after which RabbitMQ gives up on the leader of a queue when it is asked for the number of messages.
 const LEADER_TIMEOUT: Duration = Duration::from_millis(250);
@@ -30,7 +29,7 @@ const AFTERWARDS: &str = "The events are then delivered automatically within fiv
 pub async fn diagnose_events(
     broker: &Broker,
     management: Option<&Management>,
-    rejected: &RefusedEvents,
+    rejected: &RejectedEvents,
 ) -> Result<Vec<Finding>, BrokerError> {
     // An error of the management API is dropped here, because `verify.rs` reports it in the same run of `doctor`.
     let loaded = match management {
@@ -136,7 +135,7 @@ struct BoundQueue<'a> {
 
 impl BoundQueue<'_> {
     /// Returns the entries of `rejected` (event type and number of waiting events) whose type is routed to this queue.
-    fn rejected<'r>(&self, rejected: &'r RefusedEvents) -> impl Iterator<Item = (&'r str, i64)> {
+    fn rejected<'r>(&self, rejected: &'r RejectedEvents) -> impl Iterator<Item = (&'r str, i64)> {
         rejected
             .iter()
             .filter(|(event_type, _)| any_matches(&self.patterns, event_type))
@@ -210,7 +209,7 @@ fn any_matches(patterns: &[impl AsRef<str>], event_type: &str) -> bool {
 
 /// Returns a finding for each failing queue, and then one for each type in `rejected` that none of these queues
 /// explains. `unresponsive` has the names of the queues whose leader did not respond.
-fn findings(bound: &[BoundQueue<'_>], rejected: &RefusedEvents, unresponsive: &BTreeSet<&str>) -> Vec<Finding> {
+fn findings(bound: &[BoundQueue<'_>], rejected: &RejectedEvents, unresponsive: &BTreeSet<&str>) -> Vec<Finding> {
     let mut findings = Vec::new();
     let mut explained = BTreeSet::new();
 
@@ -312,7 +311,7 @@ mod tests {
         ]);
         let bindings: Vec<BindingState> = serde_json::from_value(bindings).unwrap();
 
-        let rejected = RefusedEvents::from([("order.closed".to_owned(), 20)]);
+        let rejected = RejectedEvents::from([("order.closed".to_owned(), 20)]);
         let found = findings(
             &bound_queues(&queues, &bindings),
             &rejected,

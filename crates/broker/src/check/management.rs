@@ -155,7 +155,7 @@ impl Management {
     /// Sends a request. After status 401, it is sent once more if the URL's file contains another login.
     async fn request(&self, path: &[&str]) -> Result<reqwest::Response, ManagementError> {
         let verdict = |result: &Result<reqwest::Response, _>| match result {
-            Ok(response) if response.status() == 401 => Verdict::Refused,
+            Ok(response) if response.status() == 401 => Verdict::Rejected,
             Ok(_) => Verdict::Accepted,
             Err(_) => Verdict::Untested,
         };

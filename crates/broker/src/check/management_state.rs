@@ -132,8 +132,7 @@ impl QueueState {
     /// `messages`, but not as ready, unacknowledged or delayed. This difference is the only sign of a dead-lettered
     /// message that cannot be routed.
     #[must_use]
-    // RENAME: awaiting_dead_lettering
-    pub fn held(&self) -> u64 {
+    pub fn awaiting_dead_lettering(&self) -> u64 {
         let others = self.messages_ready + self.messages_unacknowledged + self.messages_delayed;
         self.messages.unwrap_or(0).saturating_sub(others)
     }
@@ -147,7 +146,11 @@ mod tests {
 
     #[test]
     fn messages_that_rabbitmq_delays_by_their_header_are_not_stuck() {
-        let stuck = |queue: Value| serde_json::from_value::<QueueState>(queue).unwrap().held();
+        let stuck = |queue: Value| {
+            serde_json::from_value::<QueueState>(queue)
+                .unwrap()
+                .awaiting_dead_lettering()
+        };
 
         assert_eq!(
             stuck(json!({ "name": "a", "messages": 7, "messages_ready": 2, "messages_unacknowledged": 1 })),

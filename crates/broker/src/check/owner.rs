@@ -67,8 +67,7 @@ impl fmt::Display for DatabaseIdentity {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VhostOwner {
     /// The virtual host has no marker.
-    // RENAME: Unclaimed
-    Nobody,
+    Unclaimed,
     /// The marker names another server.
     OtherServer,
     /// The marker names another database of the same server.
@@ -124,7 +123,7 @@ fn owner(is_routed: &[bool]) -> VhostOwner {
         [_, _, true, _] => VhostOwner::OtherSchema,
         [_, true, ..] => VhostOwner::OtherDatabase,
         [true, ..] => VhostOwner::OtherServer,
-        _ => VhostOwner::Nobody,
+        _ => VhostOwner::Unclaimed,
     }
 }
 
@@ -173,7 +172,7 @@ mod tests {
     #[test]
     fn the_most_specific_bound_key_names_the_owner() {
         for (is_routed, expected) in [
-            ([false, false, false, false], VhostOwner::Nobody),
+            ([false, false, false, false], VhostOwner::Unclaimed),
             ([true, false, false, false], VhostOwner::OtherServer),
             ([true, true, false, false], VhostOwner::OtherDatabase),
             ([true, true, true, false], VhostOwner::OtherSchema),

@@ -37,7 +37,7 @@ impl Tls {
 
     /// Checks that there is at least one CA certificate with which to verify the broker.
     pub(crate) fn check_ca_certificates(&self) -> Result<(), BrokerError> {
-        if self.ca_certificates.is_empty() && !ca::exist() {
+        if self.ca_certificates.is_empty() && !ca::has_certificates() {
             return Err(certificate_error(
                 Path::new("the system's store"),
                 &ca::NoCaCertificates.to_string(),

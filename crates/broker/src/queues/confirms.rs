@@ -21,8 +21,7 @@ pub enum PublishError {
     Unroutable(String),
     /// The broker rejected the message, for example because a queue is full.
     #[error("the broker rejected the message")]
-    // RENAME: Rejected
-    Refused,
+    Rejected,
     /// The broker did not confirm the message in time. If it has confirmed others, a queue of this message does not
     /// respond, for example because most of its nodes are down.
     #[error("not confirmed within {0} ms")]
@@ -163,7 +162,7 @@ impl Batch {
         self.results[position] = Some(match &confirmation {
             Confirmation::Ack(_) => Ok(()),
             // `NotRequested` means that the channel is not in confirm mode, which would be a bug here.
-            Confirmation::Nack(_) | Confirmation::NotRequested => Err(PublishError::Refused),
+            Confirmation::Nack(_) | Confirmation::NotRequested => Err(PublishError::Rejected),
         });
 
         if let Some(returned) = confirmation.take_message()
@@ -205,7 +204,7 @@ impl Batch {
         // Every message has a result here. If one had none, it would count as not published.
         self.results
             .into_iter()
-            .map(|result| result.unwrap_or(Err(PublishError::Refused)))
+            .map(|result| result.unwrap_or(Err(PublishError::Rejected)))
             .collect()
     }
 }

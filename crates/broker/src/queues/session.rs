@@ -35,8 +35,7 @@ pub struct Session {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SessionEnd {
     /// Description of the reason, for the log.
-    // RENAME: reason
-    pub why: String,
+    pub reason: String,
     /// The broker's limit for the time until a message is acknowledged, if that limit has ended the session, or may
     /// have.
     pub consumer_timeout: Option<Duration>,
@@ -185,12 +184,12 @@ impl Session {
                 let longest_delay = oldest_unacked.max(self.last_ack_delay);
 
                 SessionEnd {
-                    why: NO_REASON.to_owned(),
+                    reason: NO_REASON.to_owned(),
                     consumer_timeout: (longest_delay > CONSUMER_TIMEOUT_MIN).then_some(longest_delay),
                 }
             }
             SubscriptionEnd::Closed(reason) => SessionEnd {
-                why: reason.clone(),
+                reason: reason.clone(),
                 consumer_timeout: consumer_timeout(reason),
             },
         }
@@ -205,7 +204,7 @@ impl Session {
         match timeout(REASON_TIMEOUT, drain).await {
             Ok(()) => self.end(),
             Err(_) => SessionEnd {
-                why: error.to_string(),
+                reason: error.to_string(),
                 consumer_timeout: None,
             },
         }
@@ -215,7 +214,7 @@ impl Session {
     #[must_use]
     pub fn end(&self) -> SessionEnd {
         let unknown = || SessionEnd {
-            why: NO_REASON.to_owned(),
+            reason: NO_REASON.to_owned(),
             consumer_timeout: None,
         };
         self.end.clone().unwrap_or_else(unknown)

@@ -54,7 +54,7 @@ async fn check(console: &Console, name: &str, operator: &str) -> Result<String> 
         .map_err(Error::msg)?;
 
     Checks::new(console.client())
-        .keep(name, operator, started.elapsed(), &report)
+        .save(name, operator, started.elapsed(), &report)
         .await?;
     Ok("the report is below".to_owned())
 }

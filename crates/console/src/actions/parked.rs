@@ -30,7 +30,7 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     let from = if is_restore {
         ParkedState::Dropped
     } else {
-        ParkedState::Held
+        ParkedState::OnHold
     };
     let total = table
         .count_up_to(&selection.filter, from, selection.until, i64::MAX)
@@ -42,7 +42,7 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     }
 
     let (to, verb) = if is_restore {
-        (ParkedState::Held, "restored")
+        (ParkedState::OnHold, "restored")
     } else {
         (ParkedState::Dropped, "dropped")
     };
@@ -96,7 +96,11 @@ async fn requeue_selected(
 
     let work = move |id, progress: Arc<BulkProgress>| async move {
         let mut publisher = Publisher::new(broker, Publisher::SHARED, confirm_timeout);
-        let RequeueResult { count, unknown, ended } = requeue(
+        let RequeueResult {
+            count,
+            unknown,
+            status: ended,
+        } = requeue(
             &table,
             &mut publisher,
             &selection,

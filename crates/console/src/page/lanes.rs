@@ -117,7 +117,7 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
     let ttl_ms = queue.ttl_ms().or_else(|| ttl_by_name(&queue.name));
     let has_no_consumer = queue.consumers == 0 && queue.messages > Some(0) && needs_consumer(&queue.name, attended);
     // A busy lane holds some expired messages at any moment, so they are a problem only if no others wait in it.
-    let is_stuck_lane = queue.held() > 0 && queue.messages_ready == 0 && ttl_ms.is_some();
+    let is_stuck_lane = queue.awaiting_dead_lettering() > 0 && queue.messages_ready == 0 && ttl_ms.is_some();
 
     Row {
         name: queue.name.clone(),
@@ -128,7 +128,11 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
         } else {
             unknown()
         },
-        stuck: if by_management { number(queue.held()) } else { unknown() },
+        stuck: if by_management {
+            number(queue.awaiting_dead_lettering())
+        } else {
+            unknown()
+        },
         consumers: number(queue.consumers),
         has_problem: has_no_consumer || is_stuck_lane,
     }

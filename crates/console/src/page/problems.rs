@@ -243,8 +243,11 @@ impl ProblemFinder<'_> {
 
         // `held()` counts messages that have expired in a lane and that the next queue has not accepted yet. A busy
         // lane has some at any moment, so they count as stuck only if no other message waits in the lane.
-        if queue.held() > 0 && queue.ttl_ms().is_some() && queue.messages_ready == 0 {
-            let text = fill(self.layout.texts.problem_stuck, &[&queue.name, &number(queue.held())]);
+        if queue.awaiting_dead_lettering() > 0 && queue.ttl_ms().is_some() && queue.messages_ready == 0 {
+            let text = fill(
+                self.layout.texts.problem_stuck,
+                &[&queue.name, &number(queue.awaiting_dead_lettering())],
+            );
             found.push(problem(&text).with_mark(Part::Lanes, self.marks.mark_stuck));
         }
 

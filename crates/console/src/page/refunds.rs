@@ -28,7 +28,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let refunds = Refunds::new(console.client());
 
     let after = parse_cursor(layout.request.query.get("after"));
-    let needing_operator = refunds.needing_person(after, ROWS).await;
+    let needing_operator = refunds.needing_operator(after, ROWS).await;
     let recent = refunds.list(None, ROWS).await;
 
     let next = last_of_full_page(&needing_operator).map(|last| layout.link(&next_page_path(last)));

@@ -63,7 +63,7 @@ fn error_is_permanent_only_if_all_hosts_fail_permanently() {
     let one_host = connect("postgres://u:p@a:1/d?sslmode=disable", &driver);
     let two_hosts = connect("postgres://u:p@a:1,b:2/d?sslmode=disable", &driver);
 
-    assert!(matches!(one_host, Err(DatabaseError::Refused { .. })));
+    assert!(matches!(one_host, Err(DatabaseError::Rejected { .. })));
     assert!(matches!(two_hosts, Err(DatabaseError::Unreachable { .. })));
 }
 

@@ -17,7 +17,7 @@ pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
 
     let applied = applied_migrations(connection).await?;
     if let Some(AppliedMigration { version, .. }) = applied.iter().find(|migration| !migration.success) {
-        return Err(SchemaError::Foreign(format!(
+        return Err(SchemaError::Mismatch(format!(
             "migration {version} was applied only in part"
         )));
     }
@@ -39,7 +39,7 @@ pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
             .any(|row| row.version == ours.version && row.checksum == *ours.checksum)
     };
     if let Some(ours) = MIGRATOR.iter().find(|ours| !is_applied(ours)) {
-        return Err(SchemaError::Foreign(format!(
+        return Err(SchemaError::Mismatch(format!(
             "migration {} has another content",
             ours.version
         )));
@@ -153,7 +153,7 @@ async fn missing_table_error(connection: &mut PgConnection) -> Result<SchemaErro
     .fetch_optional(&mut *connection)
     .await?;
     if let Some((schema, search_path)) = other_schema {
-        return Ok(SchemaError::OutOfSight { schema, search_path });
+        return Ok(SchemaError::NotInSearchPath { schema, search_path });
     }
 
     let mut found = 0;

@@ -35,8 +35,7 @@ pub enum SchemaError {
         "Overdue's tables are in the schema {schema}, which is not in the search path ({search_path}): add \
          `?search_path={schema}` to the database URL"
     )]
-    // RENAME: NotInSearchPath
-    OutOfSight {
+    NotInSearchPath {
         /// Schema with the tables.
         schema: String,
         /// Search path of the session.
@@ -71,8 +70,7 @@ pub enum SchemaError {
 
     /// A migration was only applied in part, or its content differs from that in this program.
     #[error("the database's schema does not match this program: {0}; restore the migrations with which it was created")]
-    // RENAME: Mismatch
-    Foreign(String),
+    Mismatch(String),
 
     /// The schema has a table or view `orders` that is not Overdue's.
     #[error(

@@ -69,7 +69,7 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
                     reason: error_message(&error),
                 });
             }
-            Err(error) => return Err(SchemaError::Foreign(error.to_string())),
+            Err(error) => return Err(SchemaError::Mismatch(error.to_string())),
         }
     }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use database::SqlxPool;
-use mall_sim::{Line, Mall, NewOrder, Opening};
+use mall_sim::{Line, Mall, NewOrder, SeedData};
 use serde_json::Value;
 use shop::Counts;
 use store::Audit;
@@ -26,7 +26,7 @@ pub struct MallShop {
     pub(super) gateway: Arc<DemoGateway>,
     /// Overdue's own database.
     pub(super) overdue: SqlxPool,
-    pub(super) opening: Opening,
+    pub(super) opening: SeedData,
 }
 
 impl DemoShop for MallShop {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::{Client, SqlxPool};
-use mall_sim::{Mall, Opening};
+use mall_sim::{Mall, SeedData};
 use mysql::MySqlUrl;
 use store::ShopSearch;
 use time::OffsetDateTime;
@@ -58,7 +58,7 @@ impl MallDatabase {
     pub async fn open_shop(&self, overdue: SqlxPool, arrivals: Arrivals, skus: u32) -> Result<MallShop, DemoError> {
         // Stock and coupons suffice for all orders. Order IDs start from the current time, so that no demo repeats
         // those of an earlier one.
-        let opening = Opening {
+        let opening = SeedData {
             skus,
             pieces: (arrivals.orders_max() / skus + 1) * 10,
             coupons: arrivals.orders_max() / 100 + 1,

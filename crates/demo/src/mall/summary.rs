@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_sim::{HookCounts, State};
-use mall_sim::{Counts, Opening, Reconciliation};
+use mall_sim::{Counts, Reconciliation, SeedData};
 use store::Audit;
 
 use crate::report::{audit_lines, audit_problem, exceptions, verdict};
@@ -16,7 +16,7 @@ const CLOSED_WITHIN_S: i64 = 10;
 /// Data that is collected at the end of the demo.
 pub(super) struct Outcome {
     pub(super) visits: VisitCounts,
-    pub(super) opening: Opening,
+    pub(super) opening: SeedData,
     pub(super) tables: Reconciliation,
     /// States of the trades at Alipay, by their numbers.
     pub(super) trades: BTreeMap<String, State>,
@@ -193,7 +193,7 @@ mod tests {
                 cancelled: 1,
                 ..VisitCounts::default()
             },
-            opening: Opening {
+            opening: SeedData {
                 skus: 2,
                 pieces: 10,
                 coupons: 1,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use order::{Trade, TradeState};
-use payment::{GatewayFault, LastRequest, PaymentGateway, Phase, TradeReport};
+use payment::{GatewayError, LastRequest, PaymentGateway, Phase, TradeReport};
 use support::finding::{Evidence, Finding};
 use uuid::Uuid;
 use worker::Gateways;
@@ -40,8 +40,8 @@ impl Accounts {
             let object = format!("payment gateway {account}");
             let finding = |advice| Finding::new(object, format!("a test query failed: {error}"), advice);
             match error {
-                GatewayFault::RateLimited(_) => evidence.not_verified.push(finding("run this command again later")),
-                GatewayFault::Transient(_) => {
+                GatewayError::RateLimited(_) => evidence.not_verified.push(finding("run this command again later")),
+                GatewayError::Transient(_) => {
                     let advice = "check its URL, and that this machine reaches it";
                     evidence.failed.push(finding(advice));
                 }
@@ -95,14 +95,14 @@ impl Accounts {
     }
 }
 
-async fn query_unknown_trade(client: &dyn PaymentGateway) -> Result<TradeReport, GatewayFault> {
+async fn query_unknown_trade(client: &dyn PaymentGateway) -> Result<TradeReport, GatewayError> {
     let prefix = client.capabilities().issued_number_prefix.unwrap_or_default();
     query(client, &format!("{prefix}{}", Uuid::now_v7().simple())).await
 }
 
-async fn query(client: &dyn PaymentGateway, trade_no: &str) -> Result<TradeReport, GatewayFault> {
+async fn query(client: &dyn PaymentGateway, trade_no: &str) -> Result<TradeReport, GatewayError> {
     match client.report(trade_no, LastRequest::None).await {
-        Err(GatewayFault::Transient(_) | GatewayFault::RateLimited(_)) => {
+        Err(GatewayError::Transient(_) | GatewayError::RateLimited(_)) => {
             tokio::time::sleep(RETRY_DELAY).await;
             client.report(trade_no, LastRequest::None).await
         }

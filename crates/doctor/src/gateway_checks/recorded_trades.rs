@@ -2,7 +2,7 @@
 //! of them belong to another account or mode.
 
 use order::TradeState;
-use payment::{GatewayFault, PaymentGateway};
+use payment::{GatewayError, PaymentGateway};
 use store::{StoreError, Trades};
 use support::finding::{Evidence, Finding};
 use worker::Gateways;
@@ -38,7 +38,7 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
                 ));
             }
             Ok(_) => found += 1,
-            Err(GatewayFault::Transient(_) | GatewayFault::RateLimited(_)) => break,
+            Err(GatewayError::Transient(_) | GatewayError::RateLimited(_)) => break,
             Err(error) => problem = Some(format!("{trade_no}: {error}")),
         }
     }

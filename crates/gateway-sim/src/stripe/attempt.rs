@@ -11,7 +11,7 @@ use super::refunds;
 use super::request::ApiRequest;
 use crate::message::Reply;
 use crate::shared::{Shared, StoredReply};
-use crate::{Call, Mishap, injection};
+use crate::{Call, InjectedFault, injection};
 
 /// Kind of a call, which determines its faults.
 pub(super) enum Kind {
@@ -46,15 +46,15 @@ pub(super) async fn attempt(
         }
 
         match fault {
-            Mishap::AuthorizeBefore => {
+            InjectedFault::AuthorizeBefore => {
                 state.ledger.authorize(trade_no);
             }
-            Mishap::Drip(ms) => drip = Some(Duration::from_millis(*ms)),
+            InjectedFault::Drip(ms) => drip = Some(Duration::from_millis(*ms)),
             // Stripe stores the errors of an endpoint. All others occur before the request reaches it.
-            Mishap::Error(status @ (400 | 402 | 500), code) if planned.contains(fault) => {
+            InjectedFault::Error(status @ (400 | 402 | 500), code) if planned.contains(fault) => {
                 return Some(once_per_key(state, &request, || simulated_error(*status, code)));
             }
-            Mishap::Error(status, code) => return Some(simulated_error(*status, code)),
+            InjectedFault::Error(status, code) => return Some(simulated_error(*status, code)),
             _ => {}
         }
     }
@@ -64,10 +64,10 @@ pub(super) async fn attempt(
         Err(error) => error.reply(),
     });
 
-    if request.has_fault(&Mishap::PayAfter) {
+    if request.has_fault(&InjectedFault::PayAfter) {
         state.ledger.pay(trade_no);
     }
-    if request.has_fault(&Mishap::LoseAnswer) {
+    if request.has_fault(&InjectedFault::LoseResponse) {
         return None;
     }
 
@@ -83,7 +83,7 @@ fn once_per_key(state: &Shared, request: &ApiRequest<'_>, work: impl FnOnce() ->
     let parameters = format!("{} {:?}", request.http.uri.path(), request.form);
 
     let mut replies = state.idempotent_replies.lock();
-    if request.has_fault(&Mishap::ForgetRefund) {
+    if request.has_fault(&InjectedFault::ForgetRefund) {
         replies.remove(&key);
     }
 

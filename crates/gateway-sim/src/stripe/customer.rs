@@ -14,8 +14,7 @@ impl Ledger {
     }
 
     /// Starts a bank debit, which is `processing` until [`Ledger::pay`] or [`Ledger::decline`].
-    // RENAME: start_debit
-    pub fn begin_debit(&self, trade_no: &str) -> bool {
+    pub fn start_debit(&self, trade_no: &str) -> bool {
         self.change_if(trade_no, accepts_payment_method, |trade| {
             trade.stripe.stage = StripeStage::Debit
         })

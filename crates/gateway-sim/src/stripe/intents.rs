@@ -7,7 +7,7 @@ use super::error::ApiError;
 use super::list::page;
 use super::objects;
 use super::request::ApiRequest;
-use crate::{Mishap, State, StripeStage, TradeEntry};
+use crate::{InjectedFault, State, StripeStage, TradeEntry};
 
 const CANCELLATION_REASONS: [&str; 4] = ["abandoned", "duplicate", "fraudulent", "requested_by_customer"];
 
@@ -115,7 +115,7 @@ pub(super) fn cancel(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiErr
             return Err(unexpected_state("cancel", &trade_no, trade));
         }
 
-        if !request.has_fault(&Mishap::PretendToClose) {
+        if !request.has_fault(&InjectedFault::PretendToClose) {
             trade.state = State::Closed;
             trade.stripe.cancellation_reason = reason.map(str::to_owned);
         }

@@ -12,7 +12,7 @@ use super::list::page;
 use super::objects;
 use super::request::ApiRequest;
 use crate::stripe_entry::StripeRefund;
-use crate::{Ledger, Mishap, RefundEntry, StripeStage, TradeEntry, stripe_charge_id};
+use crate::{InjectedFault, Ledger, RefundEntry, StripeStage, TradeEntry, stripe_charge_id};
 
 /// Parameter that provides a refund's key in the ledger.
 const REFUND_NO: &str = "metadata[overdue_refund_no]";
@@ -126,7 +126,7 @@ fn accepted_amount(request: &ApiRequest<'_>, trade_no: &str, trade: &TradeEntry)
         ))
     } else if amount_minor > remaining_minor {
         Err(ApiError::new(400, "Refund amount is greater than unrefunded amount on charge.").with("param", "amount"))
-    } else if request.has_fault(&Mishap::NotEnough) {
+    } else if request.has_fault(&InjectedFault::NotEnough) {
         Err(ApiError::invalid(
             "balance_insufficient",
             "Insufficient funds in your Stripe balance.",
@@ -138,7 +138,7 @@ fn accepted_amount(request: &ApiRequest<'_>, trade_no: &str, trade: &TradeEntry)
 
 fn initial_status(request: &ApiRequest<'_>, trade: &TradeEntry) -> &'static str {
     match trade.stripe.stage {
-        _ if request.has_fault(&Mishap::Abnormal) => "ABNORMAL",
+        _ if request.has_fault(&InjectedFault::Abnormal) => "ABNORMAL",
         StripeStage::Debit | StripeStage::Voucher => "PROCESSING",
         _ => "SUCCESS",
     }

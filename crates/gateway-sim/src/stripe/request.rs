@@ -8,7 +8,7 @@ use super::objects;
 use crate::message::SimRequest;
 use crate::stripe_entry::{is_stripe, trade_no_of};
 use crate::{
-    Ledger, Mishap, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY, State, StripeStage,
+    InjectedFault, Ledger, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY, State, StripeStage,
     TradeEntry,
 };
 
@@ -18,7 +18,7 @@ pub(super) struct ApiRequest<'a> {
     pub(super) http: &'a SimRequest,
     pub(super) key: &'a str,
     pub(super) form: Form,
-    pub(super) faults: Vec<Mishap>,
+    pub(super) faults: Vec<InjectedFault>,
 }
 
 impl<'a> ApiRequest<'a> {
@@ -54,7 +54,7 @@ impl<'a> ApiRequest<'a> {
         }
     }
 
-    pub(super) fn has_fault(&self, fault: &Mishap) -> bool {
+    pub(super) fn has_fault(&self, fault: &InjectedFault) -> bool {
         self.faults.contains(fault)
     }
 
@@ -121,14 +121,14 @@ impl<'a> ApiRequest<'a> {
 
         for fault in &self.faults {
             match fault {
-                Mishap::StaleRead => trade.state = State::NotPaid,
-                Mishap::UserPaying => {
+                InjectedFault::StaleRead => trade.state = State::NotPaid,
+                InjectedFault::UserPaying => {
                     trade.state = State::NotPaid;
                     trade.stripe.stage = StripeStage::Debit;
                 }
-                Mishap::WrongAmount => trade.amount_minor -= 1,
-                Mishap::OtherTrade => trade_no.push_str("other"),
-                Mishap::State(name) => status = Some(name.as_str()),
+                InjectedFault::WrongAmount => trade.amount_minor -= 1,
+                InjectedFault::OtherTrade => trade_no.push_str("other"),
+                InjectedFault::State(name) => status = Some(name.as_str()),
                 _ => {}
             }
         }
@@ -141,7 +141,7 @@ impl<'a> ApiRequest<'a> {
     }
 
     fn check_visible(&self, kind: &str, id: &str, exists: bool) -> Result<(), ApiError> {
-        let is_found = exists && !self.has_fault(&Mishap::NotExist);
+        let is_found = exists && !self.has_fault(&InjectedFault::NotExist);
         let hint = match self.key {
             STRIPE_KEY if is_found => return Ok(()),
             STRIPE_LIVE_KEY if is_found => {

@@ -8,7 +8,7 @@ use super::form::Form;
 use super::list::page;
 use super::objects;
 use super::request::ApiRequest;
-use crate::{Mishap, State};
+use crate::{InjectedFault, State};
 
 /// Creates a session. Its line items need `price_data`, because the simulator has no catalogue of prices.
 pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
@@ -63,7 +63,7 @@ pub(super) fn expire(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiErr
             ));
         }
 
-        if !request.has_fault(&Mishap::PretendToClose) {
+        if !request.has_fault(&InjectedFault::PretendToClose) {
             trade.state = State::Closed;
             trade.stripe.cancellation_reason = Some("expired".to_owned());
         }

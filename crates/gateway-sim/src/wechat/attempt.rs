@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::ledger::Version;
 use crate::message::Reply;
 use crate::shared::Shared;
-use crate::{APPID, Call, Mishap, TradeEntry, injection};
+use crate::{APPID, Call, InjectedFault, TradeEntry, injection};
 
 /// Behaviour in which the versions of the API differ.
 pub(super) trait Api {
@@ -21,10 +21,10 @@ pub(super) trait Api {
     fn not_found(call: Call) -> Outcome;
 
     /// Encodes and signs a successful result.
-    fn success(&self, state: &Shared, status: u16, body: Option<Value>, faults: &[Mishap]) -> Reply;
+    fn success(&self, state: &Shared, status: u16, body: Option<Value>, faults: &[InjectedFault]) -> Reply;
 
     /// Encodes and signs an error.
-    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[Mishap]) -> Reply;
+    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[InjectedFault]) -> Reply;
 }
 
 /// Result of a call: status and body, or status and error code. Both are signed.
@@ -43,7 +43,7 @@ pub(super) async fn attempt<A: Api>(
     trade_no: &str,
     kind: &'static str,
     call: fn(u32) -> Call,
-    work: impl Fn(&[Mishap]) -> Outcome,
+    work: impl Fn(&[InjectedFault]) -> Outcome,
 ) -> Option<Reply> {
     let is_hidden = state
         .ledger
@@ -60,12 +60,12 @@ pub(super) async fn attempt<A: Api>(
         if let ControlFlow::Break(reply) = injection::before_call(&state.ledger, trade_no, fault).await {
             return reply;
         }
-        if let Mishap::Error(status, code) = fault {
+        if let InjectedFault::Error(status, code) = fault {
             return Some(api.error(state, *status, code, &faults));
         }
     }
 
-    if faults.contains(&Mishap::Replay)
+    if faults.contains(&InjectedFault::Replay)
         && let Some(reply) = state.last_replies.lock().get(&(A::VERSION, kind)).cloned()
     {
         return Some(reply);
@@ -76,10 +76,10 @@ pub(super) async fn attempt<A: Api>(
     } else {
         work(&faults)
     };
-    if faults.contains(&Mishap::PayAfter) {
+    if faults.contains(&InjectedFault::PayAfter) {
         state.ledger.pay(trade_no);
     }
-    if faults.contains(&Mishap::LoseAnswer) {
+    if faults.contains(&InjectedFault::LoseResponse) {
         return None;
     }
 
@@ -92,7 +92,7 @@ pub(super) async fn attempt<A: Api>(
     }
 
     reply.drip = faults.iter().find_map(|fault| match fault {
-        Mishap::Drip(ms) => Some(Duration::from_millis(*ms)),
+        InjectedFault::Drip(ms) => Some(Duration::from_millis(*ms)),
         _ => None,
     });
     Some(reply)

@@ -17,7 +17,7 @@ use super::{RefundRequest, queried_trade, start_refund, state_name};
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
 use crate::shared::{Shared, header_map};
-use crate::{API_V2_KEY, APPID, Call, Mishap, RefundEntry, State, TradeEntry};
+use crate::{API_V2_KEY, APPID, Call, InjectedFault, RefundEntry, State, TradeEntry};
 
 const PAYMENT_TIME: StaticFormatDescription = format_description!("[year][month][day][hour][minute][second]");
 const REFUND_TIME: StaticFormatDescription = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
@@ -62,21 +62,21 @@ async fn route(state: &Shared, caller: &Caller<'_>, request: &Fields, path: &[&s
     match path {
         ["pay", "unifiedorder"] => Some(create(state, caller, request)),
         ["pay", "orderquery"] => {
-            let work = |faults: &[Mishap]| query(state, trade_no, faults);
+            let work = |faults: &[InjectedFault]| query(state, trade_no, faults);
             attempt(state, caller, trade_no, "query", Call::Query, work).await
         }
         ["pay", "closeorder"] => {
-            let work = |faults: &[Mishap]| close(state, trade_no, faults);
+            let work = |faults: &[InjectedFault]| close(state, trade_no, faults);
             attempt(state, caller, trade_no, "close", Call::Close, work).await
         }
         ["secapi", "pay", "refund"] => {
-            let work = |faults: &[Mishap]| refund(state, trade_no, request, faults);
+            let work = |faults: &[InjectedFault]| refund(state, trade_no, request, faults);
             attempt(state, caller, trade_no, "refund", Call::Refund, work).await
         }
         ["pay", "refundquery"] => {
             let refund_no = request.get("out_refund_no");
             let trade_no = state.ledger.trade_no_of_refund(refund_no).unwrap_or_default();
-            let work = |_: &[Mishap]| query_refund(state, refund_no);
+            let work = |_: &[InjectedFault]| query_refund(state, refund_no);
             attempt(state, caller, &trade_no, "refund query", Call::RefundQuery, work).await
         }
         _ => Some(Reply::new(404, Vec::new())),
@@ -129,7 +129,7 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
     }
 }
 
-fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
+fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
     let Some(trade) = queried_trade(state, trade_no, faults) else {
         return Outcome::Error(200, "ORDERNOTEXIST");
     };
@@ -141,11 +141,11 @@ fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
 
     for fault in faults {
         match fault {
-            Mishap::UserPaying => result["trade_state"] = json!("USERPAYING"),
-            Mishap::State(name) => result["trade_state"] = json!(name),
-            Mishap::WrongAmount => result["total_fee"] = json!(trade.amount_minor - 1),
-            Mishap::WrongApplication => result["appid"] = json!("wx0000000000000000"),
-            Mishap::OtherTrade => result["out_trade_no"] = json!("another-trade"),
+            InjectedFault::UserPaying => result["trade_state"] = json!("USERPAYING"),
+            InjectedFault::State(name) => result["trade_state"] = json!(name),
+            InjectedFault::WrongAmount => result["total_fee"] = json!(trade.amount_minor - 1),
+            InjectedFault::WrongApplication => result["appid"] = json!("wx0000000000000000"),
+            InjectedFault::OtherTrade => result["out_trade_no"] = json!("another-trade"),
             _ => {}
         }
     }
@@ -153,8 +153,8 @@ fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
     Outcome::Success(200, Some(result))
 }
 
-fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
-    if faults.contains(&Mishap::PretendToClose) {
+fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
+    if faults.contains(&InjectedFault::PretendToClose) {
         return Outcome::Success(200, None);
     }
 
@@ -166,7 +166,7 @@ fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
     }
 }
 
-fn refund(state: &Shared, trade_no: &str, fields: &Fields, faults: &[Mishap]) -> Outcome {
+fn refund(state: &Shared, trade_no: &str, fields: &Fields, faults: &[InjectedFault]) -> Outcome {
     let refund_no = fields.get("out_refund_no");
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_-|*@".contains(letter);
     if !(1..=64).contains(&refund_no.len()) || !refund_no.chars().all(is_allowed) {
@@ -179,7 +179,7 @@ fn refund(state: &Shared, trade_no: &str, fields: &Fields, faults: &[Mishap]) ->
     if fields.get("total_fee").parse() != Ok(trade.amount_minor) {
         return Outcome::Error(200, "INVALID_REQUEST");
     }
-    if faults.contains(&Mishap::NotEnough) {
+    if faults.contains(&InjectedFault::NotEnough) {
         return Outcome::Error(200, "NOTENOUGH");
     }
 

@@ -13,7 +13,7 @@ use super::{RefundRequest, queried_trade, start_refund, state_name};
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
 use crate::shared::{Shared, header_map};
-use crate::{APPID, Call, MCHID, Mishap, RefundEntry, Signer, State, TradeEntry};
+use crate::{APPID, Call, InjectedFault, MCHID, RefundEntry, Signer, State, TradeEntry};
 
 /// Returns the response to a call. `None` closes the connection.
 pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
@@ -31,25 +31,25 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
             if request.uri.query() != Some(&format!("mchid={MCHID}")) {
                 return Some(signed_error(state, 400, "PARAM_ERROR", "mchid", &[]));
             }
-            let work = |faults: &[Mishap]| query(state, trade_no, faults);
+            let work = |faults: &[InjectedFault]| query(state, trade_no, faults);
             attempt(state, &V3, trade_no, "query", Call::Query, work).await
         }
         (Method::POST, ["v3", "pay", "transactions", "out-trade-no", trade_no, "close"]) => {
             if text("mchid") != MCHID {
                 return Some(signed_error(state, 400, "PARAM_ERROR", "mchid", &[]));
             }
-            let work = |faults: &[Mishap]| close(state, trade_no, faults);
+            let work = |faults: &[InjectedFault]| close(state, trade_no, faults);
             attempt(state, &V3, trade_no, "close", Call::Close, work).await
         }
         // A combined payment pays several trades together. Its calls get the faults planned for its first trade.
         (Method::GET, ["v3", "combine-transactions", "out-trade-no", combined]) => {
             let trade = state.ledger.parts_of(combined).into_keys().next().unwrap_or_default();
-            let work = |faults: &[Mishap]| query_combined(state, combined, faults);
+            let work = |faults: &[InjectedFault]| query_combined(state, combined, faults);
             attempt(state, &V3, &trade, "query combined", Call::Query, work).await
         }
         (Method::POST, ["v3", "combine-transactions", "out-trade-no", combined, "close"]) => {
             let trade = state.ledger.parts_of(combined).into_keys().next().unwrap_or_default();
-            let work = |faults: &[Mishap]| close_combined(state, combined, &body, faults);
+            let work = |faults: &[InjectedFault]| close_combined(state, combined, &body, faults);
             attempt(state, &V3, &trade, "close combined", Call::Close, work).await
         }
         (Method::POST, ["v3", "refund", "domestic", "refunds"]) => {
@@ -64,12 +64,12 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
                 reason: &text("reason"),
                 recipient: Recipient::from_url(&text("notify_url"), Format::WechatV3),
             };
-            let work = |faults: &[Mishap]| refund(state, &request, faults);
+            let work = |faults: &[InjectedFault]| refund(state, &request, faults);
             attempt(state, &V3, &trade_no, "refund", Call::Refund, work).await
         }
         (Method::GET, ["v3", "refund", "domestic", "refunds", refund_no]) => {
             let trade_no = state.ledger.trade_no_of_refund(refund_no).unwrap_or_default();
-            let work = |_: &[Mishap]| describe_refund(state, refund_no, state.ledger.query_refund(refund_no));
+            let work = |_: &[InjectedFault]| describe_refund(state, refund_no, state.ledger.query_refund(refund_no));
             attempt(state, &V3, &trade_no, "refund query", Call::RefundQuery, work).await
         }
         _ => Some(Reply::new(404, Vec::new())),
@@ -94,11 +94,11 @@ impl Api for V3 {
         }
     }
 
-    fn success(&self, state: &Shared, status: u16, body: Option<Value>, faults: &[Mishap]) -> Reply {
+    fn success(&self, state: &Shared, status: u16, body: Option<Value>, faults: &[InjectedFault]) -> Reply {
         signed(state, status, body, faults)
     }
 
-    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[Mishap]) -> Reply {
+    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[InjectedFault]) -> Reply {
         signed_error(state, status, code, "simulated", faults)
     }
 }
@@ -118,7 +118,7 @@ fn create(state: &Shared, body: &Value) -> Reply {
     signed(state, 200, Some(result), &[])
 }
 
-fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
+fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
     let Some(trade) = queried_trade(state, trade_no, faults) else {
         return Outcome::Error(404, "ORDER_NOT_EXIST");
     };
@@ -126,11 +126,11 @@ fn query(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
     let mut body = transaction(trade_no, &trade);
     for fault in faults {
         match fault {
-            Mishap::UserPaying => body["trade_state"] = json!("USERPAYING"),
-            Mishap::State(name) => body["trade_state"] = json!(name),
-            Mishap::WrongAmount => body["amount"]["total"] = json!(trade.amount_minor - 1),
-            Mishap::WrongApplication => body["appid"] = json!("wx0000000000000000"),
-            Mishap::OtherTrade => body["out_trade_no"] = json!("another-trade"),
+            InjectedFault::UserPaying => body["trade_state"] = json!("USERPAYING"),
+            InjectedFault::State(name) => body["trade_state"] = json!(name),
+            InjectedFault::WrongAmount => body["amount"]["total"] = json!(trade.amount_minor - 1),
+            InjectedFault::WrongApplication => body["appid"] = json!("wx0000000000000000"),
+            InjectedFault::OtherTrade => body["out_trade_no"] = json!("another-trade"),
             _ => {}
         }
     }
@@ -163,15 +163,15 @@ fn combined_payment(state: &Shared, combined: &str) -> Option<Value> {
     }))
 }
 
-fn query_combined(state: &Shared, combined: &str, faults: &[Mishap]) -> Outcome {
+fn query_combined(state: &Shared, combined: &str, faults: &[InjectedFault]) -> Outcome {
     match combined_payment(state, combined) {
-        Some(body) if !faults.contains(&Mishap::NotExist) => Outcome::Success(200, Some(body)),
+        Some(body) if !faults.contains(&InjectedFault::NotExist) => Outcome::Success(200, Some(body)),
         _ => Outcome::Error(404, "ORDER_NOT_EXIST"),
     }
 }
 
 /// Closes all trades of a combined payment. The request must name each of them.
-fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[Mishap]) -> Outcome {
+fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[InjectedFault]) -> Outcome {
     let parts = state.ledger.parts_of(combined);
 
     let mut named_parts = 0;
@@ -185,7 +185,7 @@ fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[Mishap
     if parts.is_empty() || named_parts != parts.len() || !body["combine_appid"].is_string() {
         return Outcome::Error(400, "PARAM_ERROR");
     }
-    if faults.contains(&Mishap::PretendToClose) {
+    if faults.contains(&InjectedFault::PretendToClose) {
         return Outcome::Success(204, None);
     }
 
@@ -200,8 +200,8 @@ fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[Mishap
     }
 }
 
-fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
-    if faults.contains(&Mishap::PretendToClose) {
+fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
+    if faults.contains(&InjectedFault::PretendToClose) {
         return Outcome::Success(204, None);
     }
 
@@ -214,8 +214,8 @@ fn close(state: &Shared, trade_no: &str, faults: &[Mishap]) -> Outcome {
     }
 }
 
-fn refund(state: &Shared, request: &RefundRequest<'_>, faults: &[Mishap]) -> Outcome {
-    if faults.contains(&Mishap::NotEnough) {
+fn refund(state: &Shared, request: &RefundRequest<'_>, faults: &[InjectedFault]) -> Outcome {
+    if faults.contains(&InjectedFault::NotEnough) {
         return Outcome::Error(403, "NOT_ENOUGH");
     }
 

@@ -67,7 +67,7 @@ async fn create_statement(
 /// Returns the default if the server denies or does not support a query.
 fn optional<T: Default>(result: Result<T, SqlError>) -> Result<T, SqlError> {
     match result {
-        Err(error) if matches!(error.kind, ErrorKind::Misconfigured | ErrorKind::Refused) => Ok(T::default()),
+        Err(error) if matches!(error.kind, ErrorKind::Misconfigured | ErrorKind::Rejected) => Ok(T::default()),
         result => result,
     }
 }

@@ -123,7 +123,7 @@ impl Driver for MySqlDriver {
     async fn connect(&self) -> Result<Connection, SqlError> {
         let verdict = |connected: &Result<_, SqlError>| match connected {
             Ok(_) => Verdict::Accepted,
-            Err(error) if error.cause == Cause::Login => Verdict::Refused,
+            Err(error) if error.cause == Cause::Login => Verdict::Rejected,
             Err(_) => Verdict::Untested,
         };
 

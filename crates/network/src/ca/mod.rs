@@ -72,14 +72,14 @@ pub fn installed() -> &'static [CertificateDer<'static>] {
 /// is a function, because a machine without CA certificates needs a second builder.
 pub fn http_client(build: impl Fn() -> ClientBuilder) -> Result<Client, Error> {
     match build().tls_certs_merge(for_http()).build() {
-        Err(_) if !exist() => build().tls_certs_only([]).build(),
+        Err(_) if !has_certificates() => build().tls_certs_only([]).build(),
         result => result,
     }
 }
 
 /// Checks that there are CA certificates if calls to this URL need them.
 pub fn check_url(url: &Url) -> Result<(), NoCaCertificates> {
-    if url.scheme() == "https" && !exist() {
+    if url.scheme() == "https" && !has_certificates() {
         Err(NoCaCertificates)
     } else {
         Ok(())
@@ -96,8 +96,7 @@ pub struct NoCaCertificates;
 
 /// Returns true if the system or a file provides CA certificates.
 #[must_use]
-// RENAME: has_certificates
-pub fn exist() -> bool {
+pub fn has_certificates() -> bool {
     !installed().is_empty() || !rustls_native_certs::load_native_certs().certs.is_empty()
 }
 

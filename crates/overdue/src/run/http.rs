@@ -123,7 +123,7 @@ fn readiness(context: &Context<'_>, stores: Option<Stores>, api: Option<&OrderSe
         .broker
         .clone()
         .map(|broker| BrokerProbe::new(broker, context.topology.clone()));
-    let mut readiness = Readiness::of(client, probe, checks);
+    let mut readiness = Readiness::new(client, probe, checks);
 
     if context.settles()
         && let OrderLocation::ShopTables(shop, _) = &context.orders

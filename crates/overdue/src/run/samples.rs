@@ -228,7 +228,11 @@ impl Latest {
         )?;
         let help = "Expired messages whose dead-lettering is not confirmed: all messages of the queue, less ready and \
                     unacked ones";
-        page.gauges("queue_letters_held", help, &per_queue(QueueState::held))?;
+        page.gauges(
+            "queue_letters_held",
+            help,
+            &per_queue(QueueState::awaiting_dead_lettering),
+        )?;
         page.gauges(
             "queue_consumers",
             "Consumers of a queue",

@@ -59,7 +59,7 @@ impl Stores {
         let orders = context.store(&client, WatchingStore::new);
         let timers = Timers::new(client.clone());
         let (orders, timers) = match worker {
-            Some(worker) => (worker.orders.through(orders), worker.timers.through(timers)),
+            Some(worker) => (worker.orders.with_store(orders), worker.timers.with_timers(timers)),
             None => (SharedStore::new(orders), new_timers(context, timers)),
         };
 

@@ -63,6 +63,6 @@ impl DatabaseSettings {
             return Err(Failure::settings(message).with_advice(URL_ADVICE));
         };
 
-        Ok(DatabaseUrl::parse(&url)?.kept_in(self.database_url_file.clone()))
+        Ok(DatabaseUrl::parse(&url)?.with_source_file(self.database_url_file.clone()))
     }
 }

@@ -62,7 +62,7 @@ impl HttpSettings {
 
         let token = Token::new(&secret)
             .map_err(|error| Failure::settings(format!("the bearer token (OVERDUE_API_TOKEN) {error}")))?;
-        Ok(Some(token.kept_in(self.api_token_file.clone())))
+        Ok(Some(token.with_file(self.api_token_file.clone())))
     }
 
     pub(crate) fn read_database(&self) -> Result<Option<DatabaseUrl>, Failure> {
@@ -72,7 +72,7 @@ impl HttpSettings {
         };
 
         let url = DatabaseUrl::parse(&bare_url(url))?;
-        Ok(Some(url.kept_in(self.read_database_url_file.clone())))
+        Ok(Some(url.with_source_file(self.read_database_url_file.clone())))
     }
 }
 

@@ -2,7 +2,7 @@
 //! and the sweep.
 
 use clap::{Args, ValueEnum};
-use database::answer_timeout;
+use database::response_timeout;
 use order::{COALESCE_WINDOW, Lanes};
 use relay::RelaySettings;
 use worker::{PipelineSettings, SweepSettings};
@@ -147,7 +147,7 @@ impl RoleSettings {
             event_source: self.tuning.event_source.clone(),
             confirm_timeout: self.broker.confirm_timeout(),
             lease: self.tuning.claim_lease.map_or(defaults.lease, |lease| lease.0),
-            answer_timeout: answer_timeout(self.database.statement_timeout.0),
+            response_timeout: response_timeout(self.database.statement_timeout.0),
             ..defaults
         }
     }

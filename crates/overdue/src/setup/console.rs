@@ -71,7 +71,7 @@ fn create_user(steps: &Steps) -> Result<String> {
     let mut login = format!("{USER}, whose first password is in {PASSWORD_FILE}");
 
     if !Path::new(CONSOLE_USERS).exists() {
-        let password = local::random_word()?;
+        let password = local::random_hex()?;
         let hash = console::hash_password(&password).map_err(|error| anyhow!("cannot hash the password: {error}"))?;
 
         steps.write(Path::new(PASSWORD_FILE), format!("{password}\n"), 0o600)?;

@@ -17,7 +17,7 @@ use super::codes::{Rejection, classify};
 use super::form::{encode_form, text_to_sign};
 use crate::gateway::parse::{invalid, parse_json, truncate, unsigned};
 use crate::throttle::Throttle;
-use crate::{GatewayFault, PrivateKey, PublicKey, beijing_time};
+use crate::{GatewayError, PrivateKey, PublicKey, beijing_time};
 
 /// Code of a successful call.
 const SUCCESS: &str = "10000";
@@ -102,7 +102,7 @@ impl Client {
     }
 
     /// Makes a call. A response about a trade is accepted only if it is signed.
-    pub(super) async fn call(&self, method: &str, content: &Value) -> Result<Reply, GatewayFault> {
+    pub(super) async fn call(&self, method: &str, content: &Value) -> Result<Reply, GatewayError> {
         let response = self.send(method, content).await?;
         if let Some(signature) = &response.signature {
             self.verify_response(&response, signature).await?;
@@ -126,7 +126,7 @@ impl Client {
         &self,
         candidates: &[Vec<u8>],
         signature: &str,
-    ) -> Result<(), GatewayFault> {
+    ) -> Result<(), GatewayError> {
         let verified = self.verify(candidates, signature);
         if verified.is_ok() || self.certificates.is_none() {
             return verified;
@@ -146,13 +146,13 @@ impl Client {
         keys.iter().any(|key| *key != keys[0])
     }
 
-    async fn send(&self, method: &str, content: &Value) -> Result<Envelope, GatewayFault> {
+    async fn send(&self, method: &str, content: &Value) -> Result<Envelope, GatewayError> {
         let request = self.request(method, &content.to_string())?;
         let response = self.environment.transport.send(request).await?;
 
         let (parts, body) = response.into_parts();
         if parts.status != StatusCode::OK {
-            return Err(GatewayFault::from_status(parts.status));
+            return Err(GatewayError::from_status(parts.status));
         }
 
         let nodes: BTreeMap<String, Box<RawValue>> = parse_json(&body)?;
@@ -170,7 +170,7 @@ impl Client {
         })
     }
 
-    fn request(&self, method: &str, content: &str) -> Result<Request<Vec<u8>>, GatewayFault> {
+    fn request(&self, method: &str, content: &str) -> Result<Request<Vec<u8>>, GatewayError> {
         let timestamp = beijing_time::format(self.environment.clock.now());
         let mut parameters = BTreeMap::from([
             ("app_id", self.app_id.as_str()),
@@ -199,7 +199,7 @@ impl Client {
     }
 
     /// Verifies a response. A renewed certificate usually keeps its key, so it is downloaded only if no key fits.
-    async fn verify_response(&self, response: &Envelope, signature: &str) -> Result<(), GatewayFault> {
+    async fn verify_response(&self, response: &Envelope, signature: &str) -> Result<(), GatewayError> {
         // Alipay's own SDKs also accept a signature of the text without escaped slashes.
         let candidates = [response.node.clone(), response.node.replace("\\/", "/")].map(String::into_bytes);
         let Err(error) = self.verify(&candidates, signature) else {
@@ -226,7 +226,7 @@ impl Client {
     }
 
     /// Adds the key of a renewed certificate. No known key signs the download, so its chain is verified instead.
-    async fn download(&self, certificates: &AlipayCertificates, sn: &str) -> Result<(), GatewayFault> {
+    async fn download(&self, certificates: &AlipayCertificates, sn: &str) -> Result<(), GatewayError> {
         let response = self
             .send("alipay.open.app.alipaycert.download", &json!({ "alipay_cert_sn": sn }))
             .await?;
@@ -248,7 +248,7 @@ impl Client {
     }
 
     /// Checks that one of the candidates was signed with one of the gateway's keys.
-    fn verify(&self, candidates: &[Vec<u8>], signature: &str) -> Result<(), GatewayFault> {
+    fn verify(&self, candidates: &[Vec<u8>], signature: &str) -> Result<(), GatewayError> {
         let signature = BASE64
             .decode(signature.as_bytes())
             .map_err(|_| invalid("the signature is not base64"))?;
@@ -272,7 +272,7 @@ impl Client {
 
 impl Envelope {
     /// Returns the error, or `None` if the call has succeeded.
-    fn rejection(&self) -> Result<Option<Rejection>, GatewayFault> {
+    fn rejection(&self) -> Result<Option<Rejection>, GatewayError> {
         let ResultStatus {
             code,
             msg,

@@ -3,7 +3,7 @@
 
 use order::{CloseOutcome, TradeState};
 
-use crate::GatewayFault;
+use crate::GatewayError;
 use crate::gateway::parse::truncate;
 
 pub(super) fn trade_state(name: &str) -> TradeState {
@@ -26,7 +26,7 @@ pub(super) enum Rejection {
     /// The state of the trade does not allow the call.
     State(String),
     /// The call failed, and the state of the trade is unknown.
-    Error(GatewayFault),
+    Error(GatewayError),
 }
 
 /// Returns the meaning of an error response.
@@ -43,25 +43,25 @@ pub(super) fn classify(code: &str, sub_code: &str, message: &str) -> Rejection {
     }
 }
 
-fn gateway_error(code: &str, sub_code: &str, message: &str) -> GatewayFault {
+fn gateway_error(code: &str, sub_code: &str, message: &str) -> GatewayError {
     let code = truncate(code);
     let sub_code = truncate(sub_code);
     let detail = format!("{sub_code} ({code}): {}", truncate(message));
 
     match sub_code.as_str() {
-        "ACQ.SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" => GatewayFault::Transient(detail),
-        "isv.missing-app-cert-sn" => GatewayFault::Misconfigured(detail)
+        "ACQ.SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" => GatewayError::Transient(detail),
+        "isv.missing-app-cert-sn" => GatewayError::Misconfigured(detail)
             .with_note("the application is in certificate mode: set its three certificates, see docs/alipay.md"),
-        sub if sub.contains("call-limited") => GatewayFault::RateLimited(detail),
-        sub if is_authentication_error(sub) => GatewayFault::Unauthenticated(detail),
-        sub if sub.starts_with("isv.") || sub == "ACQ.INVALID_PARAMETER" => GatewayFault::Misconfigured(detail),
+        sub if sub.contains("call-limited") => GatewayError::RateLimited(detail),
+        sub if is_authentication_error(sub) => GatewayError::Unauthenticated(detail),
+        sub if sub.starts_with("isv.") || sub == "ACQ.INVALID_PARAMETER" => GatewayError::Misconfigured(detail),
         // For an unknown `sub_code`, the category decides.
         _ => match code.as_str() {
-            "20000" => GatewayFault::Transient(detail),
-            "20001" | "40006" => GatewayFault::Unauthenticated(detail),
-            "40001" | "40002" | "40003" => GatewayFault::Misconfigured(detail),
-            "40005" => GatewayFault::RateLimited(detail),
-            _ => GatewayFault::Rejected {
+            "20000" => GatewayError::Transient(detail),
+            "20001" | "40006" => GatewayError::Unauthenticated(detail),
+            "40001" | "40002" | "40003" => GatewayError::Misconfigured(detail),
+            "40005" => GatewayError::RateLimited(detail),
+            _ => GatewayError::Rejected {
                 code: sub_code,
                 detail: truncate(message),
             },
@@ -87,7 +87,7 @@ fn is_authentication_error(sub_code: &str) -> bool {
 impl Rejection {
     /// Converts the error of a close into an outcome. A wrong guess does no harm, because the worker queries the trade
     /// again after every close.
-    pub(super) fn into_close_result(self) -> Result<CloseOutcome, GatewayFault> {
+    pub(super) fn into_close_result(self) -> Result<CloseOutcome, GatewayError> {
         match self {
             Self::NotFound => Ok(CloseOutcome::NotFound),
             Self::Closed => Ok(CloseOutcome::AlreadyClosed),
@@ -98,14 +98,14 @@ impl Rejection {
     }
 
     /// Converts an error that the caller does not handle itself. All but `Error` become `Rejected`.
-    pub(super) fn into_error(self) -> GatewayFault {
+    pub(super) fn into_error(self) -> GatewayError {
         match self {
             Self::Error(error) => error,
-            Self::State(code) => GatewayFault::Rejected {
+            Self::State(code) => GatewayError::Rejected {
                 code,
                 detail: "the state of the trade does not allow it".to_owned(),
             },
-            Self::NotFound | Self::Closed => GatewayFault::Rejected {
+            Self::NotFound | Self::Closed => GatewayError::Rejected {
                 code: format!("{self:?}"),
                 detail: "unexpected for this call".to_owned(),
             },

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use url::form_urlencoded::Serializer;
 
-use crate::GatewayFault;
+use crate::GatewayError;
 use crate::gateway::parse::invalid;
 
 /// Returns the string to sign: pairs `name=value` without empty values, sorted by name and joined by `&`.
@@ -28,7 +28,7 @@ pub(super) fn format_yuan(minor: i64) -> String {
 }
 
 /// Parses an amount without floating-point numbers: `19.99` becomes 1999.
-pub(super) fn parse_yuan(yuan: &str) -> Result<i64, GatewayFault> {
+pub(super) fn parse_yuan(yuan: &str) -> Result<i64, GatewayError> {
     let malformed = || invalid("an amount does not have the form 19.99");
     let (whole, cents) = yuan.split_once('.').unwrap_or((yuan, ""));
     // `parse` accepts a leading sign, but only digits after that.

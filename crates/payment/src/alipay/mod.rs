@@ -27,7 +27,7 @@ use self::form::{format_yuan, parse_yuan};
 use self::notification::NotificationForm;
 use crate::gateway::parse::{check_number, invalid, parse_json, split_list, truncate, unlisted_application};
 use crate::{
-    Acknowledgement, GatewayFault, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
+    Acknowledgement, GatewayError, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
     beijing_time,
 };
 
@@ -114,7 +114,7 @@ fn build_trade(
     amount: Option<&str>,
     paid_at: Option<&str>,
     signed_body: &[u8],
-) -> Result<Trade, GatewayFault> {
+) -> Result<Trade, GatewayError> {
     let paid_at = beijing_time::parse(paid_at)?;
     let amount = amount.map(parse_yuan).transpose()?;
     let (state, refunded_minor) = match trade_state(status) {
@@ -169,7 +169,7 @@ impl PaymentGateway for Alipay {
         Alipay::check_trade_no(trade_no)
     }
 
-    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
+    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayError> {
         let content = json!({ "out_trade_no": trade_no });
         let node = match self.client.call("alipay.trade.query", &content).await? {
             Ok(node) => node,
@@ -191,7 +191,7 @@ impl PaymentGateway for Alipay {
 
     /// Closes the trade with `alipay.trade.close`. The call `alipay.trade.cancel` must never be used, because it
     /// refunds a paid trade.
-    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
         let content = json!({ "out_trade_no": trade_no });
 
         match self.client.call("alipay.trade.close", &content).await? {
@@ -200,9 +200,9 @@ impl PaymentGateway for Alipay {
         }
     }
 
-    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         if request.amount.currency != CURRENCY {
-            return Err(GatewayFault::Rejected {
+            return Err(GatewayError::Rejected {
                 code: "currency".to_owned(),
                 detail: format!("Alipay only supports {CURRENCY}"),
             });
@@ -228,7 +228,7 @@ impl PaymentGateway for Alipay {
         Ok(Refund::in_state(state))
     }
 
-    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         let content = Self::refund_content(request);
         let node = match self.client.call("alipay.trade.fastpay.refund.query", &content).await? {
             Ok(node) => node,
@@ -271,11 +271,11 @@ impl PaymentGateway for Alipay {
         }
     }
 
-    async fn parse_notification(&self, _: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
+    async fn parse_notification(&self, _: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayError> {
         let form = NotificationForm::parse(body)?;
         let parameters = form.decode()?;
         let get = |name: &str| parameters.get(name).map(String::as_str);
-        let missing = |name: &str| GatewayFault::Protocol(format!("{name} is missing"));
+        let missing = |name: &str| GatewayError::Protocol(format!("{name} is missing"));
 
         let signature = get("sign").ok_or_else(|| invalid("the signature is missing"))?;
         self.client

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use encoding_rs::Encoding;
 use percent_encoding::percent_decode;
 
-use crate::GatewayFault;
+use crate::GatewayError;
 use crate::gateway::parse::{invalid, truncate};
 
 /// Form with its names and values as they were signed: percent-decoded, and still in the original encoding.
@@ -19,7 +19,7 @@ const UNSIGNED: [&[u8]; 2] = [b"sign", b"sign_type"];
 
 impl NotificationForm {
     /// Reads a form. Duplicate names are rejected, because one value could be signed and the other one used.
-    pub(super) fn parse(body: &[u8]) -> Result<Self, GatewayFault> {
+    pub(super) fn parse(body: &[u8]) -> Result<Self, GatewayError> {
         let mut pairs = BTreeMap::new();
         for pair in body.split(|byte| *byte == b'&').filter(|pair| !pair.is_empty()) {
             let mut parts = pair.splitn(2, |byte| *byte == b'=');
@@ -28,7 +28,7 @@ impl NotificationForm {
 
             if pairs.insert(name.clone(), value).is_some() {
                 let name = truncate(&String::from_utf8_lossy(&name));
-                return Err(GatewayFault::Protocol(format!("{name:?} occurs twice")));
+                return Err(GatewayError::Protocol(format!("{name:?} occurs twice")));
             }
         }
 
@@ -57,7 +57,7 @@ impl NotificationForm {
     }
 
     /// Returns the non-empty parameters, decoded from the form's charset.
-    pub(super) fn decode(&self) -> Result<BTreeMap<String, String>, GatewayFault> {
+    pub(super) fn decode(&self) -> Result<BTreeMap<String, String>, GatewayError> {
         let encoding = match self.pairs.get(b"charset".as_slice()) {
             Some(charset) if !charset.is_empty() => {
                 Encoding::for_label(charset).ok_or_else(|| invalid("the charset is not supported"))?
@@ -88,7 +88,7 @@ fn url_decode(part: &[u8]) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    fn subject(body: &[u8]) -> Result<String, GatewayFault> {
+    fn subject(body: &[u8]) -> Result<String, GatewayError> {
         let parameters = NotificationForm::parse(body)?.decode()?;
         Ok(parameters["subject"].clone())
     }

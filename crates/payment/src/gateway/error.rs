@@ -2,7 +2,7 @@
 
 use http::header::DATE;
 use http::{HeaderMap, StatusCode};
-use signed::{NoAnswer, TransportFault};
+use signed::{TransportError, TransportErrorKind};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 
@@ -12,8 +12,7 @@ const SKEW_MAX: time::Duration = time::Duration::seconds(60);
 /// Reason why a call to a gateway gave no usable response. An error proves nothing about the state of the trade.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
-// RENAME: GatewayError
-pub enum GatewayFault {
+pub enum GatewayError {
     /// The gateway did not respond, or cannot respond now. The same request may succeed later.
     #[error("no answer: {0}")]
     Transient(String),
@@ -42,7 +41,7 @@ pub enum GatewayFault {
     MissingCredential(String),
 }
 
-impl GatewayFault {
+impl GatewayError {
     /// Returns a short, stable name of the kind, for metrics and logs.
     #[must_use]
     pub fn kind(&self) -> &'static str {
@@ -51,8 +50,7 @@ impl GatewayFault {
 
     /// Returns true if the merchant's balance at the gateway is too low for a refund.
     #[must_use]
-    // RENAME: is_insufficient_balance
-    pub fn lacks_money(&self) -> bool {
+    pub fn is_insufficient_balance(&self) -> bool {
         let Self::Rejected { code, .. } = self else {
             return false;
         };
@@ -107,16 +105,16 @@ impl GatewayFault {
     }
 }
 
-impl From<TransportFault> for GatewayFault {
-    fn from(error: TransportFault) -> Self {
+impl From<TransportError> for GatewayError {
+    fn from(error: TransportError) -> Self {
         match error.kind {
-            NoAnswer::CertificateRejected => Self::Unauthenticated(error.what),
-            _ => Self::Transient(error.what),
+            TransportErrorKind::CertificateRejected => Self::Unauthenticated(error.message),
+            _ => Self::Transient(error.message),
         }
     }
 }
 
-impl From<http::Error> for GatewayFault {
+impl From<http::Error> for GatewayError {
     fn from(error: http::Error) -> Self {
         Self::Misconfigured(format!("the request is not valid: {error}"))
     }
@@ -137,7 +135,7 @@ mod tests {
 
         for (skew_s, has_hint) in [(0, false), (60, false), (61, true), (-61, true)] {
             let now = crate::fakes::NOW + time::Duration::seconds(skew_s);
-            let error = GatewayFault::Unauthenticated("SIGN_ERROR".to_owned()).with_clock_hint(&headers, now);
+            let error = GatewayError::Unauthenticated("SIGN_ERROR".to_owned()).with_clock_hint(&headers, now);
 
             assert_eq!(error.to_string().contains("NTP"), has_hint, "{skew_s} s: {error}");
         }

@@ -6,22 +6,22 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-use super::error::GatewayFault;
+use super::error::GatewayError;
 
 const BAD_AMOUNT: &str = "an amount must be a whole number of the currency's smallest unit, such as 1999";
 
 /// Returns the error for a message that cannot be trusted or understood.
-pub(crate) fn invalid(detail: &str) -> GatewayFault {
-    GatewayFault::Protocol(detail.to_owned())
+pub(crate) fn invalid(detail: &str) -> GatewayError {
+    GatewayError::Protocol(detail.to_owned())
 }
 
 /// Returns the error for an unsigned rejection. It may come from a proxy, so it proves nothing about the trade.
-pub(crate) fn unsigned(rejection: &impl fmt::Debug) -> GatewayFault {
-    GatewayFault::Protocol(format!("{rejection:?}, which counts only with a signature"))
+pub(crate) fn unsigned(rejection: &impl fmt::Debug) -> GatewayError {
+    GatewayError::Protocol(format!("{rejection:?}, which counts only with a signature"))
 }
 
 /// Checks that a response has the requested number. `subject` is a noun for the message, such as "trade".
-pub(crate) fn check_number(reported: &str, requested: &str, subject: &str) -> Result<(), GatewayFault> {
+pub(crate) fn check_number(reported: &str, requested: &str, subject: &str) -> Result<(), GatewayError> {
     if reported == requested {
         Ok(())
     } else {
@@ -53,15 +53,15 @@ pub(crate) fn truncate(text: &str) -> String {
 }
 
 /// Parses JSON. The error gives the position of the error, but quotes nothing of the content.
-pub(crate) fn parse_json<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, GatewayFault> {
+pub(crate) fn parse_json<'a, T: Deserialize<'a>>(body: &'a [u8]) -> Result<T, GatewayError> {
     serde_json::from_slice(body).map_err(|error| {
         // Serde's other messages may quote values, which can be personal data.
         let message = error.to_string();
         if message.starts_with(BAD_AMOUNT) || message.starts_with("missing field") {
-            return GatewayFault::Protocol(format!("the body is not as expected: {message}"));
+            return GatewayError::Protocol(format!("the body is not as expected: {message}"));
         }
 
-        GatewayFault::Protocol(format!(
+        GatewayError::Protocol(format!(
             "the body is not the expected JSON: line {}, column {}",
             error.line(),
             error.column()

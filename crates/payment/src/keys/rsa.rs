@@ -9,7 +9,7 @@ use rustls_pki_types::PrivateKeyDer;
 use secrecy::SecretString;
 
 use super::BadKey;
-use crate::GatewayFault;
+use crate::GatewayError;
 use crate::gateway::parse::invalid;
 
 /// Private key of a merchant.
@@ -44,11 +44,11 @@ impl PrivateKey {
     }
 
     /// Returns the signature of a message as base64.
-    pub(crate) fn sign(&self, message: &[u8]) -> Result<String, GatewayFault> {
+    pub(crate) fn sign(&self, message: &[u8]) -> Result<String, GatewayError> {
         let mut signature = vec![0; self.pair.public().modulus_len()];
         self.pair
             .sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature)
-            .map_err(|_| GatewayFault::Unauthenticated("the private key cannot sign".to_owned()))?;
+            .map_err(|_| GatewayError::Unauthenticated("the private key cannot sign".to_owned()))?;
 
         Ok(BASE64.encode(&signature))
     }
@@ -59,7 +59,7 @@ impl PrivateKey {
 pub struct PublicKey(pub(super) Vec<u8>);
 
 impl PublicKey {
-    pub(crate) fn verify(&self, message: &[u8], signature: &[u8]) -> Result<(), GatewayFault> {
+    pub(crate) fn verify(&self, message: &[u8], signature: &[u8]) -> Result<(), GatewayError> {
         UnparsedPublicKey::new(&RSA_PKCS1_2048_8192_SHA256, &self.0)
             .verify(message, signature)
             .map_err(|_| invalid("the signature is wrong"))

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 use signed::Environment;
 use url::{Url, form_urlencoded};
 
-use crate::gateway::GatewayFault;
+use crate::gateway::GatewayError;
 use crate::gateway::parse::{parse_json, truncate};
 
 pub(super) const API_VERSION: &str = "2026-12-16.endive";
@@ -20,7 +20,7 @@ pub(super) struct Client {
 }
 
 /// Response of Stripe: the object, or its error. The outer error means that there was no readable response.
-pub(super) type Reply<T> = Result<Result<T, ApiError>, GatewayFault>;
+pub(super) type Reply<T> = Result<Result<T, ApiError>, GatewayError>;
 
 /// Error in Stripe's own format. The object that it may contain is not read, because it has personal data.
 #[derive(Debug)]
@@ -98,7 +98,7 @@ impl Client {
 
         match ApiError::parse(&response) {
             Some(error) => Ok(Err(error)),
-            None => Err(GatewayFault::from_status(response.status())),
+            None => Err(GatewayError::from_status(response.status())),
         }
     }
 }
@@ -130,7 +130,7 @@ impl ApiError {
     }
 }
 
-impl From<ApiError> for GatewayFault {
+impl From<ApiError> for GatewayError {
     fn from(error: ApiError) -> Self {
         let ApiError {
             status, code, message, ..

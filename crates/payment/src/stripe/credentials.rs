@@ -6,7 +6,7 @@ use serde::de::IgnoredAny;
 use support::finding::{Evidence, Finding};
 
 use super::client::{ApiError, Client, Reply};
-use crate::gateway::GatewayFault;
+use crate::gateway::GatewayError;
 use crate::gateway::parse::truncate;
 
 #[derive(Deserialize)]
@@ -20,15 +20,15 @@ pub(super) async fn explain_missing(
     account: &str,
     trade_no: &str,
     error: &ApiError,
-) -> Option<GatewayFault> {
+) -> Option<GatewayError> {
     let is_live_trade = trade_no.starts_with("cs_live_") || error.message.contains("exists in live mode");
     if is_live_trade && !client.is_live() {
         let problem = "the trade was created in live mode, but OVERDUE_STRIPE_KEY is a test key";
-        return Some(GatewayFault::Misconfigured(problem.to_owned()));
+        return Some(GatewayError::Misconfigured(problem.to_owned()));
     }
 
     let owner = owner_of_key(client).await.filter(|owner| owner != account)?;
-    Some(GatewayFault::Unauthenticated(format!(
+    Some(GatewayError::Unauthenticated(format!(
         "OVERDUE_STRIPE_KEY belongs to the account {owner}, but OVERDUE_STRIPE_ACCOUNT is {account}"
     )))
 }

@@ -25,7 +25,7 @@ use url::Url;
 use self::client::Client;
 use crate::capabilities::Capabilities;
 use crate::gateway::parse::invalid;
-use crate::gateway::{GatewayFault, Notification, PaymentGateway, Refund, RefundRequest};
+use crate::gateway::{GatewayError, Notification, PaymentGateway, Refund, RefundRequest};
 use crate::report::{LastRequest, TradeReport};
 
 const TRADE_NO_PATTERN: &str = "^(?!.*_secret_)(pi|cs)_[A-Za-z0-9_]{1,252}$";
@@ -137,11 +137,11 @@ impl PaymentGateway for Stripe {
         Self::check_trade_no(trade_no)
     }
 
-    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
+    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayError> {
         Ok(self.report(trade_no, LastRequest::None).await?.trade)
     }
 
-    async fn report(&self, trade_no: &str, last: LastRequest) -> Result<TradeReport, GatewayFault> {
+    async fn report(&self, trade_no: &str, last: LastRequest) -> Result<TradeReport, GatewayError> {
         let error = match trades::query(&self.client, trade_no, last).await? {
             Ok(report) => return Ok(report),
             Err(error) if error.status == StatusCode::NOT_FOUND => error,
@@ -154,19 +154,19 @@ impl PaymentGateway for Stripe {
         }
     }
 
-    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
         trades::close(&self.client, trade_no).await
     }
 
-    async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayFault> {
+    async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayError> {
         trades::release(&self.client, transaction_id).await
     }
 
-    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         refunds::request(&self.client, request).await
     }
 
-    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         refunds::query(&self.client, request).await
     }
 
@@ -184,7 +184,7 @@ impl PaymentGateway for Stripe {
         evidence
     }
 
-    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
+    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayError> {
         let secret = self
             .webhook_secret
             .as_ref()

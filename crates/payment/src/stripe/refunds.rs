@@ -7,7 +7,7 @@ use super::amount::to_stripe;
 use super::client::{Client, Page};
 use super::trades;
 use crate::gateway::parse::{invalid, truncate};
-use crate::gateway::{GatewayFault, Refund, RefundRequest, RefundState};
+use crate::gateway::{GatewayError, Refund, RefundRequest, RefundState};
 
 /// Limit for the pages of one payment's refunds, with 100 each.
 const PAGES_MAX: usize = 10;
@@ -29,7 +29,7 @@ pub(super) struct Metadata {
 }
 
 /// Creates the refund, unless it exists or needs an operator.
-pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayError> {
     let existing = query(client, request).await?;
     if existing.state != RefundState::NotFound {
         return Ok(existing);
@@ -50,7 +50,7 @@ pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<
 }
 
 /// Returns the state of the refund that has the request's number in its metadata.
-pub(super) async fn query(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+pub(super) async fn query(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayError> {
     let refunds = list(client, &request.transaction_id).await?;
     let Some(own) = refunds
         .iter()
@@ -75,7 +75,7 @@ pub(super) async fn query(client: &Client, request: &RefundRequest) -> Result<Re
     Ok(Refund::in_state(own.state()))
 }
 
-async fn list(client: &Client, intent_id: &str) -> Result<Vec<RefundObject>, GatewayFault> {
+async fn list(client: &Client, intent_id: &str) -> Result<Vec<RefundObject>, GatewayError> {
     let mut refunds: Vec<RefundObject> = Vec::new();
 
     for _ in 0..PAGES_MAX {
@@ -94,7 +94,7 @@ async fn list(client: &Client, intent_id: &str) -> Result<Vec<RefundObject>, Gat
     Err(invalid("the payment has too many refunds to search"))
 }
 
-async fn create(client: &Client, request: &RefundRequest, amount: i64) -> Result<Refund, GatewayFault> {
+async fn create(client: &Client, request: &RefundRequest, amount: i64) -> Result<Refund, GatewayError> {
     let amount = amount.to_string();
     let form = [
         ("payment_intent", request.transaction_id.as_str()),

@@ -6,7 +6,7 @@ use serde::de::IgnoredAny;
 
 use super::client::{ApiError, Client, Page, Reply};
 use super::objects::{CLOSE_REASON, PaymentIntent, Session};
-use crate::gateway::GatewayFault;
+use crate::gateway::GatewayError;
 use crate::gateway::parse::check_number;
 use crate::report::{LastRequest, TradeReport};
 
@@ -44,7 +44,7 @@ pub(super) async fn intent(client: &Client, id: &str) -> Reply<PaymentIntent> {
 
 /// Cancels an intent or expires a session. The requests have no idempotency key, because Stripe would repeat a stored
 /// rejection for a day.
-pub(super) async fn close(client: &Client, id: &str) -> Result<CloseOutcome, GatewayFault> {
+pub(super) async fn close(client: &Client, id: &str) -> Result<CloseOutcome, GatewayError> {
     if is_session(id) {
         return expire(client, id).await;
     }
@@ -69,7 +69,7 @@ pub(super) async fn close(client: &Client, id: &str) -> Result<CloseOutcome, Gat
 }
 
 /// Cancels an authorized intent, which Stripe also allows if it belongs to a session.
-pub(super) async fn release(client: &Client, intent_id: &str) -> Result<CloseOutcome, GatewayFault> {
+pub(super) async fn release(client: &Client, intent_id: &str) -> Result<CloseOutcome, GatewayError> {
     outcome(cancel(client, intent_id, &[]).await?)
 }
 
@@ -91,7 +91,7 @@ async fn query_session(client: &Client, id: &str) -> Reply<TradeReport> {
 
 /// Returns the ID of the session that owns an intent. If sessions are unavailable to this key, the result is `None`:
 /// the intent then stays open, and shops without Checkout need no permission for it.
-async fn session_of(client: &Client, intent_id: &str) -> Result<Option<String>, GatewayFault> {
+async fn session_of(client: &Client, intent_id: &str) -> Result<Option<String>, GatewayError> {
     let reply = client
         .get::<Page<Session<String>>>(&["checkout", "sessions"], &[("payment_intent", intent_id)])
         .await;
@@ -99,7 +99,7 @@ async fn session_of(client: &Client, intent_id: &str) -> Result<Option<String>, 
         Ok(Ok(page)) => page.data,
         Ok(Err(error)) if error.status == StatusCode::FORBIDDEN => return Ok(None),
         Ok(Err(error)) => return Err(error.into()),
-        Err(GatewayFault::Protocol(_)) => return Ok(None),
+        Err(GatewayError::Protocol(_)) => return Ok(None),
         Err(error) => return Err(error),
     };
 
@@ -113,11 +113,11 @@ async fn cancel(client: &Client, id: &str, form: &[(&str, &str)]) -> Reply<Ignor
     client.post(&["payment_intents", id, "cancel"], form, None).await
 }
 
-async fn expire(client: &Client, id: &str) -> Result<CloseOutcome, GatewayFault> {
+async fn expire(client: &Client, id: &str) -> Result<CloseOutcome, GatewayError> {
     outcome(client.post(&["checkout", "sessions", id, "expire"], &[], None).await?)
 }
 
-fn outcome(reply: Result<IgnoredAny, ApiError>) -> Result<CloseOutcome, GatewayFault> {
+fn outcome(reply: Result<IgnoredAny, ApiError>) -> Result<CloseOutcome, GatewayError> {
     match reply {
         Ok(_) => Ok(CloseOutcome::Accepted),
         // The trade may be closed, paid or under way. The query after every close finds out which.

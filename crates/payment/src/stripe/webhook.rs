@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 
 use super::refunds::Metadata;
 use crate::gateway::parse::{invalid, parse_json, truncate};
-use crate::gateway::{GatewayFault, Notification};
+use crate::gateway::{GatewayError, Notification};
 
 #[derive(Deserialize)]
 struct Envelope {
@@ -35,7 +35,7 @@ struct Object {
 }
 
 /// Verifies the header `Stripe-Signature`, which has several signatures while the secret is being changed.
-pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: OffsetDateTime) -> Result<(), GatewayFault> {
+pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: OffsetDateTime) -> Result<(), GatewayError> {
     let header = headers
         .get("stripe-signature")
         .and_then(|value| value.to_str().ok())
@@ -60,7 +60,7 @@ pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: Offset
 }
 
 /// Reads a verified event. Events of another mode or a connected account need no filter, because IDs are unique.
-pub(super) fn parse(body: &[u8]) -> Result<Notification, GatewayFault> {
+pub(super) fn parse(body: &[u8]) -> Result<Notification, GatewayError> {
     let Envelope { r#type: kind } = parse_json(body)?;
     let object = || parse_json::<Event>(body).map(|event| event.data.object);
     let other = Notification::Other(truncate(&kind));

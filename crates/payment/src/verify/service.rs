@@ -7,7 +7,7 @@ use order::{is_currency, is_transaction_id};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use signed::Environment;
-use signed::conformance::{Answer, Caller, Defect, is};
+use signed::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
 
 use crate::SignedHttpSettings;
 use crate::signed_http::{CloseBody, RefundBody, TradeBody, escape};
@@ -35,21 +35,21 @@ impl Service {
         Self { caller, missing_no }
     }
 
-    async fn query(&self, trade_no: &str) -> Result<Answer, String> {
+    async fn query(&self, trade_no: &str) -> Result<ProbeResponse, String> {
         let path = format!("/trades/{}", escape(trade_no));
         self.caller.call(&Method::GET, &path, b"", &Defect::None).await
     }
 
     async fn trade(&self, trade_no: &str) -> Result<TradeBody, String> {
         let trade: TradeBody = read_success(&self.query(trade_no).await?)?;
-        is("trade_no", &trade.trade_no, &[trade_no])?;
+        expect_one_of("trade_no", &trade.trade_no, &[trade_no])?;
         Ok(trade)
     }
 
-    async fn send_close(&self, trade_no: &str, key: &str) -> Result<Answer, String> {
+    async fn send_close(&self, trade_no: &str, key: &str) -> Result<ProbeResponse, String> {
         let path = format!("/trades/{}/close", escape(trade_no));
         self.caller
-            .call_once(&Method::POST, &path, b"{}", &Defect::None, Some(key))
+            .call_with_idempotency_key(&Method::POST, &path, b"{}", &Defect::None, Some(key))
             .await
     }
 
@@ -77,12 +77,12 @@ impl Service {
     pub(super) async fn check_refund_of_unknown_trade(&self) -> Result<(), String> {
         let response = self.send_refund(&self.refund_of_missing_trade()).await?;
         expect_status(&response, &[404, 409, 422])?;
-        response.signed.map(drop)
+        response.verification.map(drop)
     }
 
     pub(super) async fn check_unpaid(&self, trade_no: &str) -> Result<(), String> {
         let trade = self.trade(trade_no).await?;
-        is(
+        expect_one_of(
             "state",
             &trade.state,
             &["not_paid", "failed", "user_paying", "authorized"],
@@ -107,18 +107,18 @@ impl Service {
     ) -> Result<(), String> {
         let outcomes = outcomes?;
         for outcome in &outcomes {
-            is("outcome", outcome, &["accepted", "already_closed", "in_progress"])?;
+            expect_one_of("outcome", outcome, &["accepted", "already_closed", "in_progress"])?;
         }
         if outcomes.iter().all(|outcome| outcome == "in_progress") {
             return Err("none of the closes was accepted".to_owned());
         }
 
-        is("state", &self.trade(trade_no).await?.state, &["closed", "revoked"])
+        expect_one_of("state", &self.trade(trade_no).await?.state, &["closed", "revoked"])
     }
 
     pub(super) async fn check_close_again(&self, trade_no: &str) -> Result<(), String> {
         let response = self.send_close(trade_no, &self.new_idempotency_key()).await?;
-        is("outcome", &close_outcome(&response)?, &["already_closed"])
+        expect_one_of("outcome", &close_outcome(&response)?, &["already_closed"])
     }
 
     pub(super) async fn check_close_same_key(&self, trade_no: &str) -> Result<(), String> {
@@ -136,7 +136,7 @@ impl Service {
     /// Queries a trade that must be paid, and validates the fields of its payment.
     pub(super) async fn paid_trade(&self, trade_no: &str) -> Result<TradeBody, String> {
         let trade = self.trade(trade_no).await?;
-        is("state", &trade.state, &["paid"])?;
+        expect_one_of("state", &trade.state, &["paid"])?;
 
         if !trade.transaction_id.as_deref().is_some_and(is_transaction_id) {
             return Err(format!(
@@ -161,7 +161,7 @@ impl Service {
         let before = self.paid_trade(trade_no).await?;
 
         let response = self.send_close(trade_no, &self.new_idempotency_key()).await?;
-        is("outcome", &close_outcome(&response)?, &["already_paid", "unsupported"])?;
+        expect_one_of("outcome", &close_outcome(&response)?, &["already_paid", "unsupported"])?;
 
         let after = self.paid_trade(trade_no).await?;
         if before == after {
@@ -192,10 +192,10 @@ impl Service {
         })
     }
 
-    async fn send_refund(&self, body: &Value) -> Result<Answer, String> {
+    async fn send_refund(&self, body: &Value) -> Result<ProbeResponse, String> {
         let key = body["refund_no"].as_str();
         self.caller
-            .call_once(
+            .call_with_idempotency_key(
                 &Method::POST,
                 "/refunds",
                 body.to_string().as_bytes(),
@@ -205,7 +205,7 @@ impl Service {
             .await
     }
 
-    async fn query_refund(&self, refund_no: &str) -> Result<Answer, String> {
+    async fn query_refund(&self, refund_no: &str) -> Result<ProbeResponse, String> {
         let path = format!("/refunds/{}", escape(refund_no));
         self.caller.call(&Method::GET, &path, b"", &Defect::None).await
     }
@@ -245,16 +245,16 @@ impl Service {
     }
 
     /// Checks that the response describes the refund of this probe as in progress or succeeded.
-    fn expect_accepted_refund(&self, response: &Answer) -> Result<(), String> {
+    fn expect_accepted_refund(&self, response: &ProbeResponse) -> Result<(), String> {
         expect_status(response, &[200, 201, 202])?;
         let refund: RefundBody = read(response)?;
-        is("refund_no", &refund.refund_no, &[&self.refund_no()])?;
-        is("state", &refund.state, &["processing", "succeeded"])
+        expect_one_of("refund_no", &refund.refund_no, &[&self.refund_no()])?;
+        expect_one_of("state", &refund.state, &["processing", "succeeded"])
     }
 }
 
 /// Returns the outcome of a close.
-fn close_outcome(response: &Answer) -> Result<String, String> {
+fn close_outcome(response: &ProbeResponse) -> Result<String, String> {
     // Another request is closing the trade at this moment.
     if response.status == 409 {
         return Ok("in_progress".to_owned());
@@ -263,12 +263,12 @@ fn close_outcome(response: &Answer) -> Result<String, String> {
 }
 
 /// Returns the body of a successful, signed response.
-fn read_success<T: DeserializeOwned>(response: &Answer) -> Result<T, String> {
+fn read_success<T: DeserializeOwned>(response: &ProbeResponse) -> Result<T, String> {
     expect_status(response, &[200])?;
     read(response)
 }
 
-fn expect_status(response: &Answer, expected: &[u16]) -> Result<(), String> {
+fn expect_status(response: &ProbeResponse, expected: &[u16]) -> Result<(), String> {
     if expected.contains(&response.status) {
         Ok(())
     } else {
@@ -277,18 +277,18 @@ fn expect_status(response: &Answer, expected: &[u16]) -> Result<(), String> {
 }
 
 /// Reads a response as the worker does.
-fn read<T: DeserializeOwned>(response: &Answer) -> Result<T, String> {
-    response.signed.clone()?;
+fn read<T: DeserializeOwned>(response: &ProbeResponse) -> Result<T, String> {
+    response.verification.clone()?;
     serde_json::from_slice(&response.body).map_err(|error| format!("the response does not match the contract: {error}"))
 }
 
 /// Returns the error code of a response.
-fn error_code(response: &Answer) -> Result<String, String> {
+fn error_code(response: &ProbeResponse) -> Result<String, String> {
     let body: Value = read(response)?;
     Ok(body["code"].as_str().unwrap_or_default().to_owned())
 }
 
-fn expect_not_found(response: &Answer, expected: &str) -> Result<(), String> {
+fn expect_not_found(response: &ProbeResponse, expected: &str) -> Result<(), String> {
     expect_status(response, &[404])?;
-    is("code", &error_code(response)?, &[expected])
+    expect_one_of("code", &error_code(response)?, &[expected])
 }

@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 
 use super::route::Lookup;
 use crate::gateway::parse::truncate;
-use crate::{GatewayFault, Refund, RefundState};
+use crate::{GatewayError, Refund, RefundState};
 
 pub(super) fn trade_state(name: &str) -> TradeState {
     match name {
@@ -46,7 +46,7 @@ pub(super) enum Rejection {
     /// The customer is paying at this moment.
     UserPaying,
     /// The call failed, and the state of the trade is unknown.
-    Error(GatewayFault),
+    Error(GatewayError),
 }
 
 /// Returns the meaning of an error. `code` is that of the body, if there is one.
@@ -70,18 +70,18 @@ pub(super) fn classify(status: u16, code: Option<&str>, message: &str) -> Reject
         "ORDERCLOSED" => return Rejection::Closed,
         "USERPAYING" => return Rejection::UserPaying,
         "FREQUENCYLIMITED" | "RATELIMITEXCEEDED" | "RATELIMITED" | "FREQUENCYLIMITEXCEED" | "INVALIDREQTOOMUCH" => {
-            GatewayFault::RateLimited(detail)
+            GatewayError::RateLimited(detail)
         }
-        "SYSTEMERROR" | "BANKERROR" | "BIZERRNEEDRETRY" => GatewayFault::Transient(detail),
-        "SIGNERROR" | "NOAUTH" | "CERTERROR" => GatewayFault::Unauthenticated(detail),
+        "SYSTEMERROR" | "BANKERROR" | "BIZERRNEEDRETRY" => GatewayError::Transient(detail),
+        "SIGNERROR" | "NOAUTH" | "CERTERROR" => GatewayError::Unauthenticated(detail),
         "PARAMERROR" | "INVALIDREQUEST" | "MCHNOTEXISTS" | "MCHIDNOTEXIST" | "APPIDNOTEXIST" | "APPIDMCHIDNOTMATCH" => {
-            GatewayFault::Misconfigured(detail)
+            GatewayError::Misconfigured(detail)
         }
         _ if status == 202 => return Rejection::UserPaying,
-        _ if status == 401 => GatewayFault::Unauthenticated(detail),
-        _ if status == 429 => GatewayFault::RateLimited(detail),
-        _ if status >= 500 => GatewayFault::Transient(detail),
-        _ => GatewayFault::Rejected {
+        _ if status == 401 => GatewayError::Unauthenticated(detail),
+        _ if status == 429 => GatewayError::RateLimited(detail),
+        _ if status >= 500 => GatewayError::Transient(detail),
+        _ => GatewayError::Rejected {
             code: code.to_owned(),
             detail: message.to_owned(),
         },
@@ -95,11 +95,11 @@ fn classify_without_code(status: u16) -> Rejection {
 
     match status {
         202 => Rejection::UserPaying,
-        429 => Rejection::Error(GatewayFault::RateLimited(detail)),
-        408 | 500..=599 => Rejection::Error(GatewayFault::Transient(detail)),
+        429 => Rejection::Error(GatewayError::RateLimited(detail)),
+        408 | 500..=599 => Rejection::Error(GatewayError::Transient(detail)),
         // A 404 without a code does not mean that the trade is missing: the URL is wrong, or a proxy has responded.
         // The error is not `Misconfigured`, because the settings may be right in the second case.
-        _ => Rejection::Error(GatewayFault::Protocol(detail)),
+        _ => Rejection::Error(GatewayError::Protocol(detail)),
     }
 }
 
@@ -141,10 +141,10 @@ impl Rejection {
     }
 
     /// Converts an error that the caller does not handle itself. All but `Error` become `Rejected`.
-    pub(super) fn into_error(self) -> GatewayFault {
+    pub(super) fn into_error(self) -> GatewayError {
         match self {
             Self::Error(error) => error,
-            other => GatewayFault::Rejected {
+            other => GatewayError::Rejected {
                 code: format!("{other:?}"),
                 detail: "unexpected for this call".to_owned(),
             },
@@ -204,10 +204,10 @@ mod tests {
     #[test]
     fn an_error_without_a_code_is_never_a_trade_state() {
         let error = |status| classify(status, None, "");
-        assert!(matches!(error(404), Rejection::Error(GatewayFault::Protocol(_))));
-        assert!(matches!(error(502), Rejection::Error(GatewayFault::Transient(_))));
-        assert!(matches!(error(429), Rejection::Error(GatewayFault::RateLimited(_))));
-        assert!(matches!(error(403), Rejection::Error(GatewayFault::Protocol(_))));
+        assert!(matches!(error(404), Rejection::Error(GatewayError::Protocol(_))));
+        assert!(matches!(error(502), Rejection::Error(GatewayError::Transient(_))));
+        assert!(matches!(error(429), Rejection::Error(GatewayError::RateLimited(_))));
+        assert!(matches!(error(403), Rejection::Error(GatewayError::Protocol(_))));
     }
 
     #[test]

@@ -22,7 +22,7 @@ use self::number::TradeNumber;
 use self::route::{Route, first_found, search};
 use crate::gateway::parse::{invalid, split_list};
 use crate::{
-    Acknowledgement, BadKey, GatewayFault, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
+    Acknowledgement, BadKey, GatewayError, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
 };
 
 pub use self::v2::{SignType, V2Credentials};
@@ -105,10 +105,10 @@ impl WeChatPay {
 
     /// Prepares a call on each route that can have this trade, at least one. API v3 comes first, because merchants with
     /// both versions are moving to it.
-    fn calls<'a, F>(&'a self, trade_no: &str, call: impl Fn(&'a dyn Route) -> F) -> Result<Vec<F>, GatewayFault> {
+    fn calls<'a, F>(&'a self, trade_no: &str, call: impl Fn(&'a dyn Route) -> F) -> Result<Vec<F>, GatewayError> {
         let is_combined = TradeNumber::parse(trade_no).is_ok_and(|number| number.combined.is_some());
         if is_combined && self.v3.is_none() {
-            return Err(GatewayFault::MissingCredential(
+            return Err(GatewayError::MissingCredential(
                 "combined payments need credentials for API v3".to_owned(),
             ));
         }
@@ -163,8 +163,8 @@ impl PaymentGateway for WeChatPay {
         WeChatPay::check_trade_no(trade_no)
     }
 
-    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayFault> {
-        Self::check_trade_no(trade_no).map_err(GatewayFault::Protocol)?;
+    async fn query(&self, trade_no: &str) -> Result<Trade, GatewayError> {
+        Self::check_trade_no(trade_no).map_err(GatewayError::Protocol)?;
 
         let queries = self.calls(trade_no, |route| route.query(trade_no))?;
         let trade = search(queries).await?;
@@ -172,8 +172,8 @@ impl PaymentGateway for WeChatPay {
     }
 
     /// Closes the trade on all routes, because a route may accept the close of a trade that it cannot reach.
-    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayFault> {
-        Self::check_trade_no(trade_no).map_err(GatewayFault::Protocol)?;
+    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
+        Self::check_trade_no(trade_no).map_err(GatewayError::Protocol)?;
 
         let closes = self.calls(trade_no, |route| route.close(trade_no))?;
         let results = join_all(closes).await;
@@ -181,17 +181,17 @@ impl PaymentGateway for WeChatPay {
     }
 
     /// Requests a refund. Two routes cannot both pay it, because each request has the same number and the whole amount.
-    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         let requests = self.calls(&request.trade_no, |route| route.refund(request))?;
         let refund = search(requests).await?;
 
-        refund.ok_or_else(|| GatewayFault::Rejected {
+        refund.ok_or_else(|| GatewayError::Rejected {
             code: "ORDER_NOT_EXIST".to_owned(),
             detail: "the payment was not found".to_owned(),
         })
     }
 
-    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
         let queries = self.calls(&request.trade_no, |route| route.query_refund(request))?;
         let refund = search(queries).await?;
 
@@ -229,7 +229,7 @@ impl PaymentGateway for WeChatPay {
         }
     }
 
-    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayFault> {
+    async fn parse_notification(&self, headers: &HeaderMap, body: &[u8]) -> Result<Notification, GatewayError> {
         if v2::is_xml(body) {
             let client = self
                 .v2

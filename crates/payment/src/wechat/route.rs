@@ -7,10 +7,10 @@ use async_trait::async_trait;
 use futures_util::future::join_all;
 use order::{CloseOutcome, Trade};
 
-use crate::{GatewayFault, Refund, RefundRequest};
+use crate::{GatewayError, Refund, RefundRequest};
 
 /// Result of a call on one route. `None` is a signed "not found".
-pub(super) type Lookup<T> = Result<Option<T>, GatewayFault>;
+pub(super) type Lookup<T> = Result<Option<T>, GatewayError>;
 
 /// The calls of [`crate::PaymentGateway`] on one route.
 #[async_trait]
@@ -59,12 +59,12 @@ pub(super) fn first_found<T>(results: Vec<Lookup<T>>) -> Lookup<T> {
 }
 
 /// Ranks errors, so that a call is retried as long as any route may still succeed.
-fn permanence(error: &GatewayFault) -> u8 {
+fn permanence(error: &GatewayError) -> u8 {
     match error {
-        GatewayFault::RateLimited(_) => 0,
-        GatewayFault::Transient(_) => 1,
-        _ if error.lacks_money() => 2,
-        GatewayFault::MissingCredential(_) => 4,
+        GatewayError::RateLimited(_) => 0,
+        GatewayError::Transient(_) => 1,
+        _ if error.is_insufficient_balance() => 2,
+        GatewayError::MissingCredential(_) => 4,
         _ => 3,
     }
 }

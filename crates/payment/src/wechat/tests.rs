@@ -274,7 +274,7 @@ async fn an_insufficient_balance_is_recognized() {
 
     let error = client.refund(&refund_request()).await.unwrap_err();
 
-    assert!(error.lacks_money());
+    assert!(error.is_insufficient_balance());
 }
 
 #[tokio::test]

@@ -135,7 +135,7 @@ impl RemoteStore {
             if order.facts.status == OrderStatus::Pending && order.facts.payments.iter().any(is_paid_trade) {
                 let reason = "the order was opened again while the refund of its payment needs an operator: \
                     settle the refund first";
-                rejections.insert(payment.id.clone(), ItemReply::Refused(reason.to_owned()));
+                rejections.insert(payment.id.clone(), ItemReply::Rejected(reason.to_owned()));
             }
         }
 
@@ -170,7 +170,7 @@ impl RemoteStore {
             match verdicts.get(&payment.id) {
                 Some(Ok(Outcome::Done(_))) => accepted.push(payment),
                 Some(Ok(Outcome::Late)) => views.push(view(OrderStatus::Cancelled, ShopRecord::None)),
-                Some(Ok(Outcome::Twice)) => views.push(view(OrderStatus::Paid, ShopRecord::Other(None))),
+                Some(Ok(Outcome::AlreadyPaid)) => views.push(view(OrderStatus::Paid, ShopRecord::Other(None))),
                 Some(Ok(Outcome::Observed(view))) => views.push((payment, view.clone())),
                 verdict => {
                     let reply = verdict.map_or_else(missing_reply, reply_to);

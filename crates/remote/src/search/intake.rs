@@ -108,7 +108,7 @@ impl Intake {
     /// Loads orders that have no timeout, and requests parking for those that need an operator.
     async fn load_or_park(&self, ids: &[OrderId]) -> Result<(), StoreError> {
         let mut loaded = load_apart(&self.store, ids).await?;
-        loaded.retain(|_, reply| matches!(reply, ItemReply::Refused(_)));
+        loaded.retain(|_, reply| matches!(reply, ItemReply::Rejected(_)));
 
         let rejected: Vec<OrderId> = loaded.into_keys().collect();
         self.store.request_parking(&rejected).await

@@ -5,12 +5,10 @@ use store::StoreError;
 
 /// Failure of an HTTP call to the shop's order service.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-// RENAME: ServiceError
-pub enum CallFault {
+pub enum ServiceError {
     /// The service is not available now. The call may or may not have taken effect.
     #[error("the shop's service cannot be used now: {0}")]
-    // RENAME: Unavailable
-    Away(String),
+    Unavailable(String),
     /// The service did not respond in time. The call may or may not have taken effect, and fewer items may be faster.
     #[error("the shop's service is too slow: {0}")]
     Slow(String),
@@ -23,30 +21,29 @@ pub enum CallFault {
     Failed(u16, String),
     /// The signed response does not follow the contract. One of the items may be the cause.
     #[error("the shop's service does not follow the contract: {0}")]
-    // RENAME: InvalidResponse
-    Garbled(String),
+    InvalidResponse(String),
     /// The responding server does not implement this contract with this secret.
     #[error("the settings of the shop's service are wrong: {0}")]
     Misconfigured(String),
 }
 
-impl CallFault {
+impl ServiceError {
     /// Returns true if the call may succeed with fewer or other items.
     pub(crate) fn may_be_due_to_items(&self) -> bool {
-        !matches!(self, Self::Away(_) | Self::Misconfigured(_))
+        !matches!(self, Self::Unavailable(_) | Self::Misconfigured(_))
     }
 }
 
-impl From<CallFault> for StoreError {
-    fn from(error: CallFault) -> Self {
+impl From<ServiceError> for StoreError {
+    fn from(error: ServiceError) -> Self {
         let message = error.to_string();
         match error {
-            CallFault::Away(_) => Self::Unavailable(message),
-            CallFault::Failed(400 | 422, _) | CallFault::TooLarge => Self::Refused(message),
+            ServiceError::Unavailable(_) => Self::Unavailable(message),
+            ServiceError::Failed(400 | 422, _) | ServiceError::TooLarge => Self::Rejected(message),
             // `StoreError::Slow` makes the caller repeat the request with fewer orders, which shows whether a single
             // order is the cause. It is therefore also used for errors that have nothing to do with time.
-            CallFault::Failed(..) | CallFault::Garbled(_) | CallFault::Slow(_) => Self::Slow(message),
-            CallFault::Misconfigured(_) => Self::Misconfigured(message),
+            ServiceError::Failed(..) | ServiceError::InvalidResponse(_) | ServiceError::Slow(_) => Self::Slow(message),
+            ServiceError::Misconfigured(_) => Self::Misconfigured(message),
         }
     }
 }

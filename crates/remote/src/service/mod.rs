@@ -29,7 +29,7 @@ use time::OffsetDateTime;
 
 pub use self::contract::Feature;
 use self::contract::{Description, ITEMS_MAX, OverdueItem};
-pub use self::error::CallFault;
+pub use self::error::ServiceError;
 use self::requests::{Item, close_item, pay_item, rfc3339};
 pub use self::shop_service::{ShopService, ShopServiceSettings};
 pub use self::verify::verify;
@@ -55,7 +55,7 @@ impl ShopService {
 
     /// Returns all pending orders that are due within this time, or `None` if the service cannot list them.
     pub(crate) async fn due_within(&self, time: Duration) -> Result<Option<Vec<PendingOrder>>, StoreError> {
-        let before = self.described().await?.clock + time;
+        let before = self.description().await?.clock + time;
         let mut orders = Vec::new();
         let mut after = None;
 
@@ -85,7 +85,7 @@ impl ShopService {
         after: Option<&PageCursor>,
         orders_max: usize,
     ) -> Result<Option<(Vec<Value>, Option<PageCursor>)>, StoreError> {
-        let description: Description = self.described().await?;
+        let description: Description = self.description().await?;
         if !description.offers(Feature::Overdue) {
             return Ok(None);
         }
@@ -142,7 +142,7 @@ impl OrderBackend for ShopService {
     }
 
     async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
-        let can_revive = !revivable.is_empty() && self.described().await?.offers(Feature::Revive);
+        let can_revive = !revivable.is_empty() && self.description().await?.offers(Feature::Revive);
         let item = |payment: &Payment| {
             let mut item = pay_item(payment, by);
             if can_revive && revivable.contains(&payment.id) {
@@ -159,7 +159,7 @@ impl OrderBackend for ShopService {
     }
 
     /// Sends the notes in the background. A failure is only logged, because no decision depends on them.
-    fn note(self: Arc<Self>, notes: &[TradeNote]) {
+    fn forward_trade_notes(self: Arc<Self>, notes: &[TradeNote]) {
         if notes.is_empty() {
             return;
         }
@@ -181,11 +181,11 @@ impl OrderBackend for ShopService {
     }
 
     async fn ready(&self) -> Result<OffsetDateTime, StoreError> {
-        Ok(self.described().await?.clock)
+        Ok(self.description().await?.clock)
     }
 
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
-        let before = self.described().await?.clock - page.grace;
+        let before = self.description().await?.clock - page.grace;
         let Some((items, next)) = self.page(before, page.after.as_ref(), page.orders_max).await? else {
             return Ok(None);
         };

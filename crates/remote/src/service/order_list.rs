@@ -29,12 +29,12 @@ impl ShopService {
     ) -> Result<Option<OrderList>, StoreError> {
         // The position comes from a URL. If it made the service fail, the sweep's calls might be paused, too.
         if let Some(Err(error)) = after.as_ref().map(|after| after.deadline.parse::<Deadline>()) {
-            return Err(StoreError::Refused(format!(
+            return Err(StoreError::Rejected(format!(
                 "the page begins at no valid deadline: {error}"
             )));
         }
 
-        let now = self.described().await?.clock;
+        let now = self.description().await?.clock;
         let before = match filter {
             OrderFilter::Overdue => now,
             OrderFilter::DueWithin(time) => now + time,

@@ -4,7 +4,7 @@ use http::HeaderMap;
 use http::header::RETRY_AFTER;
 use parking_lot::Mutex;
 
-use crate::service::error::CallFault;
+use crate::service::error::ServiceError;
 
 /// End of the pause that the shop's service has requested by `Retry-After`. Until then, calls fail without being sent.
 #[derive(Default)]
@@ -15,10 +15,10 @@ const PAUSE_MAX: Duration = Duration::from_mins(1);
 
 impl Pause {
     /// Returns an error while the pause lasts.
-    pub(crate) fn check(&self) -> Result<(), CallFault> {
+    pub(crate) fn check(&self) -> Result<(), ServiceError> {
         let until = *self.0.lock();
         match until.and_then(|until| until.checked_duration_since(Instant::now())) {
-            Some(left) => Err(CallFault::Away(format!(
+            Some(left) => Err(ServiceError::Unavailable(format!(
                 "it requested a pause, for {} s more",
                 left.as_secs() + 1
             ))),

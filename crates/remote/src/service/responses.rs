@@ -45,7 +45,7 @@ pub(crate) fn verdicts_by_id<T>(
         } else {
             read(item)
         };
-        verdicts.insert(id, verdict.map_err(NoVerdict::Garbled));
+        verdicts.insert(id, verdict.map_err(NoVerdict::Malformed));
     }
 
     verdicts
@@ -156,11 +156,11 @@ pub(crate) fn parse_settled(item: Value) -> Result<Outcome, String> {
         "done" => Outcome::Done(item.at),
         "changed" => Outcome::Changed,
         "late" => Outcome::Late,
-        "twice" => Outcome::Twice,
+        "twice" => Outcome::AlreadyPaid,
         "locked" => Outcome::Locked(detail),
-        "refused" => Outcome::Refused(detail),
+        "refused" => Outcome::Rejected(detail),
         "unknown" => Outcome::Unknown,
-        "later" => Outcome::Later(detail),
+        "later" => Outcome::RetryLater(detail),
         other => return Err(format!("the contract has no outcome {other:?}")),
     })
 }

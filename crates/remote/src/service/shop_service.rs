@@ -19,7 +19,7 @@ use url::Url;
 use crate::service::contract::{
     BODY_BYTES_MAX, BatchResponse, CONTRACT, Description, Feature, ITEMS_MAX, OverdueResponse,
 };
-use crate::service::error::CallFault;
+use crate::service::error::ServiceError;
 use crate::service::pause::Pause;
 use crate::service::requests::{Item, body, split_batch};
 use crate::service::responses::verdicts_by_id;
@@ -64,10 +64,10 @@ pub struct ShopService {
 pub(super) struct BatchResult<T> {
     /// Time of the service.
     pub(super) now: OffsetDateTime,
-    /// Result per order. The orders of a failed request are `NoVerdict::Unanswered`.
+    /// Result per order. The orders of a failed request are `NoVerdict::NoResponse`.
     pub(super) verdicts: Verdicts<T>,
     /// First error of a failed request that may be due to its items.
-    pub(super) partial_failure: Option<CallFault>,
+    pub(super) partial_failure: Option<ServiceError>,
 }
 
 /// Room in a request's body for the JSON around the items.
@@ -104,8 +104,7 @@ impl ShopService {
     /// Adds a function that returns the current and the previous secret from their files. It is called if the service
     /// rejects the signature, or if its response cannot be verified.
     #[must_use]
-    // RENAME: with_secret_reload
-    pub fn rereading(
+    pub fn with_secret_reload(
         self,
         reread: impl Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync + 'static,
     ) -> Self {
@@ -122,10 +121,9 @@ impl ShopService {
     }
 
     /// Returns the features and the current time of the service. The response is reused for a minute, with its time
-    /// advanced. Fails with `CallFault::Misconfigured` if the service implements another contract, or if its clock
+    /// advanced. Fails with `ServiceError::Misconfigured` if the service implements another contract, or if its clock
     /// differs from this machine's by five minutes or more.
-    // RENAME: description
-    pub async fn described(&self) -> Result<Description, CallFault> {
+    pub async fn description(&self) -> Result<Description, ServiceError> {
         let mut cached = self.description.lock().await;
         if let Some((at, description)) = cached.as_ref().filter(|(at, _)| at.elapsed() < DESCRIPTION_TTL) {
             return Ok(Description {
@@ -139,21 +137,21 @@ impl ShopService {
         Ok(description)
     }
 
-    async fn describe(&self) -> Result<Description, CallFault> {
+    async fn describe(&self) -> Result<Description, ServiceError> {
         // Some errors make callers retry with fewer orders. That cannot help `/describe`, which has no orders, so these
-        // errors are converted to `Away` or `Misconfigured`.
+        // errors are converted to `Unavailable` or `Misconfigured`.
         let result = self.call("/describe", &json!({}), &self.pause).await;
         let description: Description = result.map_err(|error| match error {
-            CallFault::Garbled(detail) => CallFault::Misconfigured(detail),
-            CallFault::Slow(_) | CallFault::Failed(500.., _) => CallFault::Away(error.to_string()),
-            CallFault::Failed(..) => CallFault::Misconfigured(error.to_string()),
+            ServiceError::InvalidResponse(detail) => ServiceError::Misconfigured(detail),
+            ServiceError::Slow(_) | ServiceError::Failed(500.., _) => ServiceError::Unavailable(error.to_string()),
+            ServiceError::Failed(..) => ServiceError::Misconfigured(error.to_string()),
             error => error,
         })?;
 
         if !description.contracts.iter().any(|contract| contract == CONTRACT) {
             let contracts = description.contracts.join(", ");
             let detail = format!("it implements {contracts:?} instead of the contract {CONTRACT}");
-            return Err(CallFault::Misconfigured(detail));
+            return Err(ServiceError::Misconfigured(detail));
         }
 
         self.check_clock(description.clock)?;
@@ -166,25 +164,25 @@ impl ShopService {
         description.clock - self.client.now()
     }
 
-    fn check_clock(&self, now: OffsetDateTime) -> Result<(), CallFault> {
+    fn check_clock(&self, now: OffsetDateTime) -> Result<(), ServiceError> {
         let skew = now - self.client.now();
         if skew.unsigned_abs() >= SKEW_MAX {
             let text = format!("its clock differs from this machine's by {} s", skew.whole_seconds());
-            return Err(CallFault::Misconfigured(text));
+            return Err(ServiceError::Misconfigured(text));
         }
         Ok(())
     }
 
     /// Returns a page of pending orders that are past their deadline.
-    pub(crate) async fn overdue_orders(&self, request: &Value) -> Result<OverdueResponse, CallFault> {
+    pub(crate) async fn overdue_orders(&self, request: &Value) -> Result<OverdueResponse, ServiceError> {
         self.overdue_pause.check()?;
         self.call("/orders/overdue", request, &self.overdue_pause).await
     }
 
     /// Reports the state of unpaid trades at their gateways, if the service supports that. Reports are dropped while an
     /// earlier one is being sent or no call is free, so that they never delay other calls.
-    pub(crate) async fn send_notes(&self, items: Vec<Value>) -> Result<(), CallFault> {
-        let description = self.described().await?;
+    pub(crate) async fn send_notes(&self, items: Vec<Value>) -> Result<(), ServiceError> {
+        let description = self.description().await?;
         if !description.offers(Feature::Note) {
             return Ok(());
         }
@@ -216,8 +214,8 @@ impl ShopService {
         field: &str,
         items: Vec<Item>,
         read: fn(Value) -> Result<T, String>,
-    ) -> Result<BatchResult<T>, CallFault> {
-        let items_max = self.described().await?.items_max.clamp(1, ITEMS_MAX);
+    ) -> Result<BatchResult<T>, ServiceError> {
+        let items_max = self.description().await?.items_max.clamp(1, ITEMS_MAX);
         let parts = split_batch(items, items_max, BODY_BYTES_MAX - ENVELOPE_BYTES);
         let calls = parts.into_iter().map(async |part| {
             let ids: Vec<OrderId> = part.iter().map(|item| item.id.clone()).collect();
@@ -236,7 +234,7 @@ impl ShopService {
                     all_verdicts.extend(verdicts);
                 }
                 Err((ids, error)) => {
-                    all_verdicts.extend(ids.into_iter().map(|id| (id, Err(NoVerdict::Unanswered))));
+                    all_verdicts.extend(ids.into_iter().map(|id| (id, Err(NoVerdict::NoResponse))));
                     errors.push(error);
                 }
             }
@@ -256,7 +254,7 @@ impl ShopService {
         Ok(BatchResult {
             now: time.unwrap_or_else(|| self.client.now()),
             verdicts: all_verdicts,
-            partial_failure: errors.into_iter().find(CallFault::may_be_due_to_items),
+            partial_failure: errors.into_iter().find(ServiceError::may_be_due_to_items),
         })
     }
 
@@ -267,7 +265,7 @@ impl ShopService {
         field: &'a str,
         mut items: Vec<Item>,
         read: fn(Value) -> Result<T, String>,
-    ) -> BoxFuture<'a, Result<(OffsetDateTime, Verdicts<T>), CallFault>>
+    ) -> BoxFuture<'a, Result<(OffsetDateTime, Verdicts<T>), ServiceError>>
     where
         T: Send + 'a,
     {
@@ -279,7 +277,7 @@ impl ShopService {
                     let requested: Vec<OrderId> = items.into_iter().map(|item| item.id).collect();
                     Ok((response.now, verdicts_by_id(&requested, response.items, read)))
                 }
-                Err(CallFault::TooLarge) if items.len() > 1 => {
+                Err(ServiceError::TooLarge) if items.len() > 1 => {
                     let rest = items.split_off(items.len() / 2);
                     let (_, mut verdicts) = self.send_part(path, field, items, read).await?;
                     let (now, more) = self.send_part(path, field, rest, read).await?;
@@ -293,7 +291,7 @@ impl ShopService {
 
     /// Makes a call once a permit is free. Fails without sending while `self.pause` lasts. If the response has
     /// `Retry-After`, the parameter `pause` is extended, which may be the pause of a single path.
-    async fn call<A: DeserializeOwned>(&self, path: &str, body: &Value, pause: &Pause) -> Result<A, CallFault> {
+    async fn call<A: DeserializeOwned>(&self, path: &str, body: &Value, pause: &Pause) -> Result<A, ServiceError> {
         let _permit = self.permits.acquire().await;
         self.pause.check()?;
         self.client.exchange(path, body, pause).await

@@ -1,4 +1,4 @@
-//! Single HTTP calls to the shop's service: signs the request, converts error statuses to `CallFault`, and verifies the
+//! Single HTTP calls to the shop's service: signs the request, converts error statuses to `ServiceError`, and verifies the
 //! signature of the response. Secrets that are in files can be replaced while the process runs.
 
 use std::sync::Arc;
@@ -8,13 +8,13 @@ use http::Method;
 use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use signed::{Environment, NoAnswer, ReplayGuard, Secrets, json_request};
+use signed::{Environment, ReplayGuard, Secrets, TransportErrorKind, json_request};
 use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 use time::OffsetDateTime;
 use url::Url;
 
 use crate::service::contract::CONTRACT;
-use crate::service::error::CallFault;
+use crate::service::error::ServiceError;
 use crate::service::pause::{Pause, retry_after};
 
 /// Client that signs its calls to the shop's service and verifies the responses.
@@ -53,7 +53,7 @@ impl SignedClient {
         // If a call also fails with the reloaded secrets, the first error is returned. The second is less useful: the
         // service may not have the new secrets yet, or only one of the two files may have been changed.
         let options = ReloadOptions {
-            returns_first_refusal: true,
+            returns_first_rejection: true,
             ..ReloadOptions::default()
         };
         let login = Reloadable::with_options(Login::new(key_id, secrets)?, options);
@@ -98,9 +98,9 @@ impl SignedClient {
         path: &str,
         body: &Value,
         pause: &Pause,
-    ) -> Result<A, CallFault> {
-        let verdict = |outcome: &Result<A, CallFault>| match outcome {
-            Err(CallFault::Misconfigured(_)) => Verdict::Refused,
+    ) -> Result<A, ServiceError> {
+        let verdict = |outcome: &Result<A, ServiceError>| match outcome {
+            Err(ServiceError::Misconfigured(_)) => Verdict::Rejected,
             _ => Verdict::Accepted,
         };
         let exchange = |login| self.exchange_as(login, path, body, pause);
@@ -119,9 +119,9 @@ impl SignedClient {
         path: &str,
         body: &Value,
         pause: &Pause,
-    ) -> Result<A, CallFault> {
+    ) -> Result<A, ServiceError> {
         let body = body.to_string().into_bytes();
-        let misconfigured = CallFault::Misconfigured;
+        let misconfigured = ServiceError::Misconfigured;
         let (request, method_and_path) =
             json_request(&self.base_url, &Method::POST, path).map_err(|error| misconfigured(error.to_string()))?;
         let request = request
@@ -136,11 +136,13 @@ impl SignedClient {
             .send(request)
             .await
             .map_err(|error| match error.kind {
-                NoAnswer::TimedOut => {
-                    CallFault::Slow(format!("no response within {} ms", self.call_timeout.as_millis()))
+                TransportErrorKind::TimedOut => {
+                    ServiceError::Slow(format!("no response within {} ms", self.call_timeout.as_millis()))
                 }
-                NoAnswer::TooLarge => CallFault::TooLarge,
-                NoAnswer::Lost | NoAnswer::CertificateRejected => CallFault::Away(error.what),
+                TransportErrorKind::TooLarge => ServiceError::TooLarge,
+                TransportErrorKind::Lost | TransportErrorKind::CertificateRejected => {
+                    ServiceError::Unavailable(error.message)
+                }
             })?;
         check_status(&response, path, pause)?;
 
@@ -156,7 +158,7 @@ impl SignedClient {
         serde_json::from_slice(response.body()).map_err(|error| {
             let line = error.line();
             let column = error.column();
-            CallFault::Garbled(format!(
+            ServiceError::InvalidResponse(format!(
                 "its response to {path} is not valid: line {line}, column {column}"
             ))
         })
@@ -176,28 +178,28 @@ impl SignedClient {
 }
 
 /// Converts any status other than 207 into an error, and extends `pause` if the service requests that.
-fn check_status<B>(response: &http::Response<B>, path: &str, pause: &Pause) -> Result<(), CallFault> {
+fn check_status<B>(response: &http::Response<B>, path: &str, pause: &Pause) -> Result<(), ServiceError> {
     let status = response.status().as_u16();
 
     match status {
         207 => Ok(()),
-        413 => Err(CallFault::TooLarge),
+        413 => Err(ServiceError::TooLarge),
         408 | 429 | 501..=599 => {
             pause.extend(retry_after(response.headers()).unwrap_or_default());
 
             let detail = format!("it returned HTTP {status}");
             match status {
-                408 | 504 => Err(CallFault::Slow(detail)),
-                _ => Err(CallFault::Away(detail)),
+                408 | 504 => Err(ServiceError::Slow(detail)),
+                _ => Err(ServiceError::Unavailable(detail)),
             }
         }
-        401 => Err(CallFault::Misconfigured(format!(
+        401 => Err(ServiceError::Misconfigured(format!(
             "it returned HTTP {status} for {path}"
         ))),
         // 404 and 409 do not prove a wrong URL, because some frameworks return them if the row of one order is
         // missing or has changed.
-        400..=500 => Err(CallFault::Failed(status, path.to_owned())),
-        _ => Err(CallFault::Misconfigured(format!(
+        400..=500 => Err(ServiceError::Failed(status, path.to_owned())),
+        _ => Err(ServiceError::Misconfigured(format!(
             "HTTP {status} for {path} instead of 207: another server may have responded"
         ))),
     }

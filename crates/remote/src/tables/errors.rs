@@ -10,6 +10,6 @@ pub(crate) fn store_error(error: ConnectorError) -> StoreError {
         ErrorKind::Misconfigured => StoreError::Misconfigured(message),
         ErrorKind::Busy => StoreError::Busy(message),
         ErrorKind::Slow => StoreError::Slow(message),
-        ErrorKind::Refused => StoreError::Refused(message),
+        ErrorKind::Rejected => StoreError::Rejected(message),
     }
 }

@@ -51,8 +51,7 @@ impl TableBackend {
 
     /// Sets the service that records payments which the shop has missed.
     #[must_use]
-    // RENAME: with_payment_service
-    pub fn recording_payments_by(self, service: Option<Arc<ShopService>>) -> Self {
+    pub fn with_payment_service(self, service: Option<Arc<ShopService>>) -> Self {
         Self {
             payment_service: service,
             ..self

@@ -66,7 +66,7 @@ impl TableBackend {
         let order = match order {
             Some(OrderLookup::Order(order)) => order,
             Some(OrderLookup::Blocked(reason)) => return Outcome::Locked(reason.clone()),
-            Some(OrderLookup::Unusable(mistake)) => return Outcome::Refused(mistake.clone()),
+            Some(OrderLookup::Unusable(mistake)) => return Outcome::Rejected(mistake.clone()),
             None => return Outcome::Unknown,
         };
 
@@ -164,8 +164,10 @@ async fn record_by_service(service: &ShopService, payments: &[&Payment], by: &Ac
     let result = |id: &OrderId| {
         let reason = match settled.as_ref().map(|settled| settled.verdicts.get(id)) {
             Ok(Some(Ok(Outcome::Done(_)))) => return ShopRecord::Accepted,
-            Ok(Some(Ok(Outcome::Refused(reason) | Outcome::Later(reason) | Outcome::Locked(reason)))) => reason.clone(),
-            Ok(Some(Err(NoVerdict::Garbled(reason)))) => reason.clone(),
+            Ok(Some(Ok(Outcome::Rejected(reason) | Outcome::RetryLater(reason) | Outcome::Locked(reason)))) => {
+                reason.clone()
+            }
+            Ok(Some(Err(NoVerdict::Malformed(reason)))) => reason.clone(),
             Ok(_) => "it does not accept the payment".to_owned(),
             Err(error) => error.to_string(),
         };

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use time::OffsetDateTime;
 
 use super::*;
-use crate::{Clock, Nonce, RandomNonce, TransportFault};
+use crate::{Clock, Nonce, RandomNonce, TransportError};
 
 const SECRET: &str = "0123456789abcdef0123456789abcdef";
 
@@ -57,7 +57,7 @@ impl Clock for Service {
 
 #[async_trait]
 impl crate::Transport for Service {
-    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportFault> {
+    async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportError> {
         let accepted = if self.flaw == Flaw::ReturnsOtherStatus {
             202
         } else {

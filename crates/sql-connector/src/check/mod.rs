@@ -43,7 +43,7 @@ impl Database {
             .call(async |connection| {
                 let mut check = Check::new(self, connection).await?;
                 check.examine_statements().await?;
-                Ok(check.report.faults().cloned().collect())
+                Ok(check.report.errors().cloned().collect())
             })
             .await
     }
@@ -52,14 +52,14 @@ impl Database {
     pub(crate) async fn trial_blockers(&self, connection: &mut Connection) -> Result<Vec<Finding>, SqlError> {
         let mut check = Check::new(self, connection).await?;
         check.examine_setup().await?;
-        Ok(check.report.faults().cloned().collect())
+        Ok(check.report.errors().cloned().collect())
     }
 }
 
 impl Check<'_> {
     async fn run(mut self, ids: &[OrderId], gateways: &[String]) -> Result<Report, SqlError> {
         self.examine_setup().await?;
-        if self.report.has_faults() {
+        if self.report.has_errors() {
             let advice = format!("fix the failures, then run overdue shop check {}", self.file.name);
             self.report
                 .not_verified
@@ -101,7 +101,7 @@ impl Check<'_> {
         // The other orders are closed only to find errors, so their trials are removed from the report again.
         let trials_shown = self.report.trials.len();
         for (id, order) in &others {
-            if self.report.has_faults() {
+            if self.report.has_errors() {
                 break;
             }
 
@@ -123,7 +123,7 @@ impl Check<'_> {
 
         self.report.trials.truncate(trials_shown);
 
-        if !self.report.has_faults() {
+        if !self.report.has_errors() {
             self.try_together(columns, &[shown, others].concat()).await?;
         }
 

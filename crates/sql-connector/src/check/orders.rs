@@ -79,7 +79,7 @@ impl Check<'_> {
             }
         }
 
-        if chosen.is_empty() && !self.report.has_faults() {
+        if chosen.is_empty() && !self.report.has_errors() {
             let problem = "no order is waiting for payment, so no close could be tested";
             let advice = "place an order in the shop without paying it, and run the check again";
             self.report.error(Some(self.file.orders.waiting.line), problem, advice);

@@ -90,7 +90,7 @@ impl SqlError {
 
     /// Returns an error that the values of one order may have caused.
     pub fn rejected(text: impl Into<String>) -> Self {
-        Self::new(ErrorKind::Refused, text.into())
+        Self::new(ErrorKind::Rejected, text.into())
     }
 
     /// Returns an error after which the transaction may or may not be committed.

@@ -104,7 +104,7 @@ pub(crate) async fn is_created_indexed(connection: &mut Connection, schema: Sche
     match reads {
         Ok(reads) => Ok(reads.iter().all(|read| !read.alias.eq_ignore_ascii_case(&table.alias))),
         // Some proxies do not explain statements, and MySQL needs a further privilege for views.
-        Err(error) if matches!(error.kind, ErrorKind::Refused | ErrorKind::Misconfigured) => Ok(false),
+        Err(error) if matches!(error.kind, ErrorKind::Rejected | ErrorKind::Misconfigured) => Ok(false),
         Err(error) => Err(error),
     }
 }

@@ -28,7 +28,7 @@ type Select = fn(Schema<'_>) -> Query;
 /// which MySQL rejects for unsigned columns. The caller then repeats the query with [`select_ids`], and loading each
 /// order later shows which one is invalid.
 fn is_row_error<T>(result: &Result<T, SqlError>) -> bool {
-    matches!(result, Err(error) if error.kind == ErrorKind::Refused)
+    matches!(result, Err(error) if error.kind == ErrorKind::Rejected)
 }
 
 /// Like `select_orders`, but reads only the ID. The other columns are constants: waiting, not paid,

@@ -57,7 +57,7 @@ impl Closer {
             }
 
             if batch.started.elapsed() > CALL_MAX {
-                batch.skip_untried(&Outcome::Later("the orders before it took too long".to_owned()));
+                batch.skip_untried(&Outcome::RetryLater("the orders before it took too long".to_owned()));
             }
         }
 
@@ -99,7 +99,7 @@ impl Batch {
         let blamed = part.iter().position(is_blamed);
         let split_at = match blamed {
             // An earlier order that fails too may be the cause, so a rejection counts only for the first of a part.
-            Some(position) if error.kind == ErrorKind::Refused => position,
+            Some(position) if error.kind == ErrorKind::Rejected => position,
             None if self.started.elapsed() < DIVIDING_MAX => part.len() / 2,
             _ => 0,
         };
@@ -130,7 +130,7 @@ impl Batch {
         }
 
         let verdict = if error.blame.is_uncertain {
-            Err(NoVerdict::Unanswered)
+            Err(NoVerdict::NoResponse)
         } else {
             Ok(Outcome::Changed)
         };
@@ -143,7 +143,7 @@ impl Batch {
     fn finish(mut self) -> (OffsetDateTime, Verdicts<Outcome>) {
         for (part, error) in std::mem::take(&mut self.failed) {
             let outcome = match error.kind {
-                ErrorKind::Refused if part.len() == 1 && self.has_closed => Outcome::Refused(error.text),
+                ErrorKind::Rejected if part.len() == 1 && self.has_closed => Outcome::Rejected(error.text),
                 _ => Outcome::Locked(error.text),
             };
 

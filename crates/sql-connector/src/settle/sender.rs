@@ -136,7 +136,7 @@ impl<'a> Sender<'a> {
         // single orders only.
         let is_invalid = error.kind == ErrorKind::Misconfigured && error.cause != Cause::Client;
         if is_invalid && self.connection.full_reads(&write.query).await.is_ok() {
-            error.kind = ErrorKind::Refused;
+            error.kind = ErrorKind::Rejected;
         }
 
         let wait = self.job.locking.wait();

@@ -50,8 +50,7 @@ impl Checks {
     }
 
     /// Stores the report of a check, and replaces the one before.
-    // RENAME: save
-    pub async fn keep(&self, name: &str, by: &str, took: Duration, report: &str) -> Result<(), StoreError> {
+    pub async fn save(&self, name: &str, by: &str, took: Duration, report: &str) -> Result<(), StoreError> {
         let took_ms = i64::try_from(took.as_millis()).unwrap_or(i64::MAX);
         let upsert = "insert into checks (name, ran_by, took_ms, report) values ($1, $2, $3, $4::text::jsonb)
                     on conflict (name) do update

@@ -34,7 +34,7 @@ struct GrantState {
 /// Creates missing roles and grants their privileges. The user must own the tables and be allowed to create roles.
 pub async fn grant_roles(client: &Client) -> Result<(), StoreError> {
     client
-        .within(async |client| client.batch_execute(ROLES_SCRIPT).await)
+        .with_connection(async |client| client.batch_execute(ROLES_SCRIPT).await)
         .await?;
     Ok(())
 }

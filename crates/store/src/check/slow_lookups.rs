@@ -135,7 +135,7 @@ async fn can_be_indexed(client: &Client, table: &str, expressions: &str) -> Resu
 
     // Statements that are sent together are one transaction, which drops the copy.
     let result = client
-        .within(async |client: &mut ClientWrapper| Ok(client.batch_execute(&statements).await))
+        .with_connection(async |client: &mut ClientWrapper| Ok(client.batch_execute(&statements).await))
         .await?;
 
     // After any other error, for example if no copy can be created, the index counts as possible.
@@ -193,7 +193,7 @@ async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
     let explain = format!("set local enable_indexonlyscan = off; explain (format json, verbose) {query}");
 
     let messages = client
-        .within(async |client| client.simple_query(&explain).await)
+        .with_connection(async |client| client.simple_query(&explain).await)
         .await?;
 
     let text: String = messages
@@ -205,7 +205,7 @@ async fn plan(client: &Client, query: &str) -> Result<Value, StoreError> {
         .collect();
 
     serde_json::from_str(&text)
-        .map_err(|error| StoreError::Refused(format!("the plan of a look-up is not JSON: {error}")))
+        .map_err(|error| StoreError::Rejected(format!("the plan of a look-up is not JSON: {error}")))
 }
 
 /// Adds the nodes of a plan that scan a whole table or index.

@@ -53,7 +53,7 @@ struct ExpectedStock {
 pub async fn try_closing(client: &Client) -> Result<Evidence, StoreError> {
     let is_customized: bool = client.query_value(IS_CUSTOMIZED, &[]).await?;
 
-    let attempt = client.within(async |client| {
+    let attempt = client.with_connection(async |client| {
         client.batch_execute(&format!("{BEGIN}; {UNGUARDED}")).await?;
         let trial = close_one(client, is_customized).await;
         client.batch_execute("rollback").await?;

@@ -118,7 +118,7 @@ async fn is_read_only(client: &Client, view: &str, column: &str) -> Result<bool,
     ];
 
     let result = client
-        .within(async |client: &mut ClientWrapper| Ok(client.prepare(&update).await.map(drop)))
+        .with_connection(async |client: &mut ClientWrapper| Ok(client.prepare(&update).await.map(drop)))
         .await?;
 
     Ok(result.is_err_and(|error| error.code().is_some_and(|code| not_updatable.contains(code))))
@@ -136,7 +136,7 @@ async fn has_key(client: &Client, table: &str, column: &str) -> Result<bool, Sto
 
 /// Returns the strings that a query finds, or nothing if it takes too long.
 pub(super) async fn query_strings(client: &Client, query: &str) -> Result<Vec<String>, StoreError> {
-    let found = client.within(async |client: &mut ClientWrapper| {
+    let found = client.with_connection(async |client: &mut ClientWrapper| {
         client.batch_execute(BEGIN).await?;
         let rows = client.query(query, &[]).await;
         client.batch_execute("rollback").await?;

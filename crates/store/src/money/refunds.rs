@@ -76,8 +76,7 @@ pub enum RefundProgress {
     /// The money has arrived, at this time if the gateway reports it.
     Succeeded(Option<OffsetDateTime>),
     /// An operator must decide, for this reason.
-    // RENAME: NeedsOperator
-    NeedsPerson(String),
+    NeedsOperator(String),
     /// The refund was not requested, because the shop has marked the order as paid. An operator must decide.
     Kept,
     /// The refund has failed after it had succeeded. An operator must decide.
@@ -89,7 +88,7 @@ impl RefundProgress {
     #[must_use]
     pub fn operator_problem(&self) -> Option<&str> {
         match self {
-            Self::NeedsPerson(problem) => Some(problem),
+            Self::NeedsOperator(problem) => Some(problem),
             Self::Kept => {
                 Some("the order is paid with this payment: resolve the refund, or cancel the order and retry it")
             }
@@ -243,8 +242,7 @@ impl Refunds {
     }
 
     /// Returns refunds that need an operator, the oldest first, starting after the refund with this time and number.
-    // RENAME: needing_operator
-    pub async fn needing_person(
+    pub async fn needing_operator(
         &self,
         after: Option<(OffsetDateTime, &str)>,
         count_max: i64,
@@ -356,7 +354,7 @@ impl<'a> RefundUpdate<'a> {
                 succeeded_at: *at,
                 ..Self::default()
             },
-            RefundProgress::NeedsPerson(_) => needs_operator(None),
+            RefundProgress::NeedsOperator(_) => needs_operator(None),
             RefundProgress::Kept => needs_operator(Some(OperatorReason::PaidAfterClose)),
             RefundProgress::Reversed => needs_operator(Some(OperatorReason::RefundReversed)),
         }

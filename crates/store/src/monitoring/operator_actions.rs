@@ -120,8 +120,7 @@ impl OperatorActions {
     }
 
     /// Records that an action was denied.
-    // RENAME: record_denied
-    pub async fn refused(&self, action: &NewAction, reason: &str) -> Result<(), StoreError> {
+    pub async fn record_denied(&self, action: &NewAction, reason: &str) -> Result<(), StoreError> {
         self.insert(action, "refused", Some(reason)).await.map(drop)
     }
 

@@ -192,7 +192,7 @@ impl Processes {
 
     /// Deletes old rows.
     pub async fn tidy(&self) -> Result<(), StoreError> {
-        let tidied = self.client.within(async |client| {
+        let tidied = self.client.with_connection(async |client| {
             let delete = format!(
                 "delete from processes where seen_at < statement_timestamp() - interval '{RETENTION}';
                  delete from process_minutes where minute < statement_timestamp() - interval '{MINUTES_RETENTION}';

@@ -256,7 +256,7 @@ impl StepLogWriter {
         let actors = array_of(steps, |step| &step.actor);
         let details = array_of(steps, |step| &step.detail);
 
-        let written = self.client.within(async |client| {
+        let written = self.client.with_connection(async |client| {
             let (server_time, own_time) = read_clocks(client).await?;
             let times: Vec<OffsetDateTime> = steps.iter().map(|step| server_time - (own_time - step.at)).collect();
 
@@ -303,7 +303,7 @@ pub async fn order_steps(client: &Client, subject: &str, count_max: i64) -> Resu
 
 /// Deletes some of the old steps. Returns true if there may be more.
 pub async fn delete_old_steps(client: &Client) -> Result<bool, StoreError> {
-    let deleted = client.within(async |client| {
+    let deleted = client.with_connection(async |client| {
         // The query uses the time of the statement, because PostgreSQL cannot search an index by clock_timestamp(),
         // which may differ per row.
         let newest = format!(

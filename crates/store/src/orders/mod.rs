@@ -24,8 +24,8 @@ pub use self::order_location::{
     registered_order_location, reset_order_location, set_function_search_paths,
 };
 pub use self::order_store::{
-    Actor, CloseRequest, ClosedOrder, Creation, EarlyTimeout, Hold, ItemReply, LoadedOrder, Mismatch, Obstacle,
-    ObstacleKind, OrderStore, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, ReceivedPayment,
+    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, Creation, EarlyTimeout, Hold, ItemReply, LoadedOrder,
+    Mismatch, OrderStore, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, ReceivedPayment,
     RecordedTrade, Reply, Revision, ShopRecord, ShopView, StoreResult, TradeFinding, TradeNote, UnmatchedPayment,
 };
 pub(crate) use self::postgres::pending_orders;

@@ -19,7 +19,7 @@ use database::ServerTime;
 use order::OrderId;
 use trace::TraceParent;
 
-pub use self::blocker::{Obstacle, ObstacleKind};
+pub use self::blocker::{Blocker, BlockerKind};
 pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade, Revision};
 pub use self::creation::Creation;
 pub use self::early_timeout::EarlyTimeout;
@@ -61,7 +61,7 @@ pub trait OrderStore: Send + Sync {
     /// first. The others have no result. `ids` has each ID once.
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let _ = (ids, by, trace);
-        Err(StoreError::Refused(
+        Err(StoreError::Rejected(
             "this order store closes only orders that were loaded".to_owned(),
         ))
     }
@@ -87,8 +87,7 @@ pub trait OrderStore: Send + Sync {
 
     /// Records why orders could not be settled. Only the store of a watch implements this, for its report. Outside a
     /// watch, the messages of such orders are retried or parked instead.
-    // RENAME: record_blockers
-    async fn record_obstacles(&self, blockers: &[Obstacle]) -> Result<(), StoreError> {
+    async fn record_blockers(&self, blockers: &[Blocker]) -> Result<(), StoreError> {
         let _ = blockers;
         Ok(())
     }

@@ -144,7 +144,7 @@ impl Pruning {
         }
 
         let counts: Vec<BTreeMap<String, u64>> = serde_json::from_str(page.try_get("deleted")?)
-            .map_err(|error| StoreError::Refused(format!("overdue_prune has returned invalid counts: {error}")))?;
+            .map_err(|error| StoreError::Rejected(format!("overdue_prune has returned invalid counts: {error}")))?;
 
         let mut rows = 0;
         for (table, count) in counts.into_iter().flatten() {

@@ -34,7 +34,7 @@ impl SweepLock {
         // The connection leaves the pool for good: in the pool, it would serve other calls and keep the lock.
         let lock = Self {
             connection: client.take().await?,
-            response_timeout: client.answer_timeout(),
+            response_timeout: client.response_timeout(),
         };
 
         let is_acquired = lock.query(&format!("pg_try_advisory_lock({KEY})")).await?;

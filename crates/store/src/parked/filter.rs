@@ -29,8 +29,7 @@ pub struct ParkedFilter {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ParkedState {
     /// The message waits for an operator.
-    // RENAME: OnHold
-    Held,
+    OnHold,
     /// The message was published again.
     Requeued,
     /// The message was dropped.
@@ -80,7 +79,7 @@ impl ParkedState {
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
-            Self::Held => "held",
+            Self::OnHold => "held",
             Self::Requeued => "requeued",
             Self::Dropped => "dropped",
         }

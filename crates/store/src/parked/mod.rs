@@ -87,7 +87,7 @@ impl ParkedTable {
             at: OffsetDateTime::UNIX_EPOCH,
         };
 
-        let trial = self.client.within(async |client| {
+        let trial = self.client.with_connection(async |client| {
             let transaction = client.transaction().await?;
             add_one(&transaction, &empty).await?;
             transaction.rollback().await
@@ -171,8 +171,7 @@ impl ParkedTable {
     }
 
     /// Deletes messages that were requeued or dropped longer than [`PARKED_RETENTION`] ago.
-    // RENAME: delete_expired
-    pub async fn tidy(&self) -> Result<u64, StoreError> {
+    pub async fn delete_expired(&self) -> Result<u64, StoreError> {
         let seconds = PARKED_RETENTION.as_secs_f64();
         let delete = "delete from parked
                       where state <> 'held' and changed_at < statement_timestamp() - $1 * interval '1 second'";

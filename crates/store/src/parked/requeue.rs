@@ -37,8 +37,8 @@ impl ParkedTable {
         by: &str,
         publish: impl AsyncFnOnce(Vec<ParkedRow>) -> Vec<i64>,
     ) -> Result<Option<RequeuedBatch>, StoreError> {
-        let parameters = filter.parameters(ParkedState::Held, &[after, until, count_max]);
-        let client = self.client.clone().answering_within(PUBLISH_TIMEOUT);
+        let parameters = filter.parameters(ParkedState::OnHold, &[after, until, count_max]);
+        let client = self.client.clone().with_response_timeout(PUBLISH_TIMEOUT);
 
         let requeued = client.transaction(async |transaction| {
             // The transaction is idle while the broker confirms.

@@ -1,6 +1,6 @@
 //! Meaning of PostgreSQL's errors for the orders of a call.
 
-use database::{CallError, DatabaseError, is_conversion_error, is_refused_by_row_security, means_busy};
+use database::{CallError, DatabaseError, is_conversion_error, is_rejected_by_row_security, means_busy};
 use tokio_postgres::error::SqlState;
 use trace::causes;
 
@@ -26,16 +26,15 @@ pub enum StoreError {
     Slow(String),
     /// The call probably has an order that breaks a rule. Calls with fewer orders show which.
     #[error("the order store refused: {0}")]
-    // RENAME: Rejected
-    Refused(String),
+    Rejected(String),
 }
 
 impl StoreError {
-    /// Converts `Refused` to `Misconfigured`. It is for test calls without orders: if such a call is rejected, a call
+    /// Converts `Rejected` to `Misconfigured`. It is for test calls without orders: if such a call is rejected, a call
     /// for any order would be.
     pub(crate) fn into_misconfigured(self) -> Self {
         match self {
-            Self::Refused(text) => Self::Misconfigured(text),
+            Self::Rejected(text) => Self::Misconfigured(text),
             other => other,
         }
     }
@@ -66,7 +65,7 @@ impl From<Failure> for StoreError {
             Failure::Busy(text) => Self::Busy(text),
             Failure::Locked(text) => Self::Slow(format!("another transaction holds a row locked: {text}")),
             Failure::Slow(text) => Self::Slow(text),
-            Failure::Rejected(text) => Self::Refused(text),
+            Failure::Rejected(text) => Self::Rejected(text),
             Failure::Watching(text) => Self::Misconfigured(text),
         }
     }
@@ -118,7 +117,7 @@ fn classify(error: &tokio_postgres::Error) -> Failure {
     match db.code() {
         // Row security affects all orders, so none is the cause. The check of the next new connection reports the
         // tables that have it (`database/src/row_security.rs`).
-        _ if is_refused_by_row_security(error) => Failure::Unavailable(text),
+        _ if is_rejected_by_row_security(error) => Failure::Unavailable(text),
         code if *code == SqlState::INSUFFICIENT_PRIVILEGE => Failure::Rejected(format!(
             "{text}; docs/database-roles.sql lists the rights that each role needs"
         )),

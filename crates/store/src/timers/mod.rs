@@ -143,7 +143,7 @@ fn timer_item(row: &Row) -> Result<ItemReply<TimerFacts>, tokio_postgres::Error>
     };
     let state = match state.parse::<TimerState>() {
         Ok(state) => state,
-        Err(error) => return Ok(ItemReply::Refused(error.to_string())),
+        Err(error) => return Ok(ItemReply::Rejected(error.to_string())),
     };
 
     Ok(ItemReply::Done(TimerFacts {

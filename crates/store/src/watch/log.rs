@@ -8,7 +8,7 @@ use order::{Deadline, OrderId, OrderStatus};
 use time::OffsetDateTime;
 
 use crate::sql::{array_of, order_ids};
-use crate::{Obstacle, ObstacleKind, Payment, StoreError, TradeFinding, TradeNote};
+use crate::{Blocker, BlockerKind, Payment, StoreError, TradeFinding, TradeNote};
 
 /// Tables of the watch. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
 /// the shop, because that clock decides about deadlines.
@@ -204,8 +204,7 @@ impl WatchLog {
 
     /// Records why orders cannot be settled. The next decision about an order removes its blocker. A problem of the
     /// gateway does not replace one of the order, because the order would still be parked when the gateway is back.
-    // RENAME: record_blockers
-    pub async fn record_obstacles(&self, blockers: &[Obstacle]) -> Result<(), StoreError> {
+    pub async fn record_blockers(&self, blockers: &[Blocker]) -> Result<(), StoreError> {
         if blockers.is_empty() {
             return Ok(());
         }
@@ -220,8 +219,8 @@ impl WatchLog {
 
         let ids = array_of(blockers, |blocker| blocker.id.as_str());
         let kinds = array_of(blockers, |blocker| match blocker.kind {
-            ObstacleKind::Order => "order",
-            ObstacleKind::Gateway => "gateway",
+            BlockerKind::Order => "order",
+            BlockerKind::Gateway => "gateway",
         });
         // The detail may come from a gateway, and PostgreSQL rejects NUL characters.
         let problems = array_of(blockers, |blocker| blocker.detail.replace('\0', ""));

@@ -67,7 +67,7 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         Ok(pending) => report.pending = Some(pending),
         Err(error) => {
             let advice = "check that this command has the settings of the processes, and reaches the shop";
-            report.obstacles.push(Finding::new(
+            report.blockers.push(Finding::new(
                 "pending orders",
                 format!("cannot be listed: {error}"),
                 advice,
@@ -78,14 +78,14 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > Some(0));
     let (stock, stock_blockers) = stock_sample::take(reader, tables, has_pending).await;
     report.stock = Some(stock);
-    report.obstacles.extend(blockers::find(&report));
-    report.obstacles.extend(stock_blockers);
+    report.blockers.extend(blockers::find(&report));
+    report.blockers.extend(stock_blockers);
 
     report.merge(coverage::of_orders(&report, tables.is_some()));
     if let Err(error) = coverage::add_payments(&mut report, reader.client(), tables).await {
         let advice = "run this command as a user with the role overdue_operator, where it reaches the shop";
         report
-            .obstacles
+            .blockers
             .push(Finding::new("paid orders", format!("cannot be read: {error}"), advice));
     }
 

@@ -31,8 +31,7 @@ pub struct Report {
     pub not_verified: Vec<Finding>,
     /// Problems that block the switch. Empty if the watch has ended.
     #[serde(rename = "obstacles")]
-    // RENAME: blockers
-    pub obstacles: Vec<Finding>,
+    pub blockers: Vec<Finding>,
     /// Advice of the shop file on how to turn off the shop's own timeout.
     pub own_timeout: Option<String>,
 }
@@ -49,7 +48,7 @@ impl Report {
             paid_orders: PaymentTally::default(),
             verified: Vec::new(),
             not_verified: Vec::new(),
-            obstacles: Vec::new(),
+            blockers: Vec::new(),
             own_timeout: None,
         }
     }
@@ -59,8 +58,8 @@ impl Report {
         self.verified.extend(evidence.verified);
         self.not_verified.extend(evidence.not_verified);
 
-        let is_new = |finding: &Finding| !self.obstacles.iter().any(|known| known.problem == finding.problem);
+        let is_new = |finding: &Finding| !self.blockers.iter().any(|known| known.problem == finding.problem);
         let new: Vec<_> = evidence.failed.into_iter().filter(is_new).collect();
-        self.obstacles.extend(new);
+        self.blockers.extend(new);
     }
 }

@@ -137,12 +137,12 @@ async fn sample_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(
 
     let sample = if !changes.is_empty() {
         StockSample::Changes(changes)
-    } else if report.has_faults() {
+    } else if report.has_errors() {
         StockSample::Failed
     } else {
         StockSample::NoOrders
     };
-    Ok((sample, report.faults().cloned().collect()))
+    Ok((sample, report.errors().cloned().collect()))
 }
 
 fn changes_of_row(order: &str, row: &RowChange) -> Vec<SampledChange> {

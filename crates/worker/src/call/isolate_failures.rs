@@ -147,7 +147,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                     return Ok(Some(outage));
                 }
                 match self.resolve_suspects(std::mem::take(&mut suspects), id_of, replies) {
-                    Some(error @ StoreError::Refused(_)) => {
+                    Some(error @ StoreError::Rejected(_)) => {
                         self.defer_all(parts.drain(..).flatten().map(id_of), replies, &error);
                     }
                     Some(outage) => return Ok(Some(outage)),
@@ -172,7 +172,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         let mut outage = None;
         for Suspect { item, start, error } in suspects {
             let reply = self.reply_to_failure(id_of(item), start, &error);
-            if matches!(reply, ItemReply::Later(_)) && !matches!(outage, Some(StoreError::Refused(_))) {
+            if matches!(reply, ItemReply::Later(_)) && !matches!(outage, Some(StoreError::Rejected(_))) {
                 outage = Some(error);
             }
             replies.items.insert(id_of(item).clone(), reply);
@@ -226,12 +226,12 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
     /// Returns the reply for an order that has failed in a single-item call.
     fn reply_to_failure<R>(&self, id: &I, start: CallStart, error: &StoreError) -> ItemReply<R> {
         let kind = match error {
-            StoreError::Refused(_) => FailureKind::Rejected,
+            StoreError::Rejected(_) => FailureKind::Rejected,
             _ => FailureKind::SlowOrBusy,
         };
 
         match (self.history.find_cause(id, start, kind), error) {
-            (Cause::Order, StoreError::Refused(detail)) => ItemReply::Refused(detail.clone()),
+            (Cause::Order, StoreError::Rejected(detail)) => ItemReply::Rejected(detail.clone()),
             (Cause::Order, _) => ItemReply::Locked(error.to_string()),
             (Cause::Store(delay), _) => {
                 if delay == OUTAGE_DELAY

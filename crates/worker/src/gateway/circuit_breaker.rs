@@ -2,7 +2,7 @@ use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use payment::GatewayFault;
+use payment::GatewayError;
 use prometheus_client::metrics::gauge::Gauge;
 use store::{CircuitState, CircuitTarget};
 use support::retry::{Delays, Policy};
@@ -142,10 +142,10 @@ impl CircuitBreaker {
 
     /// Records the result of a call; `None` means success. Returns false if the failure affects every trade, so that
     /// the order must not spend an attempt, and otherwise true.
-    pub(crate) fn record(&self, permit: &CallPermit<'_>, reference: &str, error: Option<&GatewayFault>) -> bool {
+    pub(crate) fn record(&self, permit: &CallPermit<'_>, reference: &str, error: Option<&GatewayError>) -> bool {
         // `Rejected` is about a single trade or refund, and never opens the circuit breaker. Operators see it as a
         // failure of the gateway only if queries about two different trades were rejected.
-        let is_rejected = matches!(error, Some(GatewayFault::Rejected { .. }));
+        let is_rejected = matches!(error, Some(GatewayError::Rejected { .. }));
         if !is_rejected || (self.call == QUERY && self.last_calls.lock().has_rejected_another(reference)) {
             self.last_calls.lock().add(error);
         }
@@ -162,7 +162,7 @@ impl CircuitBreaker {
             (State::Closed(closed), Some(error)) if is_outage_symptom(error) => {
                 closed.count_failure(reference, error);
 
-                let is_unauthenticated = matches!(error, GatewayFault::Unauthenticated(_));
+                let is_unauthenticated = matches!(error, GatewayError::Unauthenticated(_));
                 if is_unauthenticated || closed.should_open() {
                     tracing::error!(
                         gateway,
@@ -254,7 +254,7 @@ impl LastCalls {
         self.first_rejected.get_or_insert_with(|| reference.to_owned()) != reference
     }
 
-    fn add(&mut self, error: Option<&GatewayFault>) {
+    fn add(&mut self, error: Option<&GatewayError>) {
         let now = OffsetDateTime::now_utc();
         match error {
             Some(error) => {
@@ -279,7 +279,7 @@ impl Drop for CircuitBreaker {
 }
 
 impl Closed {
-    fn count_failure(&mut self, reference: &str, error: &GatewayFault) {
+    fn count_failure(&mut self, reference: &str, error: &GatewayError) {
         self.failures += 1;
 
         if self.failed_trades.len() < 2 {
@@ -297,7 +297,7 @@ impl Closed {
 }
 
 impl Open {
-    fn new(error: &GatewayFault, suspects: Suspects) -> Self {
+    fn new(error: &GatewayError, suspects: Suspects) -> Self {
         let mut delays = PROBES.delays();
         let next_probe = Instant::now() + delays.next_delay();
 
@@ -312,7 +312,7 @@ impl Open {
     }
 
     /// Records a failed probe, and returns the delay until the next one.
-    fn schedule_next_probe(&mut self, reference: &str, error: &GatewayFault) -> Duration {
+    fn schedule_next_probe(&mut self, reference: &str, error: &GatewayError) -> Duration {
         let delay = self.delays.next_delay();
         self.next_probe = Instant::now() + delay;
 
@@ -329,18 +329,18 @@ impl Open {
     }
 }
 
-fn is_settings_error(error: &GatewayFault) -> bool {
-    matches!(error, GatewayFault::Unauthenticated(_) | GatewayFault::Misconfigured(_))
+fn is_settings_error(error: &GatewayError) -> bool {
+    matches!(error, GatewayError::Unauthenticated(_) | GatewayError::Misconfigured(_))
 }
 
 /// Returns true if an error counts towards opening the circuit breaker.
-fn is_outage_symptom(error: &GatewayFault) -> bool {
-    is_settings_error(error) || matches!(error, GatewayFault::Transient(_) | GatewayFault::Protocol(_))
+fn is_outage_symptom(error: &GatewayError) -> bool {
+    is_settings_error(error) || matches!(error, GatewayError::Transient(_) | GatewayError::Protocol(_))
 }
 
 /// Returns true if an error keeps the circuit breaker open.
-fn fails_probe(error: &GatewayFault) -> bool {
-    is_outage_symptom(error) || matches!(error, GatewayFault::RateLimited(_))
+fn fails_probe(error: &GatewayError) -> bool {
+    is_outage_symptom(error) || matches!(error, GatewayError::RateLimited(_))
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use order::{
     CloseOutcome, GatewayAnswer, OrderId, ParkReason, PaymentFacts, Prepay, RetryReason, Step, Trade, TradeState,
     Verdict, next_step,
 };
-use payment::{GatewayFault, LastRequest, Phase, PhaseAction, TradeReport};
+use payment::{GatewayError, LastRequest, Phase, PhaseAction, TradeReport};
 use store::{OrderStep, ServerTime};
 use support::retry::Policy;
 
@@ -104,12 +104,12 @@ impl Run<'_> {
                 Err(CallError::Failed(error)) => error,
             };
 
-            let is_transient = matches!(error, GatewayFault::Transient(_) | GatewayFault::RateLimited(_));
+            let is_transient = matches!(error, GatewayError::Transient(_) | GatewayError::RateLimited(_));
             // A slow gateway gets no further try now, because other orders wait behind this one.
             let is_slow = started_at.elapsed() >= settings.call_timeout;
             if !is_transient || is_slow || tries >= settings.tries {
                 return match error {
-                    GatewayFault::RateLimited(_) => Verdict::Held(error.to_string()),
+                    GatewayError::RateLimited(_) => Verdict::Held(error.to_string()),
                     _ => Verdict::Unclear(error.to_string()),
                 };
             }
@@ -197,7 +197,7 @@ impl Run<'_> {
     async fn request(
         &self,
         verb: &str,
-        call: impl Future<Output = Result<CloseOutcome, GatewayFault>>,
+        call: impl Future<Output = Result<CloseOutcome, GatewayError>>,
     ) -> Result<CloseOutcome, CallError> {
         let trade_no = &self.payment.trade_no;
         let outcome = self

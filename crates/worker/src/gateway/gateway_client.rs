@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use order::{CloseRules, OrderId};
 use parking_lot::Mutex;
-use payment::{GatewayFault, PaymentGateway};
+use payment::{GatewayError, PaymentGateway};
 use store::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
 use support::retry::{Delays, Policy};
@@ -48,7 +48,7 @@ pub(crate) enum CallKind {
 /// Reason why a call has no result.
 pub(crate) enum CallError {
     /// Only this call failed. It counts as an attempt of its order, except `RateLimited` in the close protocol.
-    Failed(GatewayFault),
+    Failed(GatewayError),
     /// The gateway is unavailable for every order, for this reason.
     Unavailable(String),
 }
@@ -125,7 +125,7 @@ impl GatewayClient {
         &self,
         kind: CallKind,
         reference: &str,
-        call: impl Future<Output = Result<T, GatewayFault>>,
+        call: impl Future<Output = Result<T, GatewayError>>,
     ) -> Result<T, CallError> {
         // `acquire` cannot fail, because the semaphore is never closed.
         let _slot = self.in_flight.acquire().await;
@@ -144,8 +144,8 @@ impl GatewayClient {
         let is_isolated = match &result {
             // Gateways also return `Misconfigured` for a refund that is impossible, for example because the money was
             // refunded by hand. That error therefore must not open the circuit breaker.
-            Err(GatewayFault::Misconfigured(_)) if is_refund_call => true,
-            Err(GatewayFault::MissingCredential(_)) => true,
+            Err(GatewayError::Misconfigured(_)) if is_refund_call => true,
+            Err(GatewayError::MissingCredential(_)) => true,
             result => circuit_breaker.record(&permit, reference, result.as_ref().err()),
         };
 
@@ -160,15 +160,15 @@ impl GatewayClient {
 
     async fn call_within_timeout<T>(
         &self,
-        call: impl Future<Output = Result<T, GatewayFault>>,
-    ) -> Result<T, GatewayFault> {
+        call: impl Future<Output = Result<T, GatewayError>>,
+    ) -> Result<T, GatewayError> {
         self.metrics.gateway_calls.inc();
         let in_flight = self.metrics.start_gateway_call();
         let limit = self.settings.call_timeout;
         let result = tokio::time::timeout(limit, call).await;
         drop(in_flight);
 
-        let timeout = || GatewayFault::Transient(format!("no answer within {} ms", limit.as_millis()));
+        let timeout = || GatewayError::Transient(format!("no answer within {} ms", limit.as_millis()));
         let result = result.unwrap_or_else(|_| Err(timeout()));
         if let Err(error) = &result {
             self.metrics.gateway_faults.inc();
@@ -224,10 +224,10 @@ impl GatewayClient {
     }
 
     /// Pauses all calls if the gateway limits requests, each time for longer. A success resets the back-off.
-    fn update_pause(&self, error: Option<&GatewayFault>) {
+    fn update_pause(&self, error: Option<&GatewayError>) {
         let mut pause = self.pause.lock();
         match error {
-            Some(GatewayFault::RateLimited(_)) if pause.until <= Instant::now() => {
+            Some(GatewayError::RateLimited(_)) if pause.until <= Instant::now() => {
                 let delay = pause.delays.next_delay();
                 let pause_ms = delay.as_millis();
                 tracing::warn!(pause_ms, "the payment gateway limits requests; all calls to it pause");

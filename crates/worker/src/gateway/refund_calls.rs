@@ -1,10 +1,10 @@
 //! Calls to a gateway about refunds. A gateway identifies a refund by a number that Overdue chooses. The refund's own
 //! number (`refund_no`) is derived from order, gateway and transaction. Refunds from before schema 25 may have the
-//! earlier number (`earlier_refund_no`), which is derived from the order alone. Both numbers are queried, because a
+//! earlier number (`legacy_refund_no`), which is derived from the order alone. Both numbers are queried, because a
 //! database that was restored from a backup may lack a refund that the gateway has made under either.
 
 use order::{OrderId, Trade, TradeState};
-use payment::{GatewayFault, Refund, RefundRequest, RefundState, earlier_refund_no, refund_no};
+use payment::{GatewayError, Refund, RefundRequest, RefundState, legacy_refund_no, refund_no};
 use store::gateway_of;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
@@ -16,7 +16,7 @@ pub(crate) async fn request_refund(
     order: &OrderId,
 ) -> Result<Refund, CallError> {
     let earlier = RefundRequest {
-        refund_no: earlier_refund_no(order),
+        refund_no: legacy_refund_no(order),
         ..request.clone()
     };
     let is_from_before_schema_25 = request.refund_no == earlier.refund_no;
@@ -65,7 +65,7 @@ async fn request_earlier(
     order: &OrderId,
 ) -> Result<Refund, CallError> {
     match request_one(client, request).await {
-        Err(CallError::Failed(GatewayFault::Rejected { .. } | GatewayFault::Misconfigured(_))) => {
+        Err(CallError::Failed(GatewayError::Rejected { .. } | GatewayError::Misconfigured(_))) => {
             request_one(client, &with_own_number(client, request, order)).await
         }
         response => response,
@@ -104,7 +104,7 @@ pub(crate) async fn is_refunded_by_overdue(
     let earlier = RefundRequest {
         trade_no: trade_no.to_owned(),
         transaction_id: transaction_id.clone(),
-        refund_no: earlier_refund_no(order),
+        refund_no: legacy_refund_no(order),
         amount: amount.clone(),
         reason: String::new(),
     };

@@ -1,5 +1,5 @@
 use order::OrderId;
-use payment::GatewayFault;
+use payment::GatewayError;
 use store::{PaymentOutcome, StoreError};
 
 /// Result of a notification that was accepted. The gateway must get a success response, or it sends the notification
@@ -31,8 +31,7 @@ pub enum NotificationError {
     UnknownGateway(String),
     /// The notification is forged, stale or unreadable. Nothing was recorded.
     #[error(transparent)]
-    // RENAME: Rejected
-    Refused(GatewayFault),
+    Rejected(GatewayError),
     /// The paid order cannot be read or changed now. The gateway must send the notification again.
     #[error("the payment of order {0} cannot be recorded now: {1}")]
     Later(OrderId, String),
@@ -62,7 +61,7 @@ impl NotificationOutcome {
 
     pub(crate) fn describe(&self) -> String {
         match self {
-            Self::Credited(_, outcome) => format!("recorded: {}", outcome.words()),
+            Self::Credited(_, outcome) => format!("recorded: {}", outcome.description()),
             Self::Mismatch(_, why) => format!("not recorded: {why}"),
             Self::UnknownOrder => "no such order".to_owned(),
             Self::Queried => "queried".to_owned(),

@@ -65,8 +65,7 @@ impl Notifications {
     /// Verifies the signature of a notification, decrypts it, and records the payment or refund that it reports.
     /// Notifications may arrive repeatedly and in any order, because the order's status decides under a lock. After an
     /// error, the gateway must send the notification again, even if some of its trades were recorded.
-    // RENAME: handle
-    pub async fn take(
+    pub async fn handle(
         &self,
         gateway: &str,
         headers: &HeaderMap,
@@ -79,7 +78,7 @@ impl Notifications {
 
         let parsed = parse_notification(&clients, headers, body)
             .await
-            .map_err(NotificationError::Refused)?;
+            .map_err(NotificationError::Rejected)?;
         self.store_payments(&parsed[0]).await?;
 
         let (client, notification) = self.select_account(parsed).await?;
@@ -352,7 +351,7 @@ impl Notifications {
                     .reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER)
                     .await;
             }
-            Some(ItemReply::Refused(detail)) => return Err(NotificationError::Later(id, detail)),
+            Some(ItemReply::Rejected(detail)) => return Err(NotificationError::Later(id, detail)),
             _ => return Err(NotificationError::Later(id, "it is in use".to_owned())),
         };
 
@@ -453,7 +452,7 @@ impl Notifications {
                 self.reject(client, None, notified, Mismatch::UnknownOrder, NO_SUCH_ORDER)
                     .await
             }
-            Some(ItemReply::Refused(detail) | ItemReply::Locked(detail)) => Err(NotificationError::Later(id, detail)),
+            Some(ItemReply::Rejected(detail) | ItemReply::Locked(detail)) => Err(NotificationError::Later(id, detail)),
             _ => Err(NotificationError::Later(
                 id,
                 "another transaction has it locked".to_owned(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use http::HeaderMap;
-use payment::{GatewayFault, Notification};
+use payment::{GatewayError, Notification};
 
 use crate::gateway::gateway_client::GatewayClient;
 
@@ -17,7 +17,7 @@ pub(super) async fn parse_notification(
     clients: &[Arc<GatewayClient>],
     headers: &HeaderMap,
     body: &[u8],
-) -> Result<Vec<ParsedNotification>, GatewayFault> {
+) -> Result<Vec<ParsedNotification>, GatewayError> {
     let mut own = Vec::new();
     let mut foreign = Vec::new();
     let mut first_error = None;

@@ -35,7 +35,7 @@ impl PaymentFollower {
                 tracing::warn!(%error, more, "payments cannot be followed up");
             }
 
-            tokio::time::sleep(retry::varied(POLL_EVERY)).await;
+            tokio::time::sleep(retry::jittered(POLL_EVERY)).await;
         }
     }
 
@@ -111,13 +111,13 @@ impl PaymentFollower {
 
         let actor = Actor::on_timeout("worker");
         let reply = match self.store.inner.pay(&[payment], &actor, None).await {
-            Err(StoreError::Refused(problem)) => Some(ItemReply::Refused(problem)),
+            Err(StoreError::Rejected(problem)) => Some(ItemReply::Rejected(problem)),
             reply => reply?.items.remove(id),
         };
 
         match reply {
             Some(ItemReply::Done(_) | ItemReply::Unknown) => self.follow_ups.finish_acceptance(refund_no).await,
-            Some(ItemReply::Locked(problem) | ItemReply::Refused(problem)) => {
+            Some(ItemReply::Locked(problem) | ItemReply::Rejected(problem)) => {
                 tracing::error!(order = %id, problem, "an accepted payment cannot be recorded at the shop");
                 self.follow_ups.fail_acceptance(refund_no, &problem).await
             }

@@ -28,7 +28,7 @@ pub(super) async fn confirm_refunds(refunds: &Refunds, gateways: &Gateways) {
             }
         }
 
-        tokio::time::sleep(retry::varied(POLL_EVERY)).await;
+        tokio::time::sleep(retry::jittered(POLL_EVERY)).await;
     }
 }
 

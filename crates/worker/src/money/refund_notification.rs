@@ -83,7 +83,7 @@ fn progress_of(record: &RefundRecord, refund: &Refund) -> Option<RefundProgress>
 
     Some(match record.succeeded_at {
         Some(_) => RefundProgress::Reversed,
-        None => RefundProgress::NeedsPerson(problem.to_owned()),
+        None => RefundProgress::NeedsOperator(problem.to_owned()),
     })
 }
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::{OptionFuture, join, join_all};
-use payment::{GatewayFault, Refund, RefundRequest, RefundState};
+use payment::{GatewayError, Refund, RefundRequest, RefundState};
 use store::{DueRefund, OrderStep, RefundProgress, RefundStep, Refunds, StoreError};
 use support::retry;
 use support::retry::Policy;
@@ -86,7 +86,7 @@ impl Refunder {
                     shutdown.run_until_cancelled(steps).await;
                     continue;
                 }
-                Ok(_) => retry::varied(POLL_EVERY),
+                Ok(_) => retry::jittered(POLL_EVERY),
                 Err(error) => {
                     let delay = delays.next_delay();
                     tracing::warn!(%error, retry_in_ms = delay.as_millis(), "refunds cannot be looked up");
@@ -173,7 +173,7 @@ impl Refunder {
         let retry = |step, problem: String, failure: Failure| {
             let is_limited = failure == Failure::Rejected || due.step == RefundStep::Query;
             if is_too_old || (is_limited && attempts >= settings.attempts_max) {
-                return RefundProgress::NeedsPerson(format!("after {attempts} attempts: {problem}"));
+                return RefundProgress::NeedsOperator(format!("after {attempts} attempts: {problem}"));
             }
             RefundProgress::Again {
                 step,
@@ -199,34 +199,34 @@ impl Refunder {
                     Failure::Temporary,
                 ),
                 RefundState::Closed => {
-                    RefundProgress::NeedsPerson("the gateway has closed the refund without paying it".to_owned())
+                    RefundProgress::NeedsOperator("the gateway has closed the refund without paying it".to_owned())
                 }
-                RefundState::Abnormal => RefundProgress::NeedsPerson(
+                RefundState::Abnormal => RefundProgress::NeedsOperator(
                     "the gateway cannot complete it (the customer's account may be gone); complete it there".to_owned(),
                 ),
-                RefundState::Blocked(reason) => RefundProgress::NeedsPerson(reason),
+                RefundState::Blocked(reason) => RefundProgress::NeedsOperator(reason),
                 RefundState::Unrecognized(name) => retry(
                     due.step,
                     format!("the gateway reports the unknown state {name:?}"),
                     Failure::Rejected,
                 ),
             },
-            Err(CallError::Failed(GatewayFault::MissingCredential(advice))) => RefundProgress::NeedsPerson(advice),
+            Err(CallError::Failed(GatewayError::MissingCredential(advice))) => RefundProgress::NeedsOperator(advice),
             // Gateways return `Misconfigured` for wrong settings, but also for a refund that breaks one of their rules.
-            Err(CallError::Failed(GatewayFault::Misconfigured(detail))) => retry(
+            Err(CallError::Failed(GatewayError::Misconfigured(detail))) => retry(
                 due.step,
                 format!("the gateway refuses the refund: {detail}"),
                 Failure::Rejected,
             ),
             Err(CallError::Failed(error)) => {
                 let failure = match error {
-                    GatewayFault::Rejected { .. } if !error.lacks_money() => Failure::Rejected,
+                    GatewayError::Rejected { .. } if !error.is_insufficient_balance() => Failure::Rejected,
                     _ => Failure::Temporary,
                 };
                 retry(due.step, error.to_string(), failure)
             }
             Err(CallError::Unavailable(why)) if is_too_old => {
-                RefundProgress::NeedsPerson(format!("the gateway has been unavailable for too long: {why}"))
+                RefundProgress::NeedsOperator(format!("the gateway has been unavailable for too long: {why}"))
             }
             Err(CallError::Unavailable(why)) => RefundProgress::Again {
                 step: due.step,
@@ -242,7 +242,7 @@ impl Refunder {
         let refund = &due.refund_no;
         match progress {
             RefundProgress::Succeeded(_) => tracing::info!(%order, refund, "a refund has arrived"),
-            RefundProgress::NeedsPerson(_) | RefundProgress::Kept | RefundProgress::Reversed => {
+            RefundProgress::NeedsOperator(_) | RefundProgress::Kept | RefundProgress::Reversed => {
                 let problem = progress.operator_problem();
                 tracing::error!(%order, refund, problem, "a refund needs an operator");
             }
@@ -291,7 +291,7 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
 
     match progress {
         RefundProgress::Succeeded(_) => format!("{step}: arrived"),
-        RefundProgress::NeedsPerson(_) | RefundProgress::Kept | RefundProgress::Reversed => {
+        RefundProgress::NeedsOperator(_) | RefundProgress::Kept | RefundProgress::Reversed => {
             format!(
                 "{step}: needs an operator: {}",
                 progress.operator_problem().unwrap_or_default()

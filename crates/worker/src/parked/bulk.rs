@@ -32,8 +32,7 @@ pub struct RequeueResult {
     /// A kind that this version does not support. Messages of such kinds stay parked.
     pub unknown: Option<UnknownKind>,
     /// `Ok` if all other messages were requeued.
-    // RENAME: status
-    pub ended: Result<(), BulkError>,
+    pub status: Result<(), BulkError>,
 }
 
 /// The reason why an action has not handled all messages.
@@ -95,7 +94,7 @@ pub async fn requeue(
     let mut result = RequeueResult {
         count: 0,
         unknown: None,
-        ended: Ok(()),
+        status: Ok(()),
     };
 
     let mut after = 0;
@@ -112,7 +111,7 @@ pub async fn requeue(
             .requeue(&selection.filter, (after, selection.until), CHUNK, by, publish_chunk)
             .await;
 
-        result.ended = match (chunk, failure) {
+        result.status = match (chunk, failure) {
             (Err(error), _) => Err(error.into()),
             (_, Some(error)) => Err(error.into()),
             (Ok(None), None) => return result,
@@ -122,7 +121,7 @@ pub async fn requeue(
             }
         };
 
-        if result.ended.is_err() {
+        if result.status.is_err() {
             return result;
         }
     }

@@ -162,13 +162,13 @@ impl ParkedRecorder {
     async fn store(&mut self, messages: &[ParkedMessage]) -> Result<(), StoreError> {
         let records: Vec<ParkRecord> = messages.iter().map(park_record).collect();
         match self.table.add(&records).await {
-            Err(StoreError::Refused(_) | StoreError::Slow(_)) => {}
+            Err(StoreError::Rejected(_) | StoreError::Slow(_)) => {}
             result => return result,
         }
 
         for (message, record) in messages.iter().zip(records) {
             match self.table.add(std::slice::from_ref(&record)).await {
-                Err(error @ StoreError::Refused(_)) => {
+                Err(error @ StoreError::Rejected(_)) => {
                     // The message is the cause only if the table accepts other rows.
                     self.table.ready().await?;
                     tracing::error!(
@@ -188,7 +188,7 @@ impl ParkedRecorder {
     async fn delete_old(&mut self) {
         if self.deleted_at.is_none_or(|at| at.elapsed() > DELETE_INTERVAL) {
             self.deleted_at = Some(Instant::now());
-            if let Err(error) = self.table.tidy().await {
+            if let Err(error) = self.table.delete_expired().await {
                 tracing::warn!(%error, "cannot delete parked messages that were requeued or dropped long ago");
             }
         }

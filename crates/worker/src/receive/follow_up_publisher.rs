@@ -200,7 +200,7 @@ impl Jitter {
         match follow_up {
             FollowUp::Recheck { when, .. } | FollowUp::ReloadLater { when, .. } => {
                 let RetryTime { not_before, back_off } = *when;
-                let varied = self.varied.entry(back_off).or_insert_with(|| retry::varied(back_off));
+                let varied = self.varied.entry(back_off).or_insert_with(|| retry::jittered(back_off));
                 not_before.max(self.from + *varied)
             }
             _ => self.from,

@@ -33,8 +33,7 @@ pub struct PipelineSettings {
     /// Time for which a batch is retried while a server is unavailable. After it the batch returns to the queue, and
     /// consuming stops until the order store responds. It must be shorter than RabbitMQ's acknowledgement timeout of
     /// 30 minutes (<https://www.rabbitmq.com/docs/consumers#acknowledgement-timeout>).
-    // RENAME: batch_time_max
-    pub hold_max: Duration,
+    pub batch_time_max: Duration,
 }
 
 impl Default for PipelineSettings {
@@ -49,7 +48,7 @@ impl Default for PipelineSettings {
             window: COALESCE_WINDOW,
             renew_idle_after: Duration::from_secs(30),
             unknown: UnknownOrders::default(),
-            hold_max: Duration::from_mins(15),
+            batch_time_max: Duration::from_mins(15),
         }
     }
 }

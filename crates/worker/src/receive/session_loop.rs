@@ -205,7 +205,13 @@ impl<'a> SessionLoop<'a> {
     ///
     /// A batch that outlasts this timeout would be redelivered until the broker parks its messages. Batches are limited
     /// to a third of it, because a message may also have waited for the previous batch.
-    fn broken(&mut self, SessionEnd { why, consumer_timeout }: SessionEnd) -> SessionResult {
+    fn broken(
+        &mut self,
+        SessionEnd {
+            reason: why,
+            consumer_timeout,
+        }: SessionEnd,
+    ) -> SessionResult {
         let batch_time_max = consumer_timeout.map(|timeout| timeout / 3);
         if let Some(batch_time_max) =
             batch_time_max.filter(|batch_time_max| *batch_time_max < self.processor.limits.batch_time_max)

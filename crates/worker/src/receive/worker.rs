@@ -178,7 +178,7 @@ impl Worker {
             window: settings.window,
             margin: self.lanes.margin(),
             renew_idle_after: settings.renew_idle_after,
-            batch_time_max: settings.hold_max,
+            batch_time_max: settings.batch_time_max,
         };
 
         match kind {

@@ -105,7 +105,7 @@ impl PlanRules {
             match order.reply {
                 ItemReply::Done(loaded) => self.plan_order(order, Some(loaded), responses, now, &mut plan),
                 ItemReply::Unknown => self.plan_order(order, None, responses, now, &mut plan),
-                ItemReply::Refused(detail) => {
+                ItemReply::Rejected(detail) => {
                     plan.set_outcome(order.id, parked(ParkReason::UnreadableOrder, detail.clone()))
                 }
                 ItemReply::Locked(why) => {

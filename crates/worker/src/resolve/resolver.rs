@@ -128,7 +128,7 @@ impl Resolver {
         }
 
         let blockers = progress.batch.result.blockers();
-        let record = || self.store.inner.record_obstacles(&blockers);
+        let record = || self.store.inner.record_blockers(&blockers);
         record_or_log(
             retry_until,
             "the reasons why orders stay open cannot be recorded",
@@ -357,7 +357,7 @@ impl Resolver {
                 let detail = format!("{}; and that cannot be recorded: {error}", entry.problem);
                 let reply = match error {
                     StoreError::Busy(_) | StoreError::Slow(_) => ItemReply::Locked(detail),
-                    _ => ItemReply::Refused(detail),
+                    _ => ItemReply::Rejected(detail),
                 };
                 unrecorded.push((id.clone(), reply));
             }

@@ -28,8 +28,7 @@ impl SharedStore {
 
     /// Returns a copy that shares the history, but makes its calls through `store`, which has its own connections.
     #[must_use]
-    // RENAME: with_store
-    pub fn through(&self, store: Arc<dyn OrderStore>) -> Self {
+    pub fn with_store(&self, store: Arc<dyn OrderStore>) -> Self {
         Self {
             inner: store,
             ..self.clone()

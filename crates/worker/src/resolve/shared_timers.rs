@@ -62,8 +62,7 @@ impl SharedTimers {
 
     /// Returns a copy that shares the history, but makes its calls through `timers`, which has its own connections.
     #[must_use]
-    // RENAME: with_timers
-    pub fn through(&self, timers: Timers) -> Self {
+    pub fn with_timers(&self, timers: Timers) -> Self {
         Self {
             table: timers,
             ..self.clone()

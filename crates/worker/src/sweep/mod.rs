@@ -120,7 +120,7 @@ impl Sweep {
 
     async fn pause(&self) {
         self.shutdown
-            .run_until_cancelled(tokio::time::sleep(retry::varied(self.settings.every)))
+            .run_until_cancelled(tokio::time::sleep(retry::jittered(self.settings.every)))
             .await;
     }
 }

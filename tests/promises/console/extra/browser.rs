@@ -11,10 +11,10 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::size::{insert_large_data_set, is_full_run};
-use crate::console::stage::{OPERATOR, Stage, User, VIEWER, park_messages};
+use crate::console::stage::{OPERATOR, TestConsole, User, VIEWER, park_messages};
 
 /// Runs these scenarios of `browser.mjs`, which reads its parameters from environment variables.
-async fn browse(console: &Stage, user: User, scenarios: &[&str], variables: &[(&str, String)]) {
+async fn browse(console: &TestConsole, user: User, scenarios: &[&str], variables: &[(&str, String)]) {
     let script = repository("tests/promises/console/extra/browser.mjs");
     let mut command = Command::new("node");
     command
@@ -64,7 +64,7 @@ const REFUND_FOR_OPERATOR: &str = "
             now() - interval '5 hours')";
 
 /// Starts a console that has data on every page.
-async fn start_with_sample_data(world: &World) -> (Stage, Simulator) {
+async fn start_with_sample_data(world: &World) -> (TestConsole, Simulator) {
     let simulator = simulator().await;
     let environment = tests::wechat_environment(&simulator);
     let environment: Vec<(&str, &str)> = environment
@@ -75,7 +75,7 @@ async fn start_with_sample_data(world: &World) -> (Stage, Simulator) {
     world.add_stock("tea", 500).await;
     world.execute(PAST_MINUTES).await;
     park_messages(world, 12, "x").await;
-    let console = Stage::with(world, &["run"], &environment).await;
+    let console = TestConsole::start_with(world, &["run"], &environment).await;
 
     // Nine of ten orders close immediately. Half of the others are paid.
     for number in 0..60 {
@@ -89,7 +89,7 @@ async fn start_with_sample_data(world: &World) -> (Stage, Simulator) {
     // An order that is paid after an operator has closed it.
     let order = world.order_at_gateway(&simulator, &[]).await;
     let form = [("order", order.id.as_str()), ("why", "asked by phone")];
-    console.done("order-close", &form).await;
+    console.perform("order-close", &form).await;
     world.wait_for_status(&order.id, "closed").await;
     simulator.ledger().pay_closed(order.id.as_str());
     let (headers, body) = simulator.notification(order.id.as_str());
@@ -112,10 +112,10 @@ async fn start_with_sample_data(world: &World) -> (Stage, Simulator) {
 
     world.execute(REFUND_FOR_OPERATOR).await;
 
-    console.done("doctor-run", &[]).await;
-    console.done("audit-run", &[]).await;
+    console.perform("doctor-run", &[]).await;
+    console.perform("audit-run", &[]).await;
     console
-        .done("endpoint-stop", &[("name", "warehouse"), ("note", "it is being moved")])
+        .perform("endpoint-stop", &[("name", "warehouse"), ("note", "it is being moved")])
         .await;
 
     (console, simulator)
@@ -163,7 +163,7 @@ async fn pages_render_readably_without_policy_violations() {
     )
     .await;
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -171,7 +171,7 @@ async fn pages_render_readably_without_policy_violations() {
 async fn console_works_without_javascript_and_for_viewers() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let console = Stage::start(&world).await;
+    let console = TestConsole::start(&world).await;
     park_messages(&world, 3, "x").await;
     let order = world.create_order("tea", Duration::from_secs(3600)).await;
     let variables = [("CONSOLE_ORDER", order.id.to_string())];
@@ -179,7 +179,7 @@ async fn console_works_without_javascript_and_for_viewers() {
     browse(&console, VIEWER, &["looker"], &variables).await;
     browse(&console, OPERATOR, &["plain"], &variables).await;
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -198,7 +198,7 @@ async fn buttons_work_over_plain_http_under_a_host_name() {
 async fn assert_buttons_work(user: User, host: &str, environment: &[(&str, &str)]) {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let console = Stage::with(&world, &["run"], environment).await;
+    let console = TestConsole::start_with(&world, &["run"], environment).await;
     park_messages(&world, 3, "x").await;
     let order = world.create_order("tea", Duration::from_secs(3600)).await;
 
@@ -208,7 +208,7 @@ async fn assert_buttons_work(user: User, host: &str, environment: &[(&str, &str)
     ];
     browse(&console, user, &["plain"], &variables).await;
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -221,7 +221,7 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
 
     let world = World::new().await;
     insert_large_data_set(&world).await;
-    let console = Stage::start_console_only(&world).await;
+    let console = TestConsole::start_console_only(&world).await;
     let commits = format!(
         "select xact_commit from pg_stat_database where datname = '{}'",
         world.vhost
@@ -235,7 +235,7 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
     // The tabs refresh 300 times in ten seconds. Without sharing, each refresh would cost about ten statements.
     assert!(cost < 1_500, "{cost} transactions");
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }
 
@@ -263,6 +263,6 @@ async fn screenshots_for_the_manual_are_generated() {
     ];
     browse(&console, OPERATOR, &["pictures"], &variables).await;
 
-    console.end().await;
+    console.stop().await;
     world.close().await;
 }

@@ -7,7 +7,7 @@ use store::{OperatorActions, OrderStore, ParkedTable, PostgresStore, Processes, 
 use tests::{World, read_by, reads};
 
 use crate::console::order_list::assert_pages_read_little;
-use crate::console::stage::Stage;
+use crate::console::stage::TestConsole;
 
 /// Returns true under `make test-console`, which uses the full data sizes and runs the heavy tests.
 pub(super) fn is_full_run() -> bool {
@@ -112,7 +112,7 @@ async fn scanned_rows_by_table(client: &Client) -> Vec<(&'static str, i64)> {
 
 /// Loads each page ten times, and prints its latency.
 async fn load_all_pages(world: &World) {
-    let console = Stage::start_console_only(world).await;
+    let console = TestConsole::start_console_only(world).await;
     let overview = console.page("/console").await;
     assert!(overview.contains("10,000 or more"), "a capped count is marked");
 
@@ -144,7 +144,7 @@ async fn load_all_pages(world: &World) {
         println!("{path:<70} {median_ms:>8.1} ms median {max_ms:>8.1} ms worst");
     }
 
-    console.end().await;
+    console.stop().await;
 }
 
 async fn assert_counts_stop_at_their_limits(client: &Client) {

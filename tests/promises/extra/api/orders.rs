@@ -7,7 +7,7 @@ use serde_json::json;
 use tests::{Stock, World};
 use time::{Duration, OffsetDateTime};
 
-use crate::api::{Server, order, order_of, problem};
+use crate::api::{Server, assert_problem, order_body, order_body_with_sku};
 
 const TIMEOUT_S: u64 = 1800;
 
@@ -17,7 +17,7 @@ async fn start_with_order() -> (World, Server) {
     world.add_stock("tea", 5).await;
     let server = Server::start(&world, &[]).await;
 
-    let (status, created) = server.post("/orders", order("A-1", 2, TIMEOUT_S)).await;
+    let (status, created) = server.post("/orders", order_body("A-1", 2, TIMEOUT_S)).await;
     assert_eq!(status, 201);
     assert_eq!(created["status"], "pending");
     assert_eq!(created["overdue"], false);
@@ -37,8 +37,8 @@ async fn an_order_is_extended_and_paid_and_its_timeline_shows_both() {
     let (world, server) = start_with_order().await;
 
     let extend_to = |deadline| server.post("/orders/A-1/extend", json!({ "payment_deadline": deadline }));
-    problem(&extend_to("2100-01-01T00:00:00Z").await, 422, "invalid-order");
-    problem(&extend_to("2020-01-01T00:00:00Z").await, 409, "not-later");
+    assert_problem(&extend_to("2100-01-01T00:00:00Z").await, 422, "invalid-order");
+    assert_problem(&extend_to("2020-01-01T00:00:00Z").await, 409, "not-later");
 
     let now = OffsetDateTime::now_utc().replace_nanosecond(0).unwrap();
     let tomorrow = Deadline::at(now + Duration::DAY).to_string();
@@ -55,7 +55,7 @@ async fn an_order_is_extended_and_paid_and_its_timeline_shows_both() {
     assert_eq!(paid["transaction_id"], "T-1");
 
     for path in ["/orders/A-1/pay", "/orders/A-1/cancel"] {
-        problem(&server.post(path, json!({})).await, 409, "order-not-pending");
+        assert_problem(&server.post(path, json!({})).await, 409, "order-not-pending");
     }
     assert_eq!(world.stock_levels("tea").await, Stock::available(3));
 
@@ -90,26 +90,26 @@ async fn invalid_requests_are_rejected_with_a_problem_type() {
     });
 
     for (body, status, problem_type) in [
-        (order("A-1", 2, TIMEOUT_S), 409, "order-exists"),
-        (order("A-2", 4, TIMEOUT_S), 409, "not-enough-stock"),
-        (order("A\t2", 1, TIMEOUT_S), 422, "illegal-order-id"),
-        (order("A-2", 0, TIMEOUT_S), 422, "invalid-order"),
-        (order("A-2", 1, 0), 422, "invalid-order"),
+        (order_body("A-1", 2, TIMEOUT_S), 409, "order-exists"),
+        (order_body("A-2", 4, TIMEOUT_S), 409, "not-enough-stock"),
+        (order_body("A\t2", 1, TIMEOUT_S), 422, "illegal-order-id"),
+        (order_body("A-2", 0, TIMEOUT_S), 422, "invalid-order"),
+        (order_body("A-2", 1, 0), 422, "invalid-order"),
         (json!({ "id": "A-2" }), 400, "malformed-body"),
         (with_unknown_gateway, 422, "unknown-gateway"),
         (json!({ "id": "x".repeat(70_000) }), 413, "body-too-large"),
     ] {
-        problem(&server.post("/orders", body).await, status, problem_type);
+        assert_problem(&server.post("/orders", body).await, status, problem_type);
     }
 
-    problem(&server.get("/orders/A-2").await, 404, "unknown-order");
-    problem(&server.get("/nothing").await, 404, "no-such-resource");
+    assert_problem(&server.get("/orders/A-2").await, 404, "unknown-order");
+    assert_problem(&server.get("/nothing").await, 404, "no-such-resource");
 
     let response = server.send(Method::DELETE, "/orders/A-1", &[], None).await;
-    problem(&response, 405, "method-not-allowed");
+    assert_problem(&response, 405, "method-not-allowed");
 
     let long_id = json!({ "transaction_id": "9".repeat(9000) });
-    problem(&server.post("/orders/A-1/pay", long_id).await, 422, "invalid-request");
+    assert_problem(&server.post("/orders/A-1/pay", long_id).await, 422, "invalid-request");
 
     assert_eq!(world.stock_levels("tea").await, Stock::available(3).reserved(2));
     stop_and_audit(world, server).await;
@@ -121,14 +121,14 @@ async fn requests_for_a_locked_order_fail_without_blocking_others() {
     const REQUESTS: usize = 20;
 
     let (world, server) = start_with_order().await;
-    assert_eq!(server.post("/orders", order("A-2", 1, TIMEOUT_S)).await.0, 201);
+    assert_eq!(server.post("/orders", order_body("A-2", 1, TIMEOUT_S)).await.0, 201);
 
     // Each new order has a separate SKU, so that they do not wait for each other's stock rows.
     let mut new_orders = Vec::new();
     for number in 0..REQUESTS {
         let sku = format!("cup-{number}");
         world.add_stock(&sku, 1).await;
-        new_orders.push(order_of(&format!("B-{number}"), &sku, 1, TIMEOUT_S));
+        new_orders.push(order_body_with_sku(&format!("B-{number}"), &sku, 1, TIMEOUT_S));
     }
 
     let lock = world.lock_order(&"A-1".parse().unwrap()).await;
@@ -139,7 +139,7 @@ async fn requests_for_a_locked_order_fail_without_blocking_others() {
     );
 
     for response in &locked {
-        problem(response, 503, "order-locked");
+        assert_problem(response, 503, "order-locked");
     }
     assert!(created.iter().all(|(status, _)| *status == 201), "{created:?}");
     assert_eq!(payment_status, 200);
@@ -159,7 +159,7 @@ async fn an_error_from_a_shops_trigger_is_not_reported_as_an_outage() {
         create trigger shop_rule before update of status on orders for each row execute function shop_rule()";
     world.execute(create_trigger).await;
 
-    problem(&server.post("/orders/A-1/pay", json!({})).await, 422, "refused");
+    assert_problem(&server.post("/orders/A-1/pay", json!({})).await, 422, "refused");
 
     stop_and_audit(world, server).await;
 }

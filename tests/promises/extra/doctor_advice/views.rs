@@ -2,8 +2,8 @@
 
 use tests::{World, eventually};
 
-use crate::commands::refused;
-use crate::doctor_advice::{advice, is_gone};
+use crate::commands::assert_fails_with;
+use crate::doctor_advice::{wait_for_advice, wait_until_resolved};
 
 /// The SQL expressions for the columns of the view `orders` that need a conversion.
 struct OrdersView {
@@ -45,29 +45,29 @@ async fn views_with_casts_work_and_missing_indexes_are_reported() {
 }
 
 async fn assert_advised_id_index_helps(world: &World) {
-    let fix = advice(world, "orders.id", "reads all of shop.orders, about 20001 rows").await;
+    let fix = wait_for_advice(world, "orders.id", "reads all of shop.orders, about 20001 rows").await;
     let statement = first_quoted_statement(&fix);
     assert_eq!(statement, "create index concurrently on shop.orders (((id)::text))");
 
     world.execute(statement).await;
     world.execute("analyze shop.orders").await;
-    is_gone(world, "orders.id", "reads all of").await;
+    wait_until_resolved(world, "orders.id", "reads all of").await;
 }
 
 async fn assert_advised_deadline_index_helps(world: &World) {
     // PostgreSQL cannot index this cast, so the advice is to rewrite the view.
     let deadline = "pay_until::timestamptz";
     replace_view(world, OrdersView { deadline, ..VALID_VIEW }).await;
-    let fix = advice(world, "orders.payment_deadline", "reads all of shop.orders").await;
+    let fix = wait_for_advice(world, "orders.payment_deadline", "reads all of shop.orders").await;
     assert!(fix.contains("cannot create an index on"), "{fix}");
     assert!(fix.contains(VALID_VIEW.deadline), "{fix}");
 
     replace_view(world, VALID_VIEW).await;
-    let fix = advice(world, "orders.payment_deadline", "reads all of shop.orders").await;
+    let fix = wait_for_advice(world, "orders.payment_deadline", "reads all of shop.orders").await;
 
     world.execute(first_quoted_statement(&fix)).await;
     world.execute("analyze shop.orders").await;
-    is_gone(world, "orders.payment_deadline", "reads all of").await;
+    wait_until_resolved(world, "orders.payment_deadline", "reads all of").await;
 }
 
 async fn assert_overdue_order_closes(world: &World) {
@@ -100,7 +100,7 @@ async fn assert_wrong_column_types_are_rejected(world: &World) {
         ),
     ] {
         replace_view(world, view).await;
-        refused(&world.run_cli(&["run", "--only", "worker"]).await, 4, message);
+        assert_fails_with(&world.run_cli(&["run", "--only", "worker"]).await, 4, message);
     }
 }
 

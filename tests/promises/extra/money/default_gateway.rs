@@ -8,13 +8,13 @@ use order::OrderId;
 use shop::NewOrder;
 use tests::{World, eventually, fast_gateway_command};
 
-use crate::commands::{out, refused};
-use crate::money::{scene, start, state, trade_becomes};
+use crate::commands::{assert_fails_with, stdout_of};
+use crate::money::{gateway_trade_state, start_with_simulator, wait_for_trade_state, world_with_simulator};
 
 /// Creates a world in which a worker has registered WeChat Pay as the default gateway.
 async fn setup() -> (World, Simulator) {
-    let (world, simulator) = scene().await;
-    let process = start(&world, &simulator, "worker", &["--gateway", "wechat"]).await;
+    let (world, simulator) = world_with_simulator().await;
+    let process = start_with_simulator(&world, &simulator, "worker", &["--gateway", "wechat"]).await;
     process.stop().await;
 
     (world, simulator)
@@ -55,10 +55,10 @@ async fn a_worker_without_gateway_settings_leaves_orders_pending() {
     worker.stop().await;
 
     // A process with the gateway's settings settles both, even without `--gateway`.
-    let process = start(&world, &simulator, "relay,worker,sweep", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker,sweep", &[]).await;
     world.wait_for_status(&paid.id, "paid").await;
     world.wait_for_status(&unpaid.id, "closed").await;
-    assert_eq!(state(&simulator, unpaid.id.as_str()), State::Closed);
+    assert_eq!(gateway_trade_state(&simulator, unpaid.id.as_str()), State::Closed);
 
     process.stop().await;
     world.close().await;
@@ -69,21 +69,21 @@ async fn conflicting_gateway_settings_are_rejected_and_change_nothing() {
     let (world, simulator) = setup().await;
 
     let output = world.run_cli(&["run", "--only", "worker"]).await;
-    refused(&output, 2, "no settings for that gateway");
+    assert_fails_with(&output, 2, "no settings for that gateway");
 
     let output = world.run_cli(&["run", "--only", "worker", "--gateway", "none"]).await;
-    refused(&output, 2, "overdue gateway default none");
+    assert_fails_with(&output, 2, "overdue gateway default none");
 
     let mut other_merchant = fast_gateway_command(&world, &simulator, "worker");
     other_merchant.env("OVERDUE_WECHAT_MCHID", "1900000001");
     let output = other_merchant.output().await.unwrap();
-    refused(&output, 2, "overdue gateway forget wechat");
+    assert_fails_with(&output, 2, "overdue gateway forget wechat");
 
     let output = world.run_cli(&["doctor", "--gateway", "none"]).await;
-    assert!(out(&output).contains("paid at wechat"), "{output:?}");
+    assert!(stdout_of(&output).contains("paid at wechat"), "{output:?}");
 
     let output = world.run_cli(&["gateway", "list"]).await;
-    assert!(out(&output).contains("merchant 1900009191"), "{output:?}");
+    assert!(stdout_of(&output).contains("merchant 1900009191"), "{output:?}");
 
     world.close().await;
 }
@@ -91,13 +91,13 @@ async fn conflicting_gateway_settings_are_rejected_and_change_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn cancelling_an_order_closes_its_trade_at_the_default_gateway() {
     let (world, simulator) = setup().await;
-    let process = start(&world, &simulator, "relay,worker,sweep", &[]).await;
+    let process = start_with_simulator(&world, &simulator, "relay,worker,sweep", &[]).await;
     let order = order_with_unrecorded_trade(&world, &simulator, "trade-cancelled");
     world.create(&order).await.unwrap();
 
     world.cancel(&order.id).await.unwrap();
 
-    trade_becomes(&simulator, "trade-cancelled", State::Closed).await;
+    wait_for_trade_state(&simulator, "trade-cancelled", State::Closed).await;
     process.stop().await;
     world.close().await;
 }

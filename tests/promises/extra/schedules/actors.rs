@@ -107,7 +107,7 @@ pub(super) async fn send_notifications(
             };
 
             // A rejected notification is sent again in the next round.
-            if notifications.take(attempt.gateway, &headers, &body).await.is_ok() {
+            if notifications.handle(attempt.gateway, &headers, &body).await.is_ok() {
                 *count -= 1;
             }
         }

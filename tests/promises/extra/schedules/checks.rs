@@ -5,14 +5,14 @@ use tests::{Stock, World};
 
 use super::schedule::{Schedule, ShopAction};
 use super::simulators::Simulators;
-use crate::schedules::{Books, books};
+use crate::schedules::{OrderRecords, load_order_records};
 
 /// A run with this many schedules must contain both revived and refunded late orders.
 const SCHEDULES_FOR_BOTH_OUTCOMES: usize = 2_000;
 
 /// Checks the stock of cups, and that late payments have revived their orders unless a cup was missing.
 pub(super) async fn assert_revivals(world: &World, schedules: &[Schedule], cups_sold: i64) {
-    let books = books(world).await;
+    let books = load_order_records(world).await;
     let is_paid = |schedule: &&Schedule| books[&schedule.id].status.as_deref() == Some("paid");
     let (revived, refunded): (Vec<&Schedule>, Vec<&Schedule>) = schedules
         .iter()
@@ -38,8 +38,8 @@ pub(super) async fn assert_revivals(world: &World, schedules: &[Schedule], cups_
 /// Describes each mismatch: an order that is still pending or keeps two payments, a trade that the books do not
 /// account for, or a refund without a trade.
 pub(super) async fn find_mismatches(world: &World, simulators: &Simulators, schedules: &[Schedule]) -> Vec<String> {
-    let orders = books(world).await;
-    let no_records = Books::default();
+    let orders = load_order_records(world).await;
+    let no_records = OrderRecords::default();
 
     schedules
         .iter()
@@ -50,7 +50,7 @@ pub(super) async fn find_mismatches(world: &World, simulators: &Simulators, sche
         .collect()
 }
 
-fn order_mismatches(simulators: &Simulators, schedule: &Schedule, order: &Books) -> Vec<String> {
+fn order_mismatches(simulators: &Simulators, schedule: &Schedule, order: &OrderRecords) -> Vec<String> {
     let id = &schedule.id;
     let status = order.status.as_deref();
     let has_ended = match schedule.shop_action {
@@ -90,7 +90,7 @@ fn order_mismatches(simulators: &Simulators, schedule: &Schedule, order: &Books)
 }
 
 /// Returns true if the trade is closed, pays the order, is refunded, or waits for an operator, and the books agree.
-fn is_accounted_for(trade: &TradeEntry, order: &Books, refund_state: Option<&str>) -> bool {
+fn is_accounted_for(trade: &TradeEntry, order: &OrderRecords, refund_state: Option<&str>) -> bool {
     let transaction = trade.transaction_id.clone().unwrap_or_default();
     let is_named_by_order = order.transaction_id.as_ref() == Some(&transaction);
     // An order that the shop has only marked as paid names no transaction.

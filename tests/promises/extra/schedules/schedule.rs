@@ -2,7 +2,7 @@
 //! what customer and shop do. This module draws schedules at random.
 
 use gateway_sim::Call::{self, Close, Query, Refund, RefundQuery};
-use gateway_sim::Mishap;
+use gateway_sim::InjectedFault;
 
 use super::random::Random;
 use super::stripe::Checkout;
@@ -15,7 +15,7 @@ pub(super) struct Attempt {
     pub(super) gateway: &'static str,
     pub(super) trade_no: String,
     /// Faults to inject, by call. `Query(2)` is the second query for this trade.
-    pub(super) plan: Vec<(Call, Mishap)>,
+    pub(super) plan: Vec<(Call, InjectedFault)>,
     /// `created` if the gateway has confirmed the trade to the shop, otherwise `attempted`.
     pub(super) prepay: &'static str,
     /// Whether the customer pays in the WeChat mini program, which has a separate app ID.
@@ -134,21 +134,21 @@ fn postpone_until_closed(attempt: &mut Attempt) {
     attempt.in_mini_program = false;
 }
 
-fn draw_faults(random: &mut Random, gateway: &str) -> Vec<(Call, Mishap)> {
-    let error = |status, code: &str| Mishap::Error(status, code.to_owned());
+fn draw_faults(random: &mut Random, gateway: &str) -> Vec<(Call, InjectedFault)> {
+    let error = |status, code: &str| InjectedFault::Error(status, code.to_owned());
     let faults = [
-        Mishap::LoseRequest,
-        Mishap::LoseAnswer,
-        Mishap::Html(502),
-        Mishap::Empty(404),
-        Mishap::Unsigned,
-        Mishap::BadSignature,
-        Mishap::Probe,
-        Mishap::Stale,
-        Mishap::OtherTrade,
-        Mishap::UserPaying,
-        Mishap::StaleRead,
-        Mishap::Slow(100),
+        InjectedFault::LoseRequest,
+        InjectedFault::LoseResponse,
+        InjectedFault::Html(502),
+        InjectedFault::Empty(404),
+        InjectedFault::Unsigned,
+        InjectedFault::BadSignature,
+        InjectedFault::Probe,
+        InjectedFault::Stale,
+        InjectedFault::OtherTrade,
+        InjectedFault::UserPaying,
+        InjectedFault::StaleRead,
+        InjectedFault::Slow(100),
         error(500, "SYSTEM_ERROR"),
         error(400, "TRADE_ERROR"),
         error(202, "USERPAYING"),
@@ -170,13 +170,13 @@ fn draw_faults(random: &mut Random, gateway: &str) -> Vec<(Call, Mishap)> {
     for call in calls {
         if random.percent_chance(20) {
             let fault = match call {
-                Close(_) if random.percent_chance(20) => Mishap::PretendToClose,
-                Refund(_) if random.percent_chance(40) => Mishap::NotEnough,
+                Close(_) if random.percent_chance(20) => InjectedFault::PretendToClose,
+                Refund(_) if random.percent_chance(40) => InjectedFault::NotEnough,
                 _ => random.pick(&faults),
             };
 
             // An error code from the payment service counts as a configuration error, which would affect all orders.
-            let affects_all_orders = gateway == "http" && matches!(fault, Mishap::Error(..));
+            let affects_all_orders = gateway == "http" && matches!(fault, InjectedFault::Error(..));
             if !affects_all_orders {
                 plan.push((call, fault));
             }
@@ -186,13 +186,13 @@ fn draw_faults(random: &mut Random, gateway: &str) -> Vec<(Call, Mishap)> {
     // The customer's payment races one of the calls.
     if random.percent_chance(40) {
         let call = random.pick(&[Query(1), Query(2), Query(3), Close(1), Close(2)]);
-        plan.push((call, random.pick(&[Mishap::PayBefore, Mishap::PayAfter])));
+        plan.push((call, random.pick(&[InjectedFault::PayBefore, InjectedFault::PayAfter])));
     }
 
     // A proxy responds instead of the gateway.
     if random.percent_chance(20) {
         let call = random.pick(&[Query(1), Query(2), Query(3)]);
-        plan.extend([(call, Mishap::NotExist), (call, Mishap::Unsigned)]);
+        plan.extend([(call, InjectedFault::NotExist), (call, InjectedFault::Unsigned)]);
     }
 
     plan
@@ -207,11 +207,11 @@ fn draw_attempt(random: &mut Random, id: &str, index: usize, shop_action: ShopAc
         // The gateway finds the trade only at the second or third query. If the shop may have ended the order, it is
         // always the second, because later queries are far apart.
         plan.retain(|(call, mishap)| {
-            !matches!(call, Query(1 | 2)) || matches!(mishap, Mishap::PayBefore | Mishap::PayAfter)
+            !matches!(call, Query(1 | 2)) || matches!(mishap, InjectedFault::PayBefore | InjectedFault::PayAfter)
         });
-        plan.push((Query(1), Mishap::NotExist));
+        plan.push((Query(1), InjectedFault::NotExist));
         if shop_action == ShopAction::None && random.percent_chance(50) {
-            plan.push((Query(2), Mishap::NotExist));
+            plan.push((Query(2), InjectedFault::NotExist));
         }
     }
 

@@ -51,7 +51,7 @@ fn open_trade(simulators: &Simulators, attempt: &Attempt) {
         assert!(ledger.pay(trade_no));
     }
     if attempt.returned_minor > 0 {
-        assert!(ledger.return_part(trade_no, attempt.returned_minor));
+        assert!(ledger.refund_part_manually(trade_no, attempt.returned_minor));
     }
 
     for (call, fault) in &attempt.plan {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use gateway_sim::Call::{self, Close, Query};
-use gateway_sim::{Ledger, Mishap, State, StripeStage, TradeEntry, stripe_intent_id};
+use gateway_sim::{InjectedFault, Ledger, State, StripeStage, TradeEntry, stripe_intent_id};
 use tests::World;
 
 use super::random::Random;
@@ -25,17 +25,22 @@ pub(super) struct Checkout {
 
 impl Checkout {
     /// Draws the checkout for an order's attempt number `index`, and adapts the attempt's faults to Stripe.
-    pub(super) fn draw(random: &mut Random, order_id: &str, index: usize, plan: &mut Vec<(Call, Mishap)>) -> Self {
+    pub(super) fn draw(
+        random: &mut Random,
+        order_id: &str,
+        index: usize,
+        plan: &mut Vec<(Call, InjectedFault)>,
+    ) -> Self {
         for (_, fault) in plan.iter_mut() {
-            if matches!(fault, Mishap::Error(202, _)) {
-                *fault = Mishap::Error(429, "lock_timeout".to_owned());
+            if matches!(fault, InjectedFault::Error(202, _)) {
+                *fault = InjectedFault::Error(429, "lock_timeout".to_owned());
             }
         }
 
         // Keep only the first "not found". A trade that is missing repeatedly is parked, and would never settle.
         let mut not_found_count = 0;
         plan.retain(|(_, fault)| {
-            if *fault != Mishap::NotExist {
+            if *fault != InjectedFault::NotExist {
                 return true;
             }
             not_found_count += 1;
@@ -45,11 +50,11 @@ impl Checkout {
         if random.percent_chance(20) {
             plan.push((
                 random.pick(&[Query(2), Close(1), Close(1), Close(2)]),
-                Mishap::AuthorizeBefore,
+                InjectedFault::AuthorizeBefore,
             ));
         }
         if random.percent_chance(50) {
-            plan.push((Call::Refund(2), Mishap::ForgetRefund));
+            plan.push((Call::Refund(2), InjectedFault::ForgetRefund));
         }
 
         let stage = match random.below(100) {
@@ -80,7 +85,7 @@ impl Checkout {
     pub(super) fn start(&self, ledger: &Ledger) {
         match self.stage {
             StripeStage::CardDeclined => assert!(ledger.decline(&self.trade_no)),
-            StripeStage::Debit => assert!(ledger.begin_debit(&self.trade_no)),
+            StripeStage::Debit => assert!(ledger.start_debit(&self.trade_no)),
             StripeStage::Voucher => assert!(ledger.issue_voucher(&self.trade_no)),
             StripeStage::Hold => assert!(ledger.authorize(&self.trade_no)),
             _ => {}

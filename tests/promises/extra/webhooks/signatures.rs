@@ -7,7 +7,7 @@ use tests::{ENDPOINT_KEY, EndpointFile, Receiver, World, endpoint, eventually, r
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-use crate::webhooks::{announce, one, start};
+use crate::webhooks::{publish_closed_events, single_id, start_webhook_process};
 
 /// The previous key, which also signs during a key rotation.
 const OLD_KEY: &str = "whsec_C2FVsBQIhrscChlQIMV+b5sSYspob7oD";
@@ -62,9 +62,9 @@ async fn capture_delivery() -> Value {
     let all_keys = format!(r#"["{ENDPOINT_KEY}", "{OLD_KEY}", "{PRIVATE_KEY}"]"#);
     let config = endpoint("shop", &receiver.url(), "").replace(&default_keys, &all_keys);
     let file = EndpointFile::create(&world, &[config]);
-    let process = start(&world, &file, &[]).await;
+    let process = start_webhook_process(&world, &file, &[]).await;
 
-    announce(&world, one("payment-timeout:A.1:2026")).await;
+    publish_closed_events(&world, single_id("payment-timeout:A.1:2026")).await;
     eventually("the event has arrived", async || !receiver.received().is_empty()).await;
 
     process.stop().await;

@@ -43,7 +43,7 @@ impl Prompt {
         match action {
             "drop" => Self {
                 slug: "parked-drop",
-                state: ParkedState::Held,
+                state: ParkedState::OnHold,
                 question: texts.confirm_drop,
                 button_label: texts.drop,
             },
@@ -55,7 +55,7 @@ impl Prompt {
             },
             _ => Self {
                 slug: "parked-requeue",
-                state: ParkedState::Held,
+                state: ParkedState::OnHold,
                 question: texts.confirm_requeue,
                 button_label: texts.requeue,
             },

@@ -34,7 +34,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let state = if is_dropped {
         ParkedState::Dropped
     } else {
-        ParkedState::Held
+        ParkedState::OnHold
     };
 
     let filter = ParkedFilter {

@@ -7,7 +7,7 @@ use crate::ledger::Version;
 use crate::message::Reply;
 use crate::shared::Shared;
 use crate::wechat::attempt::{Api, Outcome};
-use crate::{API_V2_KEY, APPID, Call, MCHID, MINI_PROGRAM_APPID, Mishap};
+use crate::{API_V2_KEY, APPID, Call, InjectedFault, MCHID, MINI_PROGRAM_APPID};
 
 /// Application and algorithm of an authenticated request, which its response uses too.
 pub(super) struct Caller<'a> {
@@ -43,18 +43,23 @@ impl<'a> Caller<'a> {
     }
 
     /// Adds the common fields to a result and signs it, with the planned defects.
-    pub(super) fn signed(&self, result: &Value, faults: &[Mishap]) -> Fields {
+    pub(super) fn signed(&self, result: &Value, faults: &[InjectedFault]) -> Fields {
         let mut fields = envelope(self.appid)
             .with(&json!({ "result_code": "SUCCESS" }))
             .with(result);
 
-        let is_wrong = |fault| matches!(fault, &Mishap::BadSignature | &Mishap::UnknownKey | &Mishap::Probe);
+        let is_wrong = |fault| {
+            matches!(
+                fault,
+                &InjectedFault::BadSignature | &InjectedFault::UnknownKey | &InjectedFault::Probe
+            )
+        };
         let key = if faults.iter().any(is_wrong) {
             "another key"
         } else {
             API_V2_KEY
         };
-        if !faults.contains(&Mishap::Unsigned) {
+        if !faults.contains(&InjectedFault::Unsigned) {
             fields.set("sign", &fields.signature(self.sign_type, key));
         }
 
@@ -76,14 +81,14 @@ impl Api for Caller<'_> {
         }
     }
 
-    fn success(&self, _: &Shared, _status: u16, body: Option<Value>, faults: &[Mishap]) -> Reply {
+    fn success(&self, _: &Shared, _status: u16, body: Option<Value>, faults: &[InjectedFault]) -> Reply {
         let mut result = body.unwrap_or_default();
         result["return_msg"] = json!("OK");
 
         reply(&self.signed(&result, faults))
     }
 
-    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[Mishap]) -> Reply {
+    fn error(&self, state: &Shared, status: u16, code: &str, faults: &[InjectedFault]) -> Reply {
         // Codes of v3 get the spelling of v2, so that one plan of faults serves both versions.
         let code = match code {
             "SYSTEM_ERROR" | "SIGN_ERROR" | "NO_AUTH" | "NOT_ENOUGH" | "ORDER_NOT_EXIST" | "ORDER_PAID"

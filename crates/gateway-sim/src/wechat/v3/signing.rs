@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use crate::keys::{is_signed_by, sign};
 use crate::message::{Reply, SimRequest};
 use crate::shared::Shared;
-use crate::{API_V3_KEY, MCHID, MERCHANT_SERIAL, Mishap, Signer};
+use crate::{API_V3_KEY, InjectedFault, MCHID, MERCHANT_SERIAL, Signer};
 
 /// Maximum difference in seconds between a request's timestamp and the current time.
 const SKEW_MAX_S: u64 = 300;
@@ -38,9 +38,9 @@ pub(super) fn encrypted(plain: &[u8], associated_data: &str) -> Value {
 }
 
 /// Returns a response with its signature, or with the planned defects.
-pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, faults: &[Mishap]) -> Reply {
+pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, faults: &[InjectedFault]) -> Reply {
     let body = body.map_or_else(Vec::new, |body| body.to_string().into_bytes());
-    let age = if faults.contains(&Mishap::Stale) {
+    let age = if faults.contains(&InjectedFault::Stale) {
         STALE_AGE_S
     } else {
         0
@@ -48,7 +48,7 @@ pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, faults: &
     let timestamp = (OffsetDateTime::now_utc().unix_timestamp() - age).to_string();
     let nonce = uuid::Uuid::now_v7().simple().to_string();
 
-    let signer = if faults.contains(&Mishap::UnknownKey) {
+    let signer = if faults.contains(&InjectedFault::UnknownKey) {
         Signer::Unknown
     } else {
         state.settings.lock().signer
@@ -58,17 +58,17 @@ pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, faults: &
     let mut message = format!("{timestamp}\n{nonce}\n").into_bytes();
     message.extend_from_slice(&body);
     message.push(b'\n');
-    if faults.contains(&Mishap::BadSignature) {
+    if faults.contains(&InjectedFault::BadSignature) {
         message.push(b'!');
     }
 
     let mut signature = sign(key, &message);
-    if faults.contains(&Mishap::Probe) {
+    if faults.contains(&InjectedFault::Probe) {
         signature = format!("WECHATPAY/SIGNTEST/{signature}");
     }
 
     let reply = Reply::new(status, body).with("content-type", "application/json");
-    if faults.contains(&Mishap::Unsigned) {
+    if faults.contains(&InjectedFault::Unsigned) {
         return reply;
     }
 
@@ -81,7 +81,7 @@ pub(super) fn signed(state: &Shared, status: u16, body: Option<Value>, faults: &
 }
 
 /// Returns an error. The gateway signs errors as well.
-pub(super) fn signed_error(state: &Shared, status: u16, code: &str, message: &str, faults: &[Mishap]) -> Reply {
+pub(super) fn signed_error(state: &Shared, status: u16, code: &str, message: &str, faults: &[InjectedFault]) -> Reply {
     let body = json!({ "code": code, "message": message });
     signed(state, status, Some(body), faults)
 }

@@ -102,7 +102,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let state = if dropped {
                 ParkedState::Dropped
             } else {
-                ParkedState::Held
+                ParkedState::OnHold
             };
             list(&servers.table().await?, &selection, state, limit, json).await
         }
@@ -188,9 +188,12 @@ async fn list(
 
 /// Requeues the selected messages. Those of a kind that this version does not support stay parked.
 async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Selection) -> Result<(), Failure> {
-    let selected = selection.select(table, ParkedState::Held).await?;
-    let RequeueResult { count, unknown, ended } =
-        worker::requeue(table, &mut publisher, &selected, &operator(), &BulkProgress::default()).await;
+    let selected = selection.select(table, ParkedState::OnHold).await?;
+    let RequeueResult {
+        count,
+        unknown,
+        status: ended,
+    } = worker::requeue(table, &mut publisher, &selected, &operator(), &BulkProgress::default()).await;
     publisher.close().await;
 
     // The count is printed even if an error has interrupted the requeue.
@@ -214,13 +217,13 @@ async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Sele
 }
 
 async fn drop_selected(table: &ParkedTable, selection: &Selection, yes: bool) -> Result<(), Failure> {
-    let (count, _) = table.count(&selection.filter(), ParkedState::Held).await?;
+    let (count, _) = table.count(&selection.filter(), ParkedState::OnHold).await?;
     if count > 0 && !yes && !is_confirmed(count)? {
         print("nothing was dropped");
         return Ok(());
     }
 
-    let dropped = change_state(table, selection, ParkedState::Held, ParkedState::Dropped).await?;
+    let dropped = change_state(table, selection, ParkedState::OnHold, ParkedState::Dropped).await?;
     if dropped == 0 {
         return Err(Failure::negative("no such message is parked"));
     }
@@ -230,7 +233,7 @@ async fn drop_selected(table: &ParkedTable, selection: &Selection, yes: bool) ->
 }
 
 async fn restore(table: &ParkedTable, selection: &Selection) -> Result<(), Failure> {
-    let restored = change_state(table, selection, ParkedState::Dropped, ParkedState::Held).await?;
+    let restored = change_state(table, selection, ParkedState::Dropped, ParkedState::OnHold).await?;
     if restored == 0 {
         return Err(Failure::negative("no such message was dropped"));
     }

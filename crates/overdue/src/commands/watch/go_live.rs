@@ -42,10 +42,10 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         return Ok(());
     };
 
-    report.obstacles.extend(processes_with_watch_flag(&client).await?);
+    report.blockers.extend(processes_with_watch_flag(&client).await?);
     print(text::decision(&report).join("\n").trim_start());
 
-    if !report.obstacles.is_empty() && !args.force {
+    if !report.blockers.is_empty() && !args.force {
         return Err(Failure::negative(
             "Overdue keeps watching: fix the findings above, or accept them with --force",
         ));

@@ -65,7 +65,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         text::lines(&report).iter().for_each(print);
     }
 
-    match report.obstacles.len() {
+    match report.blockers.len() {
         0 => Ok(()),
         1 => Err(Failure::negative("1 finding blocks going live")),
         count => Err(Failure::negative(format!("{count} findings block going live"))),

@@ -71,12 +71,12 @@ pub(super) fn decision(report: &Report) -> Vec<String> {
         failed: Vec::new(),
     }));
 
-    if report.obstacles.is_empty() {
+    if report.blockers.is_empty() {
         lines.push("\nnothing blocks going live".to_owned());
     } else {
         lines.push("\nFailed; these findings block going live:".to_owned());
     }
-    lines.extend(evidence_text::items(&report.obstacles));
+    lines.extend(evidence_text::items(&report.blockers));
 
     lines
 }
@@ -297,7 +297,7 @@ fn blockers(report: &Report) -> Vec<String> {
         ));
     }
 
-    if report.obstacles.is_empty() {
+    if report.blockers.is_empty() {
         answers.push("no missing privilege, slow statement, parked order or unreachable gateway was found".to_owned());
     } else {
         answers.push("see the findings below".to_owned());

@@ -26,7 +26,7 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
     let replica = match &port.read_database {
         Some(url) => {
             let pool = SqlxPool::new(url, &database.pool(CONNECTIONS, Purpose::Replica))?;
-            Some(Arc::new(Replica::of(pool)))
+            Some(Arc::new(Replica::new(pool)))
         }
         None => None,
     };

@@ -3,7 +3,7 @@
 use support::finding::{Evidence, Finding};
 
 use super::Client;
-use crate::GatewayFault;
+use crate::GatewayError;
 
 impl Client {
     /// Makes the only call that uses the certificate: a refund. Its trade number is random, so no money can move.
@@ -28,12 +28,12 @@ impl Client {
             Ok(_) => evidence
                 .verified
                 .push("WeChat Pay v2 accepts the merchant's certificate for refunds".to_owned()),
-            Err(GatewayFault::MissingCredential(problem)) => {
+            Err(GatewayError::MissingCredential(problem)) => {
                 evidence
                     .not_verified
                     .push(finding(&problem, "until then, refunds wait in `overdue refunds list`"));
             }
-            Err(error @ GatewayFault::Unauthenticated(_)) => {
+            Err(error @ GatewayError::Unauthenticated(_)) => {
                 evidence.failed.push(finding(
                     &error.to_string(),
                     "use the certificate with which the shop refunds",

@@ -8,7 +8,7 @@ use secrecy::{ExposeSecret, SecretString};
 use signed::{Environment, ReplayGuard, Transport};
 
 use super::message::{Message, SignType};
-use crate::GatewayFault;
+use crate::GatewayError;
 use crate::gateway::parse::{check_number, invalid, truncate};
 use crate::wechat::codes::{Rejection, classify};
 use crate::wechat::merchant::Merchant;
@@ -60,20 +60,20 @@ impl Client {
         self.credentials.key.expose_secret()
     }
 
-    pub(super) async fn call(&self, path: &str, fields: &[(&str, &str)]) -> Result<Reply, GatewayFault> {
+    pub(super) async fn call(&self, path: &str, fields: &[(&str, &str)]) -> Result<Reply, GatewayError> {
         let response = self.environment.transport.send(self.request(path, fields)?).await?;
         self.verify_response(response).map_err(|error| self.annotate(error))
     }
 
-    pub(super) async fn call_refund(&self, fields: &[(&str, &str)]) -> Result<Reply, GatewayFault> {
+    pub(super) async fn call_refund(&self, fields: &[(&str, &str)]) -> Result<Reply, GatewayError> {
         let Some(transport) = &self.credentials.refund_transport else {
-            return Err(GatewayFault::MissingCredential(NO_CERTIFICATE.to_owned()));
+            return Err(GatewayError::MissingCredential(NO_CERTIFICATE.to_owned()));
         };
         let response = transport.send(self.request("/secapi/pay/refund", fields)?).await?;
 
         // The gateway's web server rejects a certificate with an HTML page.
         if let status @ (400 | 403) = response.status().as_u16() {
-            return Err(GatewayFault::Unauthenticated(format!(
+            return Err(GatewayError::Unauthenticated(format!(
                 "HTTP {status}: check the merchant's certificate"
             )));
         }
@@ -96,15 +96,15 @@ impl Client {
 
     /// Verifies a response. `return_code` shows whether the request was understood, and `result_code` whether the call
     /// succeeded. Neither is the state of the trade.
-    fn verify_response(&self, response: Response<Vec<u8>>) -> Result<Reply, GatewayFault> {
+    fn verify_response(&self, response: Response<Vec<u8>>) -> Result<Reply, GatewayError> {
         if response.status() != StatusCode::OK {
-            return Err(GatewayFault::from_status(response.status()));
+            return Err(GatewayError::from_status(response.status()));
         }
 
         // A rejected request has neither a signature nor a code. The usual causes are a wrong key or ID.
         let message = Message::parse(response.body())?;
         if message.require("return_code")? != "SUCCESS" {
-            return Err(GatewayFault::Misconfigured(truncate(
+            return Err(GatewayError::Misconfigured(truncate(
                 message.get("return_msg").unwrap_or("FAIL"),
             )));
         }
@@ -133,7 +133,7 @@ impl Client {
         }
     }
 
-    fn annotate(&self, error: GatewayFault) -> GatewayFault {
+    fn annotate(&self, error: GatewayError) -> GatewayError {
         error.with_note(&format!("API v2, application {}", self.appid))
     }
 }

@@ -8,7 +8,7 @@ use ring::hmac;
 use roxmltree::{Document, Node, ParsingOptions};
 use subtle::ConstantTimeEq;
 
-use crate::GatewayFault;
+use crate::GatewayError;
 use crate::gateway::parse::invalid;
 
 /// Maximum size of a message. Real ones have about 1 KiB.
@@ -44,7 +44,7 @@ impl Message {
     }
 
     /// Parses a message without verifying it. Errors quote none of its content.
-    pub(crate) fn parse(body: &[u8]) -> Result<Self, GatewayFault> {
+    pub(crate) fn parse(body: &[u8]) -> Result<Self, GatewayError> {
         if body.len() > BYTES_MAX {
             return Err(invalid(&format!("the XML has more than {BYTES_MAX} bytes")));
         }
@@ -80,7 +80,7 @@ impl Message {
         self.0.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 
-    pub(super) fn require(&self, name: &str) -> Result<&str, GatewayFault> {
+    pub(super) fn require(&self, name: &str) -> Result<&str, GatewayError> {
         self.get(name).ok_or_else(|| invalid(&format!("{name} is missing")))
     }
 
@@ -103,7 +103,7 @@ impl Message {
 
     /// Verifies the signature. Its length determines the algorithm, because the gateway mostly omits `sign_type`, and
     /// signs a notification in the way that the shop chose for the trade.
-    pub(super) fn verify(&self, key: &str) -> Result<(), GatewayFault> {
+    pub(super) fn verify(&self, key: &str) -> Result<(), GatewayError> {
         let signature = self.get("sign").ok_or_else(|| invalid("the signature is missing"))?;
         let sign_type = if signature.len() == MD5_HEX_LENGTH {
             SignType::Md5

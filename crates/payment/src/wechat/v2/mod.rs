@@ -11,7 +11,7 @@ use order::{CloseOutcome, Money, Trade, TradeState};
 use super::codes::{refund_state, trade_state};
 use super::route::{Lookup, Route};
 use crate::gateway::parse::{check_number, invalid};
-use crate::{GatewayFault, Refund, RefundRequest, RefundState, beijing_time};
+use crate::{GatewayError, Refund, RefundRequest, RefundState, beijing_time};
 
 pub(super) use self::client::Client;
 pub use self::client::V2Credentials;
@@ -88,7 +88,7 @@ impl Route for Client {
 
 impl Client {
     /// Converts a verified response or notification. The amount is `total_fee`, because `cash_fee` excludes coupons.
-    fn trade(&self, message: &Message, state: TradeState, signed_body: &[u8]) -> Result<Trade, GatewayFault> {
+    fn trade(&self, message: &Message, state: TradeState, signed_body: &[u8]) -> Result<Trade, GatewayError> {
         let minor = message
             .get("total_fee")
             .map(str::parse)

@@ -9,7 +9,7 @@ use order::TradeState;
 use super::{Client, Message};
 use crate::gateway::parse::invalid;
 use crate::wechat::codes::{refund_state, trade_state};
-use crate::{Acknowledgement, GatewayFault, Notification, Refund, beijing_time};
+use crate::{Acknowledgement, GatewayError, Notification, Refund, beijing_time};
 
 pub(crate) const ACKNOWLEDGEMENT: Acknowledgement = Acknowledgement {
     status: 200,
@@ -18,7 +18,7 @@ pub(crate) const ACKNOWLEDGEMENT: Acknowledgement = Acknowledgement {
 
 impl Client {
     /// Verifies and reads a notification for any application of the merchant.
-    pub(crate) fn parse_notification(&self, body: &[u8]) -> Result<Notification, GatewayFault> {
+    pub(crate) fn parse_notification(&self, body: &[u8]) -> Result<Notification, GatewayError> {
         let message = Message::parse(body)?;
         if let Some(encrypted) = message.get("req_info") {
             return read_refund(encrypted, self.key());
@@ -42,7 +42,7 @@ impl Client {
     }
 }
 
-fn read_refund(encrypted: &str, key: &str) -> Result<Notification, GatewayFault> {
+fn read_refund(encrypted: &str, key: &str) -> Result<Notification, GatewayError> {
     let content = decrypt(encrypted, key).ok_or_else(|| invalid("req_info is damaged, or the APIv2 key is wrong"))?;
 
     let state = refund_state(content.require("refund_status")?);

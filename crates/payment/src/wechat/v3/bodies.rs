@@ -10,7 +10,7 @@ use super::keys::Encrypted;
 use crate::gateway::parse::{check_number, invalid, minor_units, parse_json, truncate};
 use crate::wechat::codes::{Rejection, classify, refund_state, trade_state};
 use crate::wechat::merchant::Merchant;
-use crate::{GatewayFault, Refund, RefundRequest, RefundState};
+use crate::{GatewayError, Refund, RefundRequest, RefundState};
 
 #[derive(Deserialize, Default)]
 pub(super) struct ErrorBody {
@@ -83,7 +83,7 @@ impl Transaction {
     }
 
     /// Converts the trade. `signed_body` is the gateway's message, which the trade keeps.
-    pub(super) fn into_trade(self, merchant: &Merchant, signed_body: &[u8]) -> Result<Trade, GatewayFault> {
+    pub(super) fn into_trade(self, merchant: &Merchant, signed_body: &[u8]) -> Result<Trade, GatewayError> {
         let state = trade_state(&self.trade_state);
         let discrepancy = merchant.discrepancy(&self.mchid, self.appid.as_deref(), &state);
 
@@ -107,7 +107,7 @@ impl Transaction {
 impl RefundBody {
     /// Reads the response about a refund, which must have the request's refund number. If that number belongs to the
     /// refund of another transaction, the result is `NotFound`, because the requested transaction was not refunded.
-    pub(super) fn parse(body: &[u8], request: &RefundRequest) -> Result<Refund, GatewayFault> {
+    pub(super) fn parse(body: &[u8], request: &RefundRequest) -> Result<Refund, GatewayError> {
         let body: Self = parse_json(body)?;
         check_number(&body.out_refund_no, &request.refund_no, "refund")?;
 
@@ -123,7 +123,7 @@ impl RefundBody {
 }
 
 impl RefundNotification {
-    pub(super) fn refund(&self) -> Result<Refund, GatewayFault> {
+    pub(super) fn refund(&self) -> Result<Refund, GatewayError> {
         let succeeded_at = parse_time(self.success_time.as_deref())?;
         Ok(Refund {
             state: refund_state(&self.refund_status),
@@ -137,7 +137,7 @@ fn cny() -> String {
 }
 
 /// Parses an optional time, which may also be empty.
-fn parse_time(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayFault> {
+fn parse_time(text: Option<&str>) -> Result<Option<OffsetDateTime>, GatewayError> {
     let Some(text) = text.filter(|text| !text.is_empty()) else {
         return Ok(None);
     };

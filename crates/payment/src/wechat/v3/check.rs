@@ -3,7 +3,7 @@
 use support::finding::{Evidence, Finding};
 
 use super::Client;
-use crate::GatewayFault;
+use crate::GatewayError;
 
 impl Client {
     /// Tests the APIv3 key on the platform certificates, which are the only encrypted data that can be requested.
@@ -19,7 +19,7 @@ impl Client {
                 "the merchant has no platform certificates to test it on",
                 "after the first notification, search the log for `a notification was rejected`",
             )),
-            Err(GatewayFault::MissingCredential(problem)) => {
+            Err(GatewayError::MissingCredential(problem)) => {
                 evidence
                     .not_verified
                     .push(finding(&problem, "set it if you use either"));

@@ -15,7 +15,7 @@ use crate::gateway::parse::{invalid, parse_json, unsigned};
 use crate::throttle::Throttle;
 use crate::wechat::codes::Rejection;
 use crate::wechat::merchant::Merchant;
-use crate::{GatewayFault, PrivateKey, PublicKey};
+use crate::{GatewayError, PrivateKey, PublicKey};
 
 /// Credentials for WeChat Pay's API v3.
 #[derive(Clone)]
@@ -80,16 +80,16 @@ impl Client {
         }
     }
 
-    pub(super) async fn get(&self, path_and_query: &str) -> Result<Reply, GatewayFault> {
+    pub(super) async fn get(&self, path_and_query: &str) -> Result<Reply, GatewayError> {
         self.call(Method::GET, path_and_query, Vec::new()).await
     }
 
-    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Reply, GatewayFault> {
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Reply, GatewayError> {
         self.call(Method::POST, path, body.to_string().into_bytes()).await
     }
 
     /// Makes a call. A response about a trade is accepted only if it is signed.
-    async fn call(&self, method: Method, path_and_query: &str, body: Vec<u8>) -> Result<Reply, GatewayFault> {
+    async fn call(&self, method: Method, path_and_query: &str, body: Vec<u8>) -> Result<Reply, GatewayError> {
         let response = self.send(method, path_and_query, body).await?;
         let status = response.status();
         if status == StatusCode::OK || status == StatusCode::NO_CONTENT {
@@ -115,7 +115,7 @@ impl Client {
     }
 
     /// Returns the ID of the key with which the gateway signs its response to this request.
-    pub(super) async fn signer_of(&self, path_and_query: &str) -> Result<String, GatewayFault> {
+    pub(super) async fn signer_of(&self, path_and_query: &str) -> Result<String, GatewayError> {
         let response = self.send(Method::GET, path_and_query, Vec::new()).await?;
         self.verify(response.headers(), response.body(), Replays::Reject)
             .await?;
@@ -124,12 +124,12 @@ impl Client {
     }
 
     /// Converts a trade, with a discrepancy if it belongs to another merchant or application.
-    pub(super) fn trade(&self, transaction: Transaction, signed_body: &[u8]) -> Result<Trade, GatewayFault> {
+    pub(super) fn trade(&self, transaction: Transaction, signed_body: &[u8]) -> Result<Trade, GatewayError> {
         transaction.into_trade(&self.merchant, signed_body)
     }
 
     /// Decrypts a resource that the gateway has encrypted for the merchant.
-    pub(super) fn decrypt(&self, encrypted: &Encrypted) -> Result<Vec<u8>, GatewayFault> {
+    pub(super) fn decrypt(&self, encrypted: &Encrypted) -> Result<Vec<u8>, GatewayError> {
         encrypted.decrypt(self.api_v3_key()?)
     }
 
@@ -138,7 +138,7 @@ impl Client {
         method: Method,
         path_and_query: &str,
         body: Vec<u8>,
-    ) -> Result<Response<Vec<u8>>, GatewayFault> {
+    ) -> Result<Response<Vec<u8>>, GatewayError> {
         let timestamp = self.environment.clock.now().unix_timestamp();
         let nonce = self.environment.nonce.next();
         let message = signature::request_message(method.as_str(), path_and_query, timestamp, &nonce, &body);
@@ -165,11 +165,11 @@ impl Client {
     }
 
     /// Verifies that the gateway has signed the message recently and, for responses, that it was not received before.
-    pub(super) async fn verify(&self, headers: &HeaderMap, body: &[u8], replays: Replays) -> Result<(), GatewayFault> {
+    pub(super) async fn verify(&self, headers: &HeaderMap, body: &[u8], replays: Replays) -> Result<(), GatewayError> {
         let signed = SignatureHeaders::parse(headers)?;
         let now = self.environment.clock.now();
         if !is_fresh(signed.timestamp, now) {
-            return Err(GatewayFault::Protocol(format!(
+            return Err(GatewayError::Protocol(format!(
                 "the message was signed at {}, but the time is {}: it is stale, or a clock is wrong",
                 signed.timestamp,
                 now.unix_timestamp()
@@ -187,7 +187,7 @@ impl Client {
     }
 
     /// Returns the gateway's key with this serial number. If it is unknown, the certificates are refreshed first.
-    async fn find_key(&self, serial: &str, now: OffsetDateTime) -> Result<PublicKey, GatewayFault> {
+    async fn find_key(&self, serial: &str, now: OffsetDateTime) -> Result<PublicKey, GatewayError> {
         if let Some(key) = self.keys.find(serial, now) {
             return Ok(key);
         }
@@ -205,14 +205,14 @@ impl Client {
 
     /// Fetches the platform certificates, because a message was signed with the unknown key `serial`. Does nothing if
     /// `serial` is not a certificate's hexadecimal serial number, or if downloads are throttled.
-    async fn refresh_certificates(&self, serial: &str) -> Result<(), GatewayFault> {
+    async fn refresh_certificates(&self, serial: &str) -> Result<(), GatewayError> {
         if !serial.bytes().all(|byte| byte.is_ascii_hexdigit()) {
             return Ok(());
         }
 
         // A missing APIv3 key counts as `Misconfigured`, so that orders wait and changed certificate files are read.
         self.api_v3_key()
-            .map_err(|error| GatewayFault::Misconfigured(format!("the key {serial} is unknown; {error}")))?;
+            .map_err(|error| GatewayError::Misconfigured(format!("the key {serial} is unknown; {error}")))?;
 
         let Some(_download) = self.downloads.admit(self.environment.clock.now()).await else {
             return Ok(());
@@ -220,7 +220,7 @@ impl Client {
 
         let Some(fetched) = self.download_certificates().await? else {
             let detail = format!("WeChat Pay has no platform certificates for this merchant: {PUBLIC_KEY_ADVICE}");
-            return Err(GatewayFault::Misconfigured(detail));
+            return Err(GatewayError::Misconfigured(detail));
         };
 
         let serials: Vec<&str> = fetched.iter().map(|key| key.serial.as_str()).collect();
@@ -230,7 +230,7 @@ impl Client {
     }
 
     /// Returns the keys of the current platform certificates, or `None` if the merchant has a public key instead.
-    pub(super) async fn download_certificates(&self) -> Result<Option<Vec<VerificationKey>>, GatewayFault> {
+    pub(super) async fn download_certificates(&self) -> Result<Option<Vec<VerificationKey>>, GatewayError> {
         let api_v3_key = self.api_v3_key()?;
         let now = self.environment.clock.now();
 
@@ -257,13 +257,13 @@ impl Client {
         Ok(Some(fetched))
     }
 
-    fn api_v3_key(&self) -> Result<&[u8], GatewayFault> {
+    fn api_v3_key(&self) -> Result<&[u8], GatewayError> {
         let missing = "OVERDUE_WECHAT_API_V3_KEY is not set, so notifications and new platform certificates cannot be \
                        decrypted";
         let key = self
             .api_v3_key
             .as_ref()
-            .ok_or_else(|| GatewayFault::MissingCredential(missing.to_owned()))?;
+            .ok_or_else(|| GatewayError::MissingCredential(missing.to_owned()))?;
         Ok(key.expose_secret().as_bytes())
     }
 }

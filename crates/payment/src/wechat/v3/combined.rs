@@ -11,7 +11,7 @@ use crate::gateway::parse::{check_number, parse_json};
 use crate::wechat::codes::Rejection;
 use crate::wechat::number::{combined_trade_no, escape};
 use crate::wechat::route::Lookup;
-use crate::{GatewayFault, NotifiedTrade};
+use crate::{GatewayError, NotifiedTrade};
 
 /// A combined payment as queries and notifications describe it.
 #[derive(Deserialize)]
@@ -33,7 +33,7 @@ enum QueryResult {
 
 impl Combined {
     /// Returns all trades of the payment, for a notification.
-    pub(super) fn into_trades(self, client: &Client, signed_body: &[u8]) -> Result<Vec<NotifiedTrade>, GatewayFault> {
+    pub(super) fn into_trades(self, client: &Client, signed_body: &[u8]) -> Result<Vec<NotifiedTrade>, GatewayError> {
         let mut trades = Vec::new();
 
         for part in self.sub_orders {
@@ -50,14 +50,14 @@ impl Combined {
 }
 
 /// Queries the trade with the number `own` in the combined payment with the number `combined`.
-pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Result<Trade, GatewayFault> {
+pub(super) async fn query_part(client: &Client, combined: &str, own: &str) -> Result<Trade, GatewayError> {
     let (payment, signed_body) = match query(client, combined).await? {
         QueryResult::Found { payment, signed_body } => (payment, signed_body),
         QueryResult::StateOnly(state) => return Ok(Trade::in_state(state)),
     };
 
     let Some(part) = payment.sub_orders.into_iter().find(|part| part.out_trade_no == own) else {
-        return Err(GatewayFault::Rejected {
+        return Err(GatewayError::Rejected {
             code: "no such part".to_owned(),
             detail: format!("the combined payment {combined} has no trade {own}"),
         });
@@ -89,7 +89,7 @@ pub(super) async fn close(client: &Client, combined: &str) -> Lookup<CloseOutcom
     }
 }
 
-async fn query(client: &Client, combined: &str) -> Result<QueryResult, GatewayFault> {
+async fn query(client: &Client, combined: &str) -> Result<QueryResult, GatewayError> {
     let path = format!("/v3/combine-transactions/out-trade-no/{}", escape(combined));
 
     match client.get(&path).await? {

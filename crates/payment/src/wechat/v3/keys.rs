@@ -10,7 +10,7 @@ use serde::Deserialize;
 use time::OffsetDateTime;
 
 use crate::gateway::parse::invalid;
-use crate::{BadKey, Certificate, GatewayFault, KeyFile, PublicKey};
+use crate::{BadKey, Certificate, GatewayError, KeyFile, PublicKey};
 
 /// Public key with which the gateway signs.
 #[derive(Debug, Clone)]
@@ -94,9 +94,9 @@ pub(super) struct Encrypted {
 
 impl Encrypted {
     /// Decrypts with the APIv3 key.
-    pub(super) fn decrypt(&self, api_v3_key: &[u8]) -> Result<Vec<u8>, GatewayFault> {
+    pub(super) fn decrypt(&self, api_v3_key: &[u8]) -> Result<Vec<u8>, GatewayError> {
         let cannot_decrypt =
-            |reason: &str| GatewayFault::Protocol(format!("the resource cannot be decrypted: {reason}"));
+            |reason: &str| GatewayError::Protocol(format!("the resource cannot be decrypted: {reason}"));
 
         let nonce = Nonce::try_assume_unique_for_key(self.nonce.as_bytes())
             .map_err(|_| cannot_decrypt("the nonce must have 12 characters"))?;
@@ -127,7 +127,7 @@ struct CertificateEntry {
 
 impl Certificates {
     /// Decrypts the keys. They are genuine, because only the gateway and the merchant have the key that encrypts them.
-    pub(super) fn decrypt(&self, api_v3_key: &[u8]) -> Result<Vec<VerificationKey>, GatewayFault> {
+    pub(super) fn decrypt(&self, api_v3_key: &[u8]) -> Result<Vec<VerificationKey>, GatewayError> {
         let mut keys = Vec::new();
 
         for entry in &self.data {

@@ -18,7 +18,7 @@ use self::combined::Combined;
 use super::number::{TradeNumber, escape};
 use super::route::{Lookup, Route};
 use crate::gateway::parse::{check_number, parse_json};
-use crate::{GatewayFault, Notification, Refund, RefundRequest};
+use crate::{GatewayError, Notification, Refund, RefundRequest};
 
 pub(super) use self::client::Client;
 pub use self::client::V3Credentials;
@@ -27,7 +27,7 @@ pub use self::keys::VerificationKey;
 #[async_trait]
 impl Route for Client {
     async fn query(&self, trade_no: &str) -> Lookup<Trade> {
-        let number = TradeNumber::parse(trade_no).map_err(GatewayFault::Protocol)?;
+        let number = TradeNumber::parse(trade_no).map_err(GatewayError::Protocol)?;
         if let Some(combined) = number.combined {
             return combined::query_part(self, combined, number.own).await.map(Some);
         }
@@ -43,7 +43,7 @@ impl Route for Client {
     }
 
     async fn close(&self, trade_no: &str) -> Lookup<CloseOutcome> {
-        let number = TradeNumber::parse(trade_no).map_err(GatewayFault::Protocol)?;
+        let number = TradeNumber::parse(trade_no).map_err(GatewayError::Protocol)?;
         if let Some(combined) = number.combined {
             return combined::close(self, combined).await;
         }
@@ -93,7 +93,7 @@ impl Client {
         &self,
         headers: &HeaderMap,
         body: &[u8],
-    ) -> Result<Notification, GatewayFault> {
+    ) -> Result<Notification, GatewayError> {
         self.verify(headers, body, Replays::Allow).await?;
 
         let notification: NotificationBody = parse_json(body)?;

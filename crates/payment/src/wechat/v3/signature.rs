@@ -5,7 +5,7 @@ use data_encoding::BASE64;
 use http::HeaderMap;
 
 use crate::gateway::parse::invalid;
-use crate::{GatewayFault, PublicKey};
+use crate::{GatewayError, PublicKey};
 
 /// Returns the signed text of a request. It ends with a line for the body, even if that is empty.
 pub(super) fn request_message(method: &str, path_and_query: &str, timestamp: i64, nonce: &str, body: &[u8]) -> Vec<u8> {
@@ -29,7 +29,7 @@ pub(super) const SIGNATURE: &str = "wechatpay-signature";
 const PROBE: &str = "WECHATPAY/SIGNTEST/";
 
 impl<'a> SignatureHeaders<'a> {
-    pub(super) fn parse(headers: &'a HeaderMap) -> Result<Self, GatewayFault> {
+    pub(super) fn parse(headers: &'a HeaderMap) -> Result<Self, GatewayError> {
         let header = |name: &str| {
             headers
                 .get(name)
@@ -56,7 +56,7 @@ impl<'a> SignatureHeaders<'a> {
     }
 
     /// Verifies the signature over `body`.
-    pub(super) fn verify(&self, key: &PublicKey, body: &[u8]) -> Result<(), GatewayFault> {
+    pub(super) fn verify(&self, key: &PublicKey, body: &[u8]) -> Result<(), GatewayError> {
         let message = [format!("{}\n{}\n", self.timestamp, self.nonce).as_bytes(), body, b"\n"].concat();
         key.verify(&message, &self.signature)
     }

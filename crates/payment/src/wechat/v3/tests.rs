@@ -142,7 +142,7 @@ async fn a_rejected_signature_is_reported_with_its_reason() {
 
         let error = client(&gateway).query("842317").await.unwrap_err();
         assert!(
-            matches!(&error, GatewayFault::Protocol(text) if text.contains(reason)),
+            matches!(&error, GatewayError::Protocol(text) if text.contains(reason)),
             "{reason}: {error}"
         );
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use order::Deadline;
 use serde_json::{Value, json};
-use signed::conformance::is;
+use signed::conformance::expect_one_of;
 
 use super::probes::{Probes, close, expect_released, pay, with_other_key};
 use crate::service::requests::rfc3339;
@@ -16,14 +16,14 @@ pub(super) async fn batch(probes: &Probes) -> Result<(), String> {
     let orders = probes.create_overdue("batch", 512).await?;
     orders
         .iter()
-        .try_for_each(|probe| is(&probe.id, &probe.status, &["pending"]))?;
+        .try_for_each(|probe| expect_one_of(&probe.id, &probe.status, &["pending"]))?;
 
     let items: Vec<Value> = orders.iter().map(close).collect();
     probes
         .settle(&items)
         .await?
         .iter()
-        .try_for_each(|outcome| is("outcome", outcome, &["done"]))
+        .try_for_each(|outcome| expect_one_of("outcome", outcome, &["done"]))
 }
 
 pub(super) async fn one_bad(probes: &Probes) -> Result<(), String> {
@@ -43,7 +43,7 @@ pub(super) async fn one_bad(probes: &Probes) -> Result<(), String> {
             51 => "changed",
             _ => "done",
         };
-        is(&format!("item {number}"), outcome, &[expected])?;
+        expect_one_of(&format!("item {number}"), outcome, &[expected])?;
     }
 
     expect_released(before, probes.stock().await?, 98)
@@ -70,7 +70,7 @@ pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
     let mut done = 0;
     for outcomes in join_all(items.iter().map(|items| probes.settle(items))).await {
         let outcome = outcomes?.remove(0);
-        is("outcome", &outcome, &["done", "changed", "locked", "later"])?;
+        expect_one_of("outcome", &outcome, &["done", "changed", "locked", "later"])?;
         if outcome == "done" {
             done += 1;
         }
@@ -92,7 +92,7 @@ pub(super) async fn same_close_at_once(probes: &Probes) -> Result<(), String> {
     for outcomes in join_all((0..20).map(|_| probes.settle(&items))).await {
         // All requests have the same idempotency key, so the service must treat them as one close. The outcome
         // `changed` would show that it took a repetition for another close.
-        is("outcome", &outcomes?.remove(0), &["done", "locked", "later"])?;
+        expect_one_of("outcome", &outcomes?.remove(0), &["done", "locked", "later"])?;
     }
 
     retry_until_done(probes, &items).await?;
@@ -110,7 +110,7 @@ async fn retry_until_done(probes: &Probes, items: &[Value]) -> Result<(), String
         if !busy || tokio::time::Instant::now() > deadline {
             return outcomes
                 .iter()
-                .try_for_each(|outcome| is("outcome of the repeated request", outcome, &["done"]));
+                .try_for_each(|outcome| expect_one_of("outcome of the repeated request", outcome, &["done"]));
         }
 
         tokio::time::sleep(Duration::from_millis(50)).await;
@@ -160,7 +160,7 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
         let closed = statuses.iter().filter(|status| *status == "closed").count();
         statuses
             .iter()
-            .try_for_each(|status| is("status", status, &["pending", "closed"]))?;
+            .try_for_each(|status| expect_one_of("status", status, &["pending", "closed"]))?;
 
         let stock = probes.stock().await?;
         match expect_released(before, stock, i64::try_from(closed).unwrap_or(0)) {

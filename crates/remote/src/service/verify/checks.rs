@@ -8,7 +8,7 @@ use futures_util::future::BoxFuture;
 use http::Method;
 use order::Money;
 use serde_json::{Value, json};
-use signed::conformance::{Defect, is};
+use signed::conformance::{Defect, expect_one_of};
 
 use super::batch_checks::{
     batch, close_and_pay_at_once, closes_at_once, cut_off, duplicate, note, one_bad, overdue, same_close_at_once,
@@ -119,13 +119,13 @@ async fn malformed(probes: &Probes) -> Result<(), String> {
         .caller
         .call(&Method::POST, "/orders/load", b"{\"ids\":[", &Defect::None)
         .await?;
-    is("HTTP", &response.status.to_string(), &["400", "422"])
+    expect_one_of("HTTP", &response.status.to_string(), &["400", "422"])
 }
 
 async fn unknown_fields(probes: &Probes) -> Result<(), String> {
     let request = json!({ "ids": [], "of_a_later_version": { "a": [1] } });
     let response = probes.post("/orders/load", &request).await?;
-    is("items", &response["items"].to_string(), &["[]"])
+    expect_one_of("items", &response["items"].to_string(), &["[]"])
 }
 
 async fn unknown_order(probes: &Probes) -> Result<(), String> {
@@ -141,7 +141,7 @@ async fn unknown_order(probes: &Probes) -> Result<(), String> {
     let ids: Vec<String> = names.iter().map(|name| probes.id(name)).collect();
 
     for probe in probes.load(&ids).await? {
-        is(&probe.id, &probe.status, &["unknown"])?;
+        expect_one_of(&probe.id, &probe.status, &["unknown"])?;
     }
     Ok(())
 }
@@ -160,12 +160,12 @@ async fn unknown_close(probes: &Probes) -> Result<(), String> {
         .await?;
     outcomes
         .iter()
-        .try_for_each(|outcome| is("outcome", outcome, &["unknown"]))
+        .try_for_each(|outcome| expect_one_of("outcome", outcome, &["unknown"]))
 }
 
 async fn load(probes: &Probes) -> Result<(), String> {
     let probe = probes.create_one("load").await?;
-    is("status", &probe.status, &["pending"])?;
+    expect_one_of("status", &probe.status, &["pending"])?;
 
     let response = probes.post("/orders/load", &json!({ "ids": [probe.id] })).await?;
     let item = &response["items"][0];
@@ -186,7 +186,7 @@ async fn load(probes: &Probes) -> Result<(), String> {
         minor: AMOUNT_MINOR,
         currency: CURRENCY.to_owned(),
     };
-    is("amount", &reported.amount.to_string(), &[&amount.to_string()])
+    expect_one_of("amount", &reported.amount.to_string(), &[&amount.to_string()])
 }
 
 async fn load_twice(probes: &Probes) -> Result<(), String> {
@@ -271,7 +271,7 @@ async fn close_with_stale_guard(
     expect_unchanged(&probe, &probes.reload(&probe).await?)?;
     expect_released(before, probes.stock().await?, 0)?;
 
-    is(
+    expect_one_of(
         "outcome of the same key, with a guard that holds",
         &probes.settle(&[close(&probe)]).await?[0],
         &["done"],
@@ -359,7 +359,7 @@ async fn revive(probes: &Probes) -> Result<(), String> {
     for _ in 0..2 {
         probes.expect_outcome(reviving(pay(&probe, &probe.id)), "done").await?;
     }
-    is(
+    expect_one_of(
         "outcome of another payment",
         &probes.settle(&[reviving(pay(&probe, "another"))]).await?[0],
         &["twice"],
@@ -381,7 +381,7 @@ async fn late_stays_late(probes: &Probes) -> Result<(), String> {
     probes.settle(&[close(&probe)]).await?;
 
     probes.expect_outcome(pay(&probe, &probe.id), "late").await?;
-    is(
+    expect_one_of(
         "outcome with `revive`",
         &probes.settle(&[reviving(pay(&probe, &probe.id))]).await?[0],
         &["late"],
@@ -405,7 +405,7 @@ async fn payment_begun(probes: &Probes) -> Result<(), String> {
     let request = json!({ "items": [{ "id": probe.id, "begin_payment": true }] });
     let response = probes.post("/probe", &request).await?;
     let outcome = response["items"][0]["outcome"].as_str().unwrap_or_default();
-    is("outcome of /probe", outcome, &["done"])?;
+    expect_one_of("outcome of /probe", outcome, &["done"])?;
 
     tokio::time::sleep(Duration::from_secs(DUE_IN_S.unsigned_abs())).await;
     probes.expect_outcome(close(&probe), "changed").await?;

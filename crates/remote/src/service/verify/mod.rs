@@ -34,7 +34,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
         Ok(description) => description.clock - environment.clock.now(),
         Err(_) => time::Duration::ZERO,
     };
-    let mut checks = vec![Check::of(
+    let mut checks = vec![Check::from_result(
         "describe",
         "the service supports orders/1, and reports its maximum number of items and its time, to within 5 s",
         description.clone().map(drop),

@@ -3,7 +3,7 @@
 
 use http::Method;
 use serde_json::{Value, json};
-use signed::conformance::{Answer, Caller, Defect, is};
+use signed::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -162,13 +162,13 @@ impl Probes {
     /// Sends one item to `/orders/settle`, and checks its outcome.
     pub(super) async fn expect_outcome(&self, item: Value, expected: &str) -> Result<(), String> {
         let outcomes = self.settle(&[item]).await?;
-        is("outcome", &outcomes[0], &[expected])
+        expect_one_of("outcome", &outcomes[0], &[expected])
     }
 
     /// Reloads an order, and checks its status.
     pub(super) async fn expect_status(&self, probe: &Probe, expected: &str) -> Result<(), String> {
         let current = self.reload(probe).await?;
-        is("status", &current.status, &[expected])
+        expect_one_of("status", &current.status, &[expected])
     }
 
     pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value, String> {
@@ -181,7 +181,7 @@ impl Probes {
 }
 
 /// Returns the body of a valid response.
-pub(super) fn verified_body(path: &str, response: &Answer) -> Result<Value, String> {
+pub(super) fn verified_body(path: &str, response: &ProbeResponse) -> Result<Value, String> {
     if response.status != 207 {
         return Err(format!(
             "{path} returned HTTP {}{}",
@@ -191,7 +191,7 @@ pub(super) fn verified_body(path: &str, response: &Answer) -> Result<Value, Stri
     }
 
     let body = || excerpt(&response.body);
-    if let Err(reason) = &response.signed {
+    if let Err(reason) = &response.verification {
         return Err(format!("the response to {path} is not valid: {reason}{}", body()));
     }
 

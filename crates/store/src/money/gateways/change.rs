@@ -58,7 +58,7 @@ async fn find_trades(client: &Client, trades: &str, arguments: Arguments<'_>) ->
 /// Sets the default gateway for orders without a recorded payment. With `none`, they are paid at no gateway, and their
 /// own status decides. Returns false if no gateway with this name is registered.
 pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
-    let set = client.within(async |client| {
+    let set = client.with_connection(async |client| {
         let transaction = client.transaction().await?;
 
         let reset_others = "update gateways set is_default = false, default_since = null

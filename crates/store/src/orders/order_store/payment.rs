@@ -58,8 +58,7 @@ pub enum PaymentOutcome {
 impl PaymentOutcome {
     /// Returns the outcome as a phrase.
     #[must_use]
-    // RENAME: description
-    pub fn words(self) -> &'static str {
+    pub fn description(self) -> &'static str {
         match self {
             Self::Paid => "the order is paid",
             Self::Revived => "the order had closed, and is paid now",

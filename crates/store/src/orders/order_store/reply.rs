@@ -33,8 +33,7 @@ pub enum ItemReply<T> {
     /// Nothing was done: retry later.
     Locked(String),
     /// The store rejects the request for this order, and a retry would not help. The string is the cause.
-    // RENAME: Rejected
-    Refused(String),
+    Rejected(String),
     /// Nothing was done: retry after this time.
     Later(Duration),
 }

@@ -53,7 +53,7 @@ pub(super) async fn load(
     for id in duplicates {
         let problem =
             format!("orders has more than one row for {id}; docs/own-tables.md explains how to write the view");
-        items.insert(id, ItemReply::Refused(problem));
+        items.insert(id, ItemReply::Rejected(problem));
     }
 
     Ok(Reply { time, items })
@@ -105,7 +105,7 @@ fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error
             hold,
             trades,
         }),
-        Err(problem) => ItemReply::Refused(problem),
+        Err(problem) => ItemReply::Rejected(problem),
     })
 }
 
@@ -134,7 +134,7 @@ fn add_payment(item: &mut ItemReply<LoadedOrder>, row: &Row) {
             loaded.facts.payments.extend(payment);
             loaded.trades.extend(trade);
         }
-        (Err(error), _) | (_, Err(error)) => *item = ItemReply::Refused(causes(&error)),
+        (Err(error), _) | (_, Err(error)) => *item = ItemReply::Rejected(causes(&error)),
     }
 }
 

@@ -67,7 +67,7 @@ pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, S
             .await;
         match result.map_err(StoreError::from) {
             Ok(_) => {}
-            Err(StoreError::Refused(problem)) => return Ok(Some(problem)),
+            Err(StoreError::Rejected(problem)) => return Ok(Some(problem)),
             Err(error) => return Err(error),
         }
     }
@@ -75,10 +75,10 @@ pub(super) async fn closing_problem(client: &Client) -> Result<Option<String>, S
     Ok(None)
 }
 
-/// Converts `Refused` to `Misconfigured`: a statement that fails without any order would fail for every order.
+/// Converts `Rejected` to `Misconfigured`: a statement that fails without any order would fail for every order.
 async fn diagnose(client: &Client, result: Result<ServerTime, StoreError>) -> Result<ServerTime, StoreError> {
     let problem = match result {
-        Err(StoreError::Refused(text)) => text,
+        Err(StoreError::Rejected(text)) => text,
         other => return other,
     };
 

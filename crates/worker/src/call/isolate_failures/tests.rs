@@ -84,7 +84,7 @@ fn is_deferred(item: &ItemReply<ClosedOrder>) -> bool {
 }
 
 fn is_rejected(item: &ItemReply<ClosedOrder>) -> bool {
-    matches!(item, ItemReply::Refused(_))
+    matches!(item, ItemReply::Rejected(_))
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn an_order_that_breaks_a_rule_is_rejected_and_the_others_close() {
 
     assert_eq!(items.len(), 64);
     for (id, item) in &items {
-        let rejected = matches!(item, ItemReply::Refused(_));
+        let rejected = matches!(item, ItemReply::Rejected(_));
         assert_eq!(rejected, ["o-17", "o-40"].contains(&id.as_str()), "{id}");
         assert_eq!(store.status(id.as_str()) == OrderStatus::Closed, !rejected, "{id}");
     }
@@ -126,7 +126,7 @@ async fn many_bad_orders_are_rejected_if_others_close() {
     assert_eq!(
         items
             .values()
-            .filter(|item| matches!(item, ItemReply::Refused(_)))
+            .filter(|item| matches!(item, ItemReply::Rejected(_)))
             .count(),
         60
     );
@@ -212,7 +212,7 @@ async fn a_bad_order_that_comes_alone_is_rejected() {
 
     assert!(matches!(
         close(&shared, &requests).await[&id("o-0")],
-        ItemReply::Refused(_)
+        ItemReply::Rejected(_)
     ));
     assert!(shared.problem().is_none(), "the order is the cause");
 }
@@ -246,7 +246,7 @@ async fn no_order_is_rejected_for_a_problem_that_ended_during_the_calls() {
         let by = Actor::on_timeout("worker");
         let call = |part| -> BoxFuture<'_, StoreResult<ClosedOrder>> {
             if calls_made.fetch_add(1, std::sync::atomic::Ordering::Relaxed) < good_after {
-                return Box::pin(async { Err(StoreError::Refused("not today".to_owned())) });
+                return Box::pin(async { Err(StoreError::Rejected("not today".to_owned())) });
             }
             shared.inner.settle(part, &by, None)
         };
@@ -384,7 +384,7 @@ async fn an_order_that_failed_before_is_tried_again_when_its_batch_starts_to_suc
         shared,
         requests,
     } = store_with(3);
-    let rejection = || StoreError::Refused("not today".to_owned());
+    let rejection = || StoreError::Rejected("not today".to_owned());
     store.state().errors.push_back(rejection());
     close(&shared, &requests[..1]).await;
     close(&shared, &requests[2..]).await;

@@ -2,12 +2,12 @@ use super::*;
 
 const NORMAL: CallPermit<'_> = CallPermit { probe_of: None };
 
-fn transient() -> GatewayFault {
-    GatewayFault::Transient("timeout".to_owned())
+fn transient() -> GatewayError {
+    GatewayError::Transient("timeout".to_owned())
 }
 
-fn unauthenticated() -> GatewayFault {
-    GatewayFault::Unauthenticated("SIGN_ERROR".to_owned())
+fn unauthenticated() -> GatewayError {
+    GatewayError::Unauthenticated("SIGN_ERROR".to_owned())
 }
 
 fn is_closed(breaker: &CircuitBreaker) -> bool {
@@ -84,7 +84,7 @@ fn rejected_credentials_open_the_breaker_until_a_probe_succeeds() {
 #[test]
 fn settings_errors_open_the_breaker_only_for_two_different_trades() {
     let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
-    let error = GatewayFault::Misconfigured("PARAM_ERROR".to_owned());
+    let error = GatewayError::Misconfigured("PARAM_ERROR".to_owned());
 
     for _ in 0..3 {
         assert!(breaker.record(&NORMAL, "1", Some(&error)));
@@ -129,8 +129,8 @@ fn consecutive_failures_open_the_breaker_only_for_several_trades() {
 #[test]
 fn a_closed_breaker_reports_failed_calls() {
     let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
-    let limited = GatewayFault::RateLimited("HTTP 429".to_owned());
-    let unsigned = GatewayFault::Protocol("not signed".to_owned());
+    let limited = GatewayError::RateLimited("HTTP 429".to_owned());
+    let unsigned = GatewayError::Protocol("not signed".to_owned());
     for error in [&limited, &limited, &unsigned] {
         breaker.record(&NORMAL, "1", Some(error));
     }
@@ -143,7 +143,7 @@ fn a_closed_breaker_reports_failed_calls() {
     breaker.record(&NORMAL, "1", None);
     assert_eq!(breaker.report(0).failures, 0);
 
-    let rejected = GatewayFault::Rejected {
+    let rejected = GatewayError::Rejected {
         code: "TRADE_ERROR".to_owned(),
         detail: String::new(),
     };

@@ -91,7 +91,7 @@ impl<'a> OrderProgress<'a> {
         let payment = paid.iter().find(|payment| payment.id == id);
 
         // The operator needs the transaction to find the money.
-        if let (ItemReply::Refused(detail), Some(payment)) = (&mut reply, payment) {
+        if let (ItemReply::Rejected(detail), Some(payment)) = (&mut reply, payment) {
             *detail = format!(
                 "paid at the gateway as {}, but: {detail}",
                 payment.receipt.transaction_id

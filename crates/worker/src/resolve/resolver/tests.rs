@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use order::{OrderStatus, RetryReason, TradeState};
-use payment::{GatewayFault, PaymentGateway};
+use payment::{GatewayError, PaymentGateway};
 use prometheus_client::metrics::counter::Counter;
 use store::{LoadedOrder, OrderStore, PaymentOutcome, TradeFinding, TradeNote};
 use tokio_util::sync::CancellationToken;
@@ -288,7 +288,7 @@ async fn orders_that_wait_for_a_gateway_delay_no_other() {
 
 #[tokio::test]
 async fn rejected_credentials_defer_orders_without_using_an_attempt() {
-    let gateway = FakeGateway::returning(Err(GatewayFault::Unauthenticated("SIGN_ERROR".to_owned())));
+    let gateway = FakeGateway::returning(Err(GatewayError::Unauthenticated("SIGN_ERROR".to_owned())));
     let queries = Arc::clone(&gateway.queries);
     let store = FakeStore::with(&[("1", overdue_at_gateway())]);
     let gateways = gateways(gateway);
@@ -320,7 +320,7 @@ async fn an_order_at_an_unconfigured_gateway_is_deferred() {
 
 #[tokio::test]
 async fn an_unclear_response_costs_an_attempt() {
-    let gateway = FakeGateway::returning(Err(GatewayFault::Protocol("not signed".to_owned())));
+    let gateway = FakeGateway::returning(Err(GatewayError::Protocol("not signed".to_owned())));
     let store = FakeStore::with(&[("1", overdue_at_gateway())]);
 
     let settled = settle(&store, &gateways(gateway), OrderSource::GatewayQueue, &["1"]).await;

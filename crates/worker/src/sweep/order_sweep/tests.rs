@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use order::{Deadline, OrderFacts, OrderStatus, TradeState};
-use payment::GatewayFault;
+use payment::GatewayError;
 use tokio::task::JoinHandle;
 
 use super::*;
@@ -111,7 +111,7 @@ async fn orders_beyond_the_limit_of_a_round_are_queried_by_the_next_ones() {
 
 #[tokio::test]
 async fn an_order_that_cannot_be_settled_is_skipped_for_some_rounds() {
-    let gateway = FakeGateway::returning(Err(GatewayFault::Protocol("not signed".to_owned())));
+    let gateway = FakeGateway::returning(Err(GatewayError::Protocol("not signed".to_owned())));
     let queries = Arc::clone(&gateway.queries);
     let gateways = gateways(gateway);
     let store = FakeStore::with(&[("1", due_since(overdue_at_gateway(), 2 * GRACE))]);

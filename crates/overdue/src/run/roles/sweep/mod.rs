@@ -34,7 +34,7 @@ pub(super) fn start(
     if context.mode() == Mode::Watching {
         // During a watch, the sweep needs a separate `WatchingStore`, because the one in `stores` is made for orders
         // that arrive by message (`WatchingStore::for_messages`).
-        orders = orders.through(context.store(&client, WatchingStore::new));
+        orders = orders.with_store(context.store(&client, WatchingStore::new));
     }
 
     // `times` does not fail here, because `RoleSettings::check` has rejected invalid ones.

@@ -144,7 +144,7 @@ impl OrderLocks {
     /// Runs the statement without orders and rolls it back, which shows whether its tables, columns and functions exist
     /// and this user may use them.
     pub(super) async fn dry_run(&self, statement: &str, columns: &Columns<'_>) -> Result<(), Failure> {
-        let run = self.client.within(async |client| {
+        let run = self.client.with_connection(async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
             let statement = client.prepare_cached(statement).await?;
 
@@ -185,7 +185,7 @@ impl OrderLocks {
         let ids = call.ids(items);
         let columns = (call.columns)(items);
 
-        let rows = self.client.within(async |client| {
+        let rows = self.client.with_connection(async |client| {
             let lock = client.prepare_cached(LOCK_ORDERS).await?;
             let lock_stock = client.prepare_cached(LOCK_VIEW_STOCK).await?;
             let statement = client.prepare_cached(call.statement).await?;
@@ -262,7 +262,7 @@ impl OrderLocks {
         let mut blockers = HashSet::new();
         let mut has_locked = false;
 
-        let rows = self.client.within(async |client| {
+        let rows = self.client.with_connection(async |client| {
             let lock_orders = client.prepare_cached(LOCK_FREE_ORDERS).await?;
             let lock_stock = client.prepare_cached(LOCK_STOCK).await?;
             let statement = client.prepare_cached(call.statement).await?;

@@ -66,7 +66,11 @@ pub(crate) fn reply(BatchResult { rows, skipped, time }: BatchResult) -> StoreRe
             "awaited" => PaymentOutcome::Awaited,
             "missed" => PaymentOutcome::Missed,
             "unchanged" => PaymentOutcome::Unchanged,
-            other => return Err(StoreError::Refused(format!("{other:?} is not an outcome of a payment"))),
+            other => {
+                return Err(StoreError::Rejected(format!(
+                    "{other:?} is not an outcome of a payment"
+                )));
+            }
         };
 
         let Ok(id) = OrderId::new(row.try_get("id")?) else {

@@ -86,7 +86,7 @@ fn a_changed_order_is_loaded_again_in_the_same_batch() {
 fn an_unreadable_order_is_parked() {
     let unreadable = plan(
         OrderSource::PaymentQueue,
-        &ItemReply::Refused("no deadline".to_owned()),
+        &ItemReply::Rejected("no deadline".to_owned()),
         0,
         None,
     );

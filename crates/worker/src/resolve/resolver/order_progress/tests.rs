@@ -58,7 +58,12 @@ fn an_order_with_several_responses_is_loaded_once() {
 fn a_rejected_payment_is_reported_with_its_own_transaction() {
     in_round(|progress| {
         let paid = [payment("1", "4201"), payment("2", "4202")];
-        progress.apply_payment_reply(id("2"), ItemReply::Refused("a rule is broken".to_owned()), &paid, now());
+        progress.apply_payment_reply(
+            id("2"),
+            ItemReply::Rejected("a rule is broken".to_owned()),
+            &paid,
+            now(),
+        );
 
         let outcome = &progress.batch.result.outcomes[&id("2")];
         assert!(
