@@ -18,6 +18,7 @@ use tests::restore_servers_on_panic;
 
 use crate::scenarios::{SCENARIOS, SHORT_ROUND, Scenario};
 use crate::shop::Report;
+use crate::stage::ScenarioResult;
 
 /// The result of a scenario, as a row of the printed table.
 struct Row {
@@ -49,7 +50,7 @@ async fn no_order_or_event_is_lost_under_injected_faults() {
     for Scenario { name, run } in SCENARIOS.iter().filter(|scenario| is_selected(scenario.name)) {
         let start = Instant::now();
         println!("{name} ...");
-        let (injections, report) = restore_servers_on_panic(run(rounds().unwrap_or(1))).await;
+        let ScenarioResult { injections, report } = restore_servers_on_panic(run(rounds().unwrap_or(1))).await;
         println!(
             "{name}: {injections} times, {} orders, {}",
             report.orders,

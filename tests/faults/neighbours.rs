@@ -16,8 +16,7 @@ use tests::{
 };
 use url::Url;
 
-use crate::shop::Report;
-use crate::stage::{Stage, sleep_secs};
+use crate::stage::{ScenarioResult, Stage, sleep_secs};
 
 /// The SKU of the obstructed orders.
 const SKU: &str = "coffee";
@@ -26,7 +25,7 @@ const SKU: &str = "coffee";
 const REJECTED_AMOUNT: i64 = 666;
 
 /// A trigger of the shop rejects the close of about one new order per second.
-pub(crate) async fn raising_trigger(rounds: u32) -> (u32, Report) {
+pub(crate) async fn raising_trigger(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     stage.world.add_stock(SKU, 1_000).await;
 
@@ -46,11 +45,11 @@ pub(crate) async fn raising_trigger(rounds: u32) -> (u32, Report) {
 
     stage.world.execute("drop trigger shop_rule on orders").await;
     requeue_until_closed(&stage.world).await;
-    (count, stage.finish().await)
+    ScenarioResult::new(count, stage.finish().await)
 }
 
 /// Another session locks the stock row of a SKU.
-pub(crate) async fn locked_sku(rounds: u32) -> (u32, Report) {
+pub(crate) async fn locked_sku(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     stage.world.add_stock(SKU, 1_000).await;
 
@@ -72,11 +71,11 @@ pub(crate) async fn locked_sku(rounds: u32) -> (u32, Report) {
     }
 
     requeue_until_closed(&stage.world).await;
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// A foreign publisher sends about one poison message per second.
-pub(crate) async fn poison(rounds: u32) -> (u32, Report) {
+pub(crate) async fn poison(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     let kinds = [
         Poison::NonUtf8Property,
@@ -94,11 +93,11 @@ pub(crate) async fn poison(rounds: u32) -> (u32, Report) {
         }
     }
 
-    (kinds.len() as u32 * rounds, stage.finish().await)
+    ScenarioResult::new(kinds.len() as u32 * rounds, stage.finish().await)
 }
 
 /// A policy limits the length of the lanes, so that they push messages out early.
-pub(crate) async fn policy(rounds: u32) -> (u32, Report) {
+pub(crate) async fn policy(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     let vhost = stage.world.vhost.clone();
     let definition = json!({ "max-length": 3, "overflow": "drop-head" });
@@ -112,11 +111,11 @@ pub(crate) async fn policy(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(60).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// The broker's consumer timeout is ten seconds, and a slow gateway makes a batch take longer than that.
-pub(crate) async fn short_consumer_timeout(rounds: u32) -> (u32, Report) {
+pub(crate) async fn short_consumer_timeout(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     set_consumer_timeout(10_000, 1_000).await;
 
@@ -127,7 +126,7 @@ pub(crate) async fn short_consumer_timeout(rounds: u32) -> (u32, Report) {
 
     // Restore RabbitMQ's defaults.
     set_consumer_timeout(1_800_000, 60_000).await;
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// Runs a worker without a sweep, so that only their messages can close the orders.
@@ -171,7 +170,7 @@ async fn close_orders_at_slow_gateway() {
 }
 
 /// A checkout service writes outbox rows with invalid trace contexts, IDs, times and kinds.
-pub(crate) async fn invalid_outbox_rows(rounds: u32) -> (u32, Report) {
+pub(crate) async fn invalid_outbox_rows(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     let traces = [
         "01-zz",
@@ -194,11 +193,11 @@ pub(crate) async fn invalid_outbox_rows(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(10).await;
     }
 
-    (count, stage.finish().await)
+    ScenarioResult::new(count, stage.finish().await)
 }
 
 /// The primary is cut off and its standby is promoted. Replication is synchronous, so no commit is lost.
-pub(crate) async fn standby_promoted(_: u32) -> (u32, Report) {
+pub(crate) async fn standby_promoted(_: u32) -> ScenarioResult {
     let primary_url = env("OVERDUE_DATABASE_URL");
     let mut url: Url = primary_url.parse().expect("a URL");
     let standby_port = run_script("local", &["standby-up"]).await;
@@ -242,7 +241,7 @@ pub(crate) async fn standby_promoted(_: u32) -> (u32, Report) {
         &format!("drop database if exists {database} with (force)"),
     )
     .await;
-    (1, books)
+    ScenarioResult::new(1, books)
 }
 
 async fn has_synchronous_standby(primary: &mut PgConnection) -> bool {

@@ -11,14 +11,14 @@ use tests::{Cluster, env, eventually, run_script};
 
 use crate::neighbours;
 use crate::shop::{Report, subscribe_to_events};
-use crate::stage::{RELAYS, ROLES, Stage, WEBHOOKS, WORKERS, sleep_secs};
+use crate::stage::{RELAYS, ROLES, ScenarioResult, Stage, WEBHOOKS, WORKERS, sleep_secs};
 
-type Outcome = Pin<Box<dyn Future<Output = (u32, Report)>>>;
+type ScenarioFuture = Pin<Box<dyn Future<Output = ScenarioResult>>>;
 
 /// A named fault scenario.
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
-    pub(crate) run: fn(u32) -> Outcome,
+    pub(crate) run: fn(u32) -> ScenarioFuture,
 }
 
 macro_rules! scenarios {
@@ -62,7 +62,7 @@ scenarios! {
 }
 
 /// Kills one process of each role, then PostgreSQL, then RabbitMQ.
-async fn everything_killed_once(rounds: u32) -> (u32, Report) {
+async fn everything_killed_once(rounds: u32) -> ScenarioResult {
     let mut stage = Stage::new().await;
     let mut kills = 0;
 
@@ -80,23 +80,23 @@ async fn everything_killed_once(rounds: u32) -> (u32, Report) {
         kills += ROLES.len() as u32 / 2 + 2;
     }
 
-    (kills, stage.finish().await)
+    ScenarioResult::new(kills, stage.finish().await)
 }
 
-async fn worker_killed(rounds: u32) -> (u32, Report) {
+async fn worker_killed(rounds: u32) -> ScenarioResult {
     kill_each(rounds, WORKERS).await
 }
 
-async fn relay_killed(rounds: u32) -> (u32, Report) {
+async fn relay_killed(rounds: u32) -> ScenarioResult {
     kill_each(rounds, RELAYS).await
 }
 
-async fn webhooks_killed(rounds: u32) -> (u32, Report) {
+async fn webhooks_killed(rounds: u32) -> ScenarioResult {
     kill_each(rounds, WEBHOOKS).await
 }
 
 /// Kills both processes of a role in turn, and restarts them only after both are down.
-async fn kill_each(rounds: u32, processes: [usize; 2]) -> (u32, Report) {
+async fn kill_each(rounds: u32, processes: [usize; 2]) -> ScenarioResult {
     let mut stage = Stage::new().await;
 
     for _ in 0..rounds {
@@ -111,10 +111,10 @@ async fn kill_each(rounds: u32, processes: [usize; 2]) -> (u32, Report) {
         stage.shop.wait_for_orders(20).await;
     }
 
-    (2 * rounds, stage.finish().await)
+    ScenarioResult::new(2 * rounds, stage.finish().await)
 }
 
-async fn sweep_leader_killed(rounds: u32) -> (u32, Report) {
+async fn sweep_leader_killed(rounds: u32) -> ScenarioResult {
     let mut stage = Stage::new().await;
     // Without workers, only the sweep closes orders.
     for index in WORKERS {
@@ -135,11 +135,11 @@ async fn sweep_leader_killed(rounds: u32) -> (u32, Report) {
 
     // Let the sweep work before the workers restart.
     sleep_secs(5.0).await;
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// Keeps killing and restarting random processes: for ten seconds, or five minutes if there are several rounds.
-async fn killed_at_random(rounds: u32) -> (u32, Report) {
+async fn killed_at_random(rounds: u32) -> ScenarioResult {
     let mut stage = Stage::new().await;
     let seconds = if rounds > 1 { 300 } else { 10 };
     let end = Instant::now() + Duration::from_secs(seconds);
@@ -154,19 +154,19 @@ async fn killed_at_random(rounds: u32) -> (u32, Report) {
         sleep_secs((random() % 500) as f64 / 1000.0).await;
     }
 
-    (kills, stage.finish().await)
+    ScenarioResult::new(kills, stage.finish().await)
 }
 
-async fn broker_stopped(rounds: u32) -> (u32, Report) {
+async fn broker_stopped(rounds: u32) -> ScenarioResult {
     restart_server(rounds, "stop-rabbitmq").await
 }
 
-async fn broker_killed(rounds: u32) -> (u32, Report) {
+async fn broker_killed(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     for _ in 0..rounds {
         kill_broker(&stage).await;
     }
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// A quorum queue that RabbitMQ cannot recover in time after a crash loses its bindings, and its events are dropped.
@@ -182,11 +182,11 @@ async fn kill_broker(stage: &Stage) {
     stage.shop.wait_for_orders(40).await;
 }
 
-async fn postgres_killed(rounds: u32) -> (u32, Report) {
+async fn postgres_killed(rounds: u32) -> ScenarioResult {
     restart_server(rounds, "kill-postgres").await
 }
 
-async fn restart_server(rounds: u32, stop_command: &str) -> (u32, Report) {
+async fn restart_server(rounds: u32, stop_command: &str) -> ScenarioResult {
     let stage = Stage::new().await;
 
     for _ in 0..rounds {
@@ -196,10 +196,10 @@ async fn restart_server(rounds: u32, stop_command: &str) -> (u32, Report) {
         stage.shop.wait_for_orders(40).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
-async fn broker_cut(rounds: u32) -> (u32, Report) {
+async fn broker_cut(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
 
     for _ in 0..rounds {
@@ -209,11 +209,11 @@ async fn broker_cut(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(40).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// Open connections stop passing data for good. Detecting that takes two heartbeats of fifteen seconds.
-async fn broker_frozen(rounds: u32) -> (u32, Report) {
+async fn broker_frozen(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
 
     for _ in 0..rounds {
@@ -221,10 +221,10 @@ async fn broker_frozen(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(100).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
-async fn database_cut(rounds: u32) -> (u32, Report) {
+async fn database_cut(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
 
     for _ in 0..rounds {
@@ -234,10 +234,10 @@ async fn database_cut(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(40).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
-async fn database_frozen(rounds: u32) -> (u32, Report) {
+async fn database_frozen(rounds: u32) -> ScenarioResult {
     let stage = Stage::with_environment(&[("OVERDUE_STATEMENT_TIMEOUT", "2s")]).await;
 
     for _ in 0..rounds {
@@ -245,11 +245,11 @@ async fn database_frozen(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(100).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// Adds 250 ms of latency in each direction.
-async fn delayed(rounds: u32) -> (u32, Report) {
+async fn delayed(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
 
     for _ in 0..rounds {
@@ -262,10 +262,10 @@ async fn delayed(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(20).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
-async fn disk_alarm(rounds: u32) -> (u32, Report) {
+async fn disk_alarm(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     // This worker is idle, so only its readiness check can detect the alarm.
     let idle = stage
@@ -303,11 +303,11 @@ async fn disk_alarm(rounds: u32) -> (u32, Report) {
     }
 
     idle.kill().await;
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// An endpoint's queue is unavailable while events leave their retry lane, as can happen while a broker starts.
-async fn queue_away(rounds: u32) -> (u32, Report) {
+async fn queue_away(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     let server = format!("{{'{}_overdue.v1.webhook.listener', node()}}", stage.world.vhost);
     let control_queue = async |function: &str| {
@@ -326,11 +326,11 @@ async fn queue_away(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(20).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// Terminates Overdue's database connections, and occupies all free ones so that it cannot reconnect.
-async fn connections_exhausted(rounds: u32) -> (u32, Report) {
+async fn connections_exhausted(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
 
     for _ in 0..rounds {
@@ -358,11 +358,11 @@ async fn connections_exhausted(rounds: u32) -> (u32, Report) {
         stage.shop.wait_for_orders(20).await;
     }
 
-    (rounds, stage.finish().await)
+    ScenarioResult::new(rounds, stage.finish().await)
 }
 
 /// The roles' clock is four minutes ahead, then behind: just under the five at which a process stops settling.
-async fn clock_off(rounds: u32) -> (u32, Report) {
+async fn clock_off(rounds: u32) -> ScenarioResult {
     let library = run_script("unpacked", &["libfaketime", "/usr/lib/*/faketime/libfaketime.so.1"]).await;
     let mut total = Report::default();
 
@@ -388,11 +388,11 @@ async fn clock_off(rounds: u32) -> (u32, Report) {
         accumulate(&mut total, report);
     }
 
-    (2 * rounds, total)
+    ScenarioResult::new(2 * rounds, total)
 }
 
 /// Publishes random bytes, and valid messages with one byte changed or the end cut off.
-async fn fuzzed(rounds: u32) -> (u32, Report) {
+async fn fuzzed(rounds: u32) -> ScenarioResult {
     let stage = Stage::new().await;
     let amqp = stage.world.amqp_client().await;
     let valid = br#"{"v":1,"orders":[{"id":"o-1","due":"2026-11-22T08:30:00Z"},{"id":"o-2"}]}"#;
@@ -420,11 +420,11 @@ async fn fuzzed(rounds: u32) -> (u32, Report) {
     }
 
     stage.shop.wait_for_orders(40).await;
-    (count, stage.finish().await)
+    ScenarioResult::new(count, stage.finish().await)
 }
 
 /// Kills the queues' current leader in each round. Node 2 leads at first, and the roles connect to node 1.
-async fn queue_leader_killed(rounds: u32) -> (u32, Report) {
+async fn queue_leader_killed(rounds: u32) -> ScenarioResult {
     let cluster = Cluster::start("2").await;
     let stage = Stage::with_broker(cluster.amqp_url("1"), &[]).await;
 
@@ -438,7 +438,7 @@ async fn queue_leader_killed(rounds: u32) -> (u32, Report) {
 
     let report = stage.finish().await;
     cluster.stop().await;
-    (rounds, report)
+    ScenarioResult::new(rounds, report)
 }
 
 fn accumulate(total: &mut Report, report: Report) {

@@ -9,6 +9,19 @@ use url::Url;
 use crate::shop::{Report, Shop};
 use crate::webhooks::Listener;
 
+/// The result of a fault scenario.
+pub(crate) struct ScenarioResult {
+    /// How many faults the scenario injected.
+    pub(crate) injections: u32,
+    pub(crate) report: Report,
+}
+
+impl ScenarioResult {
+    pub(crate) fn new(injections: u32, report: Report) -> Self {
+        Self { injections, report }
+    }
+}
+
 pub(crate) struct Stage {
     pub(crate) world: Arc<World>,
     pub(crate) shop: Shop,

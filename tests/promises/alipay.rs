@@ -82,7 +82,7 @@ fn set_response(transport: &ScriptedTransport, method: &str, content: &str, sign
     let body = format!(r#"{{"{}_response":{content}{sign_field}}}"#, method.replace('.', "_"));
     let response = Response::builder().status(200).body(body.into_bytes()).unwrap();
 
-    *transport.response.lock().unwrap() = Some(response);
+    *transport.response.lock() = Some(response);
 }
 
 async fn set_signed_response(transport: &ScriptedTransport, method: &str, content: &str) {
@@ -115,7 +115,7 @@ async fn openssl_verifies_the_signature_of_every_request() {
     let _ = client.refund(&refund_request()).await;
     let _ = client.query_refund(&refund_request()).await;
 
-    let requests = std::mem::take(&mut *transport.requests.lock().unwrap());
+    let requests = std::mem::take(&mut *transport.requests.lock());
     let methods = [QUERY, CLOSE, REFUND, QUERY_REFUND];
     assert_eq!(requests.len(), methods.len());
 

@@ -3,6 +3,7 @@
 use gateway_sim::InjectedFault;
 use reqwest::Method;
 use serde_json::{Value, json};
+use support::finding::Finding;
 use tests::{World, env, eventually, management};
 use tokio::process::Command;
 
@@ -15,26 +16,25 @@ pub(crate) fn doctor_command(world: &World) -> Command {
     command
 }
 
-/// Runs the doctor, asserts that every finding has advice, and returns `(object, problem)` pairs.
-pub(crate) async fn findings(command: Command) -> Vec<(String, String)> {
-    let mut pairs = Vec::new();
-    for [object, problem, advice] in run_doctor(command).await {
-        assert!(advice.len() > 10, "{object}: {problem} -> {advice}");
-        pairs.push((object, problem));
+/// Runs the doctor, asserts that every finding has advice, and returns the findings.
+pub(crate) async fn findings(command: Command) -> Vec<Finding> {
+    let findings = run_doctor(command).await;
+    for finding in &findings {
+        assert!(finding.advice.len() > 10, "{finding:?}");
     }
 
-    pairs
+    findings
 }
 
-/// Runs the doctor, checks its exit code, and returns `[object, problem, advice]` for each finding.
-pub(crate) async fn run_doctor(mut command: Command) -> Vec<[String; 3]> {
+/// Runs the doctor, checks its exit code, and returns its findings.
+pub(crate) async fn run_doctor(mut command: Command) -> Vec<Finding> {
     let output = command.output().await.unwrap();
     let report: Value = serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {output:?}"));
-    let findings: Vec<[String; 3]> = report["findings"]
+    let findings: Vec<Finding> = report["findings"]
         .as_array()
         .unwrap()
         .iter()
-        .map(|finding| ["object", "problem", "advice"].map(|field| finding[field].as_str().unwrap().to_owned()))
+        .map(parse_finding)
         .collect();
 
     let expected_code = if findings.is_empty() { 0 } else { 1 };
@@ -43,13 +43,19 @@ pub(crate) async fn run_doctor(mut command: Command) -> Vec<[String; 3]> {
     findings
 }
 
+/// Spells out the JSON keys, so that renaming one fails the tests.
+fn parse_finding(json: &Value) -> Finding {
+    let field = |key: &str| json[key].as_str().unwrap().to_owned();
+    Finding::new(field("object"), field("problem"), field("advice"))
+}
+
 /// Waits until the doctor reports this problem. RabbitMQ updates its queue statistics only periodically.
 pub(crate) async fn wait_for_finding(world: &World, object: &str, problem: &str) {
     eventually(&format!("the doctor reports {object}: {problem}"), async || {
         findings(doctor_command(world))
             .await
             .iter()
-            .any(|(found_object, found_problem)| found_object == object && found_problem.contains(problem))
+            .any(|finding| finding.object == object && finding.problem.contains(problem))
     })
     .await;
 }
@@ -79,8 +85,8 @@ async fn missing_broker_permissions_are_reported() {
 
     let denied: Vec<&str> = found
         .iter()
-        .filter(|(_, problem)| problem.contains("may not be used by this user"))
-        .map(|(object, _)| object.as_str())
+        .filter(|finding| finding.problem.contains("may not be used by this user"))
+        .map(|finding| finding.object.as_str())
         .collect();
     assert_eq!(
         denied,
@@ -119,7 +125,7 @@ async fn a_gateway_outage_is_reported_while_an_order_waits_for_it() {
         findings(doctor_command(&world))
             .await
             .iter()
-            .all(|(object, _)| object != gateway)
+            .all(|finding| finding.object != gateway)
     })
     .await;
 

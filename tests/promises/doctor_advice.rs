@@ -19,9 +19,9 @@ pub(crate) async fn wait_for_advice(world: &World, object: &str, problem: &str) 
 
 /// Runs the doctor once, and returns its advice if it reports this problem.
 pub(crate) async fn find_advice(world: &World, object: &str, problem: &str) -> Option<String> {
-    for [found_object, found_problem, advice] in run_doctor(doctor_command(world)).await {
-        if found_object.contains(object) && found_problem.contains(problem) {
-            return Some(advice);
+    for finding in run_doctor(doctor_command(world)).await {
+        if finding.object.contains(object) && finding.problem.contains(problem) {
+            return Some(finding.advice);
         }
     }
 

@@ -172,8 +172,8 @@ async fn items_behind_views_are_found_by_their_index() {
             .await
             .unwrap()
     };
-    let (rows, entries) = tests::read_by(&client, "items", close).await;
-    assert!(rows + entries < 100, "{rows} rows, {entries} entries");
+    let reads = tests::read_by(&client, "items", close).await;
+    assert!(reads.total() < 100, "{reads:?}");
 
     world.pay(&paid, None).await.unwrap();
     for event in ["order.closed", "order.paid"] {

@@ -70,19 +70,14 @@ impl PaymentFixture {
         self.amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
 
-    /// Returns the trade's state, and its numbers of queries, closes, refunds and refund queries.
-    pub(crate) fn ledger(&self, id: &OrderId) -> (State, [u32; 4]) {
-        let trade = self.simulator.ledger().trade(id.as_str()).expect("the trade");
-        (trade.state, trade.calls)
-    }
-
     fn trade_state(&self, id: &OrderId) -> State {
-        let (state, _) = self.ledger(id);
-        state
+        self.simulator.ledger().trade(id.as_str()).expect("the trade").state
     }
 
     fn calls(&self, id: &OrderId) -> CallCounts {
-        let (_, [queries, closes, refunds, refund_queries]) = self.ledger(id);
+        let trade = self.simulator.ledger().trade(id.as_str()).expect("the trade");
+        let [queries, closes, refunds, refund_queries] = trade.calls;
+
         CallCounts {
             queries,
             closes,

@@ -266,11 +266,8 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
     let client = world.client(1, database::Purpose::Settle);
     let mut pruning = start_pruning(&client).await;
 
-    let (rows, entries) = tests::read_by(&client, "orders", pruning.next_page()).await;
-    assert!(
-        pruning.report().rows["orders"] > 0 && rows + entries < 1000,
-        "{rows} rows and {entries} entries"
-    );
+    let reads = tests::read_by(&client, "orders", pruning.next_page()).await;
+    assert!(pruning.report().rows["orders"] > 0 && reads.total() < 1000, "{reads:?}");
     world.close().await;
 }
 

@@ -349,11 +349,8 @@ async fn orders_behind_views_are_reminded_without_a_table_scan() {
 
     let client = world.client(1, Purpose::Settle);
     let reminders = Reminders::new(client.clone());
-    let (rows, entries) = tests::read_by(&client, "orders", run_round(&reminders)).await;
-    assert!(
-        rows + entries < 15_000,
-        "{rows} rows and {entries} entries of 21,502 orders"
-    );
+    let reads = tests::read_by(&client, "orders", run_round(&reminders)).await;
+    assert!(reads.total() < 15_000, "{reads:?} of 21,502 orders");
     assert_eq!(sent_reminders(&world).await.len(), 1501);
 
     // No trigger reports these deadlines.

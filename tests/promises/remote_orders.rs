@@ -14,7 +14,7 @@ use secrecy::SecretString;
 use serde_json::{Value, json};
 use signed::{Environment, RandomNonce, SystemClock};
 use store::{CloseRequest, ItemReply, OrderStore, RemoteOrderTable};
-use tests::{AmqpClient, Fault, Receiver, Roles, SHOP_KEY, ShopService, Stock, World, eventually, read};
+use tests::{AmqpClient, Fault, Receiver, Roles, SHOP_KEY, ShopExchange, ShopService, Stock, World, eventually, read};
 use tokio::process::Command;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -301,7 +301,12 @@ pub(crate) fn assert_calls_match_openapi(shop: &ShopService) {
     };
 
     let mut paths = std::collections::BTreeSet::new();
-    for (path, request, response) in shop.exchanges() {
+    for ShopExchange {
+        path,
+        request,
+        response,
+    } in shop.exchanges()
+    {
         let call = &document["paths"][&path]["post"];
         assert_valid(&call["requestBody"]["content"]["application/json"]["schema"], &request);
         assert_valid(

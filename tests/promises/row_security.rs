@@ -189,7 +189,7 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     assert!(
         found
             .iter()
-            .any(|(object, problem)| object == "row security" && problem.contains(message)),
+            .any(|finding| finding.object == "row security" && finding.problem.contains(message)),
         "{found:?}"
     );
     assert_eq!(world.status(&second.id).await, "pending");

@@ -2,13 +2,14 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, LazyLock, Mutex};
+use std::sync::{Arc, LazyLock};
 
 use async_trait::async_trait;
 use data_encoding::BASE64;
 use gateway_sim::{InjectedFault, PUBLIC_KEY_ID, Signer};
 use http::{Request, Response, StatusCode};
 use order::{CloseOutcome, TradeState};
+use parking_lot::Mutex;
 use payment::{GatewayError, PaymentGateway, VerificationKey, WeChatPay};
 use signed::{Clock, Environment, Nonce, Transport, TransportError, TransportErrorKind};
 use tests::{key_file, keys, simulator, wechat, wechat_settings};
@@ -25,15 +26,15 @@ pub(crate) struct ScriptedTransport {
 
 impl ScriptedTransport {
     fn set_response(&self, response: Response<Vec<u8>>) {
-        *self.response.lock().unwrap() = Some(response);
+        *self.response.lock() = Some(response);
     }
 }
 
 #[async_trait]
 impl Transport for ScriptedTransport {
     async fn send(&self, request: Request<Vec<u8>>) -> Result<Response<Vec<u8>>, TransportError> {
-        self.requests.lock().unwrap().push(request);
-        self.response.lock().unwrap().take().ok_or_else(|| TransportError {
+        self.requests.lock().push(request);
+        self.response.lock().take().ok_or_else(|| TransportError {
             message: "no answer".to_owned(),
             kind: TransportErrorKind::Lost,
         })
@@ -120,7 +121,7 @@ async fn openssl_verifies_the_clients_request_signatures() {
     // Both calls fail for lack of a response. Only the requests matter.
     let _ = client.query("trade-842317").await;
     let _ = client.close("trade|842317").await;
-    let requests = std::mem::take(&mut *transport.requests.lock().unwrap());
+    let requests = std::mem::take(&mut *transport.requests.lock());
 
     let timestamp = NOW.unix_timestamp();
     let expected = [

@@ -39,8 +39,8 @@ async fn recording_a_new_order_does_not_read_other_pending_orders() {
 
     for (number, table) in [(1000, "orders"), (1001, "payments")] {
         let record = async { search.record(&[pending_order(number)], None).await.unwrap() };
-        let (rows, entries) = read_by(&client, table, record).await;
-        assert!(rows + entries < 100, "{table}: {rows} rows, {entries} index entries");
+        let reads = read_by(&client, table, record).await;
+        assert!(reads.total() < 100, "{table}: {reads:?}");
     }
 
     let armed_orders = "select count(distinct order_id) from outbox where event is null";

@@ -4,25 +4,45 @@
 use database::Client;
 use sqlx::{PgConnection, PgTransaction};
 
+/// Amount of data that was read from a table.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct TableReads {
+    /// Rows read by sequential scans.
+    pub scanned_rows: i64,
+    /// Entries read from its indexes.
+    pub index_entries: i64,
+}
+
+impl TableReads {
+    /// Returns the sum of rows and index entries.
+    #[must_use]
+    pub fn total(self) -> i64 {
+        self.scanned_rows + self.index_entries
+    }
+}
+
 /// Returns how much `work` adds to the two counts of [`reads`]. The work must use this client, which must have a single
 /// connection. All other sessions of the database are terminated.
 ///
 /// # Panics
 /// If the database fails.
-pub async fn read_by<T>(client: &Client, table: &str, work: impl Future<Output = T>) -> (i64, i64) {
-    let (rows_before, entries_before) = reads(client, table).await;
+pub async fn read_by<T>(client: &Client, table: &str, work: impl Future<Output = T>) -> TableReads {
+    let before = reads(client, table).await;
     work.await;
-    let (rows_after, entries_after) = reads(client, table).await;
+    let after = reads(client, table).await;
 
-    (rows_after - rows_before, entries_after - entries_before)
+    TableReads {
+        scanned_rows: after.scanned_rows - before.scanned_rows,
+        index_entries: after.index_entries - before.index_entries,
+    }
 }
 
-/// Returns a table's totals of `(rows read by sequential scans, index entries read)`. The client must have a single
-/// connection. All other sessions of the database are terminated, so that they report their reads.
+/// Returns all reads of a table so far. The client must have a single connection. All other sessions of the database
+/// are terminated, so that they report their reads.
 ///
 /// # Panics
 /// If the database fails.
-pub async fn reads(client: &Client, table: &str) -> (i64, i64) {
+pub async fn reads(client: &Client, table: &str) -> TableReads {
     let terminate_others = "
         select pg_terminate_backend(pid, 30000) from pg_stat_activity
         where datname = current_database() and backend_type = 'client backend' and pid <> pg_backend_pid()";
@@ -39,7 +59,10 @@ pub async fn reads(client: &Client, table: &str) -> (i64, i64) {
         (select coalesce(sum(seq_tup_read), 0)::bigint from pg_stat_user_tables where relname = $1) as scanned_rows,
         (select coalesce(sum(idx_tup_read), 0)::bigint from pg_stat_user_indexes where relname = $1) as index_entries";
     let row = client.query_one(counts, &[&table]).await.expect("the statistics");
-    (row.get("scanned_rows"), row.get("index_entries"))
+    TableReads {
+        scanned_rows: row.get("scanned_rows"),
+        index_entries: row.get("index_entries"),
+    }
 }
 
 /// Returns how many rows of a table `work` reads by sequential scans in this transaction. The session's counters are

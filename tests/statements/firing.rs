@@ -74,8 +74,8 @@ async fn loading_and_changing_a_timer_does_not_scan_other_timers() {
         };
         timers.command(&[command], None).await.unwrap();
     };
-    let (rows, entries) = read_by(&client, "timers", work).await;
+    let reads = read_by(&client, "timers", work).await;
 
-    assert!(rows + entries < 100, "read {rows} rows and {entries} index entries");
+    assert!(reads.total() < 100, "read {reads:?}");
     world.close().await;
 }

@@ -71,10 +71,10 @@ async fn loading_an_order_without_a_paid_trade_reads_no_refunds() {
             .await
             .unwrap()
     };
-    let (scanned_rows, index_entries) = read_by(&client, "refunds", load).await;
+    let reads = read_by(&client, "refunds", load).await;
 
-    assert_eq!(scanned_rows, 0);
-    assert_eq!(index_entries, 0);
+    assert_eq!(reads.scanned_rows, 0);
+    assert_eq!(reads.index_entries, 0);
     world.close().await;
 }
 

@@ -73,19 +73,13 @@ async fn search_for_distinct_statuses_skips_pending_orders_in_a_custom_index() {
     arrange(&world, rows).await;
 
     let client = world.client(1, Purpose::Shop);
-    let (scanned, by_index) = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
+    let reads = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
 
-    assert!(
-        scanned + by_index < 500,
-        "without a status before pending: {scanned} rows, {by_index} entries"
-    );
+    assert!(reads.total() < 500, "without a status before pending: {reads:?}");
 
     insert_orders(&world, "cancelled", "cancelled", "1 hour").await;
-    let (scanned, by_index) = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
-    assert!(
-        scanned + by_index < 500,
-        "with a status before pending: {scanned} rows, {by_index} entries"
-    );
+    let reads = read_by(&client, "orders", first_page(&client, OrderFilter::All, 5)).await;
+    assert!(reads.total() < 500, "with a status before pending: {reads:?}");
     world.close().await;
 }
 

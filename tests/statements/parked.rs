@@ -230,13 +230,13 @@ async fn clearing_settled_messages_pages_past_those_that_stay_parked() {
 
     let page_size = 1;
 
-    let (dropped_count, cursor) = table(&world).clear_settled(0, page_size).await.unwrap();
-    assert_eq!(dropped_count, 0);
-    assert_eq!(cursor, Some(1));
+    let page = table(&world).clear_settled(0, page_size).await.unwrap();
+    assert_eq!(page.dropped, 0);
+    assert_eq!(page.next_after, Some(1));
 
-    let (dropped_count, cursor) = table(&world).clear_settled(1, page_size).await.unwrap();
-    assert_eq!(dropped_count, 1);
-    assert_eq!(cursor, Some(2));
+    let page = table(&world).clear_settled(1, page_size).await.unwrap();
+    assert_eq!(page.dropped, 1);
+    assert_eq!(page.next_after, Some(2));
     world.close().await;
 }
 

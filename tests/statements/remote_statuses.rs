@@ -3,7 +3,7 @@
 use database::Purpose;
 use order::OrderStatus::{self, Cancelled, Closed, Paid, Pending};
 use order::Receipt;
-use store::{Actor, ItemReply, Payment, RemoteOrderTable, ShopRecord, ShopView};
+use store::{Actor, ItemReply, Payment, RemoteOrderTable, ShopRecord, ShopView, StatusChange};
 use tests::{World, eventually};
 
 use crate::rows::{arrange, assert_rows, cny, id, insert_orders};
@@ -61,12 +61,16 @@ async fn status_changes_only_if_the_copy_still_has_the_expected_status() {
     insert_orders(&world, "paid same", "pending", "1 hour").await;
     insert_orders(&world, "reopened overtaken", "closed", "1 hour").await;
 
-    // Order, expected status, new status.
+    let change = |order, from, to| StatusChange {
+        id: id(order),
+        from,
+        to,
+    };
     let changes = [
-        (id("paid"), Pending, Paid),
-        (id("same"), Pending, Pending),
-        (id("reopened"), Closed, Pending),
-        (id("overtaken"), Pending, Cancelled),
+        change("paid", Pending, Paid),
+        change("same", Pending, Pending),
+        change("reopened", Closed, Pending),
+        change("overtaken", Pending, Cancelled),
     ];
     table(&world).set_statuses(&changes, "reported").await.unwrap();
 

@@ -3,7 +3,7 @@
 
 use database::Purpose;
 use order::{Deadline, OrderStatus, Receipt};
-use store::{OrderReading, Payment, PendingOrder, TradeFinding, TradeNote, WatchLog};
+use store::{MissedPayments, OrderReading, Payment, PendingOrder, ReadingCause, TradeFinding, TradeNote, WatchLog};
 use tests::World;
 use time::macros::datetime;
 use time::{Duration, OffsetDateTime};
@@ -103,7 +103,7 @@ async fn the_first_reading_shows_whether_an_order_was_due_and_whether_its_trades
     ];
 
     watch_log(&world)
-        .record_readings(&readings, at_minute(0), false)
+        .record_readings(&readings, at_minute(0), ReadingCause::Poll)
         .await
         .unwrap();
 
@@ -132,7 +132,7 @@ async fn an_order_loses_its_decision_only_if_the_shop_opens_it_again_with_anothe
     ];
     let readings = cases.map(|(order, due_in)| reading(order, OrderStatus::Pending, due_in));
     watch_log(&world)
-        .record_readings(&readings, at_minute(0), false)
+        .record_readings(&readings, at_minute(0), ReadingCause::Poll)
         .await
         .unwrap();
 
@@ -176,9 +176,8 @@ async fn order_ends_once_and_a_message_after_a_late_end_does_not_count_as_its_ti
         absent("vanishes"),
         absent("never-existed"),
     ];
-    let is_from_message = true;
     watch_log(&world)
-        .record_readings(&readings, at_minute(0), is_from_message)
+        .record_readings(&readings, at_minute(0), ReadingCause::Message)
         .await
         .unwrap();
 
@@ -203,7 +202,11 @@ async fn end_time_is_the_stored_time_for_local_orders_and_the_reading_time_for_r
     for (order, location) in [("local", OrderLocation::Local), ("remote", OrderLocation::Remote)] {
         set_order_location(&world, location).await;
         watch_log(&world)
-            .record_readings(&[reading(order, OrderStatus::Closed, -60)], at_minute(0), false)
+            .record_readings(
+                &[reading(order, OrderStatus::Closed, -60)],
+                at_minute(0),
+                ReadingCause::Poll,
+            )
             .await
             .unwrap();
     }
@@ -254,25 +257,31 @@ async fn missed_payment_counts_once_and_needs_an_operator_if_it_cannot_be_record
     arrange(&world, &rows).await;
 
     let log = watch_log(&world);
-    for (order, is_recordable) in [
-        ("recordable", true),
-        ("unrecordable", false),
-        ("recorded-by-shop", false),
+    for (order, missed_payments) in [
+        ("recordable", MissedPayments::Recordable),
+        ("unrecordable", MissedPayments::Unrecordable),
+        ("recorded-by-shop", MissedPayments::Unrecordable),
     ] {
         let payment = payment(order, None);
-        let is_counted = log.record_payment(&payment, at_minute(0), is_recordable).await.unwrap();
+        let is_counted = log
+            .record_payment(&payment, at_minute(0), missed_payments)
+            .await
+            .unwrap();
         assert!(is_counted, "{order}");
     }
 
     log.record_readings(
         &[reading("recorded-by-shop", OrderStatus::Paid, -1)],
         at_minute(1),
-        false,
+        ReadingCause::Poll,
     )
     .await
     .unwrap();
     let repeated = payment("recorded-by-shop", None);
-    let is_counted_again = log.record_payment(&repeated, at_minute(2), false).await.unwrap();
+    let is_counted_again = log
+        .record_payment(&repeated, at_minute(2), MissedPayments::Unrecordable)
+        .await
+        .unwrap();
 
     assert!(!is_counted_again);
     assert_eq!(watched_where(&world, "problem_kind = 'order'").await, ["unrecordable"]);
@@ -311,7 +320,7 @@ async fn payment_of_an_ended_order_needs_an_operator_if_it_cannot_be_refunded_or
 
         for order in watched_where(&world, "true").await {
             let paid_at = (order != "time-unknown").then(|| at_minute(0));
-            log.record_payment(&payment(&order, paid_at), at_minute(1), true)
+            log.record_payment(&payment(&order, paid_at), at_minute(1), MissedPayments::Recordable)
                 .await
                 .unwrap();
         }

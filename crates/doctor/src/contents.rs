@@ -7,13 +7,14 @@ use connector::GatewayName;
 use database::{Client, SqlxConnection};
 use store::{
     MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint,
-    StoppedEndpoints, StoreError,
+    StoppedEndpoints, StoreError, WebhooksRole,
 };
 use support::finding::Finding;
+use support::text::escape;
 
 use crate::deployment::Deployment;
 use crate::error::DoctorError;
-use crate::escape::{escape, escaped};
+use crate::escape::escaped;
 
 /// Maximum age of a row in the outbox.
 const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
@@ -59,8 +60,13 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         findings.push(Finding::new("order store", conflict.to_string(), advice));
     }
 
+    let webhooks = if deployment.has_endpoints {
+        WebhooksRole::Required
+    } else {
+        WebhooksRole::Optional
+    };
     let processes = Processes::new(client.clone()).all().await?;
-    let mut unescaped = store::process_findings(&processes, deployment.has_endpoints);
+    let mut unescaped = store::process_findings(&processes, webhooks);
     unescaped.extend(store::circuit_findings(&processes));
     unescaped.extend(store::setup_findings(client).await?);
     if deployment.orders.location.is_remote() {
@@ -86,7 +92,7 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
 /// Returns a finding if rows wait in the outbox for too long. Events that a queue rejected do not count, because the
 /// findings about the broker report them.
 async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Finding>, DoctorError> {
-    let (_, backlog) = relay::rejected_events(connection).await?;
+    let backlog = relay::rejected_events(connection).await?.other_rows;
     let age = Duration::try_from_secs_f64(backlog.oldest_age_s).unwrap_or_default();
     if age <= OUTBOX_AGE_MAX {
         return Ok(None);

@@ -141,8 +141,7 @@ impl<'a> Examination<'a> {
     /// Counts the events that a queue has rejected, by type.
     async fn rejected_events(&self) -> Result<RejectedEvents, DoctorError> {
         let mut connection = self.deployment.connect_sqlx().await?;
-        let (rejected, _) = relay::rejected_events(&mut connection).await?;
-        Ok(rejected)
+        Ok(relay::rejected_events(&mut connection).await?.by_type)
     }
 
     /// Adds the findings of a check, or lists `statement` as verified if there are none.

@@ -18,5 +18,4 @@ mod remote_shop;
 
 pub use deployment::{Deployment, Orders};
 pub use error::{DoctorError, describe_sql_error};
-pub use escape::escape;
 pub use examination::Examination;

@@ -58,9 +58,17 @@ impl Scope {
     }
 }
 
-/// Examines the whole deployment. A server that cannot be reached is a finding. The broker is skipped if its URL is not
-/// set and `needs_broker` is false.
-pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnosis, Failure> {
+/// Condition under which the broker is examined.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BrokerCheck {
+    /// The broker's URL is required.
+    Always,
+    /// The broker is skipped if its URL is not set.
+    IfConfigured,
+}
+
+/// Examines the whole deployment. A server that cannot be reached is a finding.
+pub(crate) async fn examine(scope: &Scope, broker_check: BrokerCheck) -> Result<Diagnosis, Failure> {
     let gateways = gateways(&scope.gateways)?;
     let location = OrderLocation::of(&scope.shop)?;
     let client = servers::single_client(&scope.database)?;
@@ -85,7 +93,7 @@ pub(crate) async fn examine(scope: &Scope, needs_broker: bool) -> Result<Diagnos
     };
     let examination = Examination::start(&deployment).await?;
 
-    if needs_broker || scope.broker.is_set() {
+    if broker_check == BrokerCheck::Always || scope.broker.is_set() {
         examine_broker(scope, examination).boxed().await
     } else {
         Ok(examination.finish_without_broker())

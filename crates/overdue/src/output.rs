@@ -8,9 +8,9 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use comfy_table::{Table, presets};
-pub(crate) use doctor::escape;
 use serde::Serialize;
 use serde_json::json;
+pub(crate) use support::text::escape;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 

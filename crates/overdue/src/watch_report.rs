@@ -7,7 +7,7 @@ use store::{Mode, WatchRecords};
 use support::finding::{Diagnosis, Evidence, Finding};
 use watch::{Report, ReportRequest};
 
-use crate::diagnosis::{self, Scope};
+use crate::diagnosis::{self, BrokerCheck, Scope};
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::servers;
@@ -71,7 +71,7 @@ pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>
             findings,
             unchecked,
             ..
-        } = diagnosis::examine(scope, false).boxed().await?;
+        } = diagnosis::examine(scope, BrokerCheck::IfConfigured).boxed().await?;
         let not_verified = unchecked
             .into_iter()
             .map(|text| Finding::new("deployment", text, "overdue doctor"))

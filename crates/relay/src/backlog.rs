@@ -39,9 +39,17 @@ pub async fn backlog(connection: &mut PgConnection) -> Result<Backlog, sqlx::Err
     .await
 }
 
-/// Returns two counts of the outbox: the number of events per type that wait because a queue did not accept them, and
-/// the backlog of all other rows.
-pub async fn rejected_events(connection: &mut PgConnection) -> Result<(BTreeMap<String, i64>, Backlog), sqlx::Error> {
+/// Contents of the outbox, divided into rejected events and the rest.
+#[derive(Debug, Default)]
+pub struct RejectedCounts {
+    /// Number of events per type that wait because a queue did not accept them.
+    pub by_type: BTreeMap<String, i64>,
+    /// Backlog of all other rows.
+    pub other_rows: Backlog,
+}
+
+/// Counts the rejected events in the outbox, and separately all other rows.
+pub async fn rejected_events(connection: &mut PgConnection) -> Result<RejectedCounts, sqlx::Error> {
     let rows = sqlx::query(
         "select refused_type,
                 count(*) filter (where event is null) as timeouts,
@@ -52,16 +60,15 @@ pub async fn rejected_events(connection: &mut PgConnection) -> Result<(BTreeMap<
     .fetch_all(connection)
     .await?;
 
-    let mut rejected = BTreeMap::new();
-    let mut others = Backlog::default();
+    let mut counts = RejectedCounts::default();
     for row in rows {
         let backlog = Backlog::from_row(&row)?;
         if let Some(event_type) = row.try_get::<Option<String>, _>("refused_type")? {
-            rejected.insert(event_type, backlog.events);
+            counts.by_type.insert(event_type, backlog.events);
         } else {
-            others = backlog;
+            counts.other_rows = backlog;
         }
     }
 
-    Ok((rejected, others))
+    Ok(counts)
 }

@@ -24,7 +24,7 @@ mod timeout_sender;
 mod timeouts;
 mod trail;
 
-pub use backlog::{Backlog, backlog, rejected_events};
+pub use backlog::{Backlog, RejectedCounts, backlog, rejected_events};
 pub use metrics::RelayMetrics;
 pub use relay::Relay;
 pub use settings::RelaySettings;

@@ -6,7 +6,9 @@ use std::collections::HashMap;
 
 use connector::Outcome;
 use order::{OrderId, OrderStatus};
-use store::{Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, StoreError};
+use store::{
+    Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, StatusChange, StoreError,
+};
 
 use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
 use crate::replies::{NO_RESPONSE_DELAY, close_request, reply_to_close, reply_to_load};
@@ -44,7 +46,11 @@ impl Reconciler<'_> {
                 (OrderStatus::Pending, OrderStatus::Pending) => pending_in_both.push(close_request(id, order)),
                 (local, remote) if is_same_status(local, remote) => {}
                 (OrderStatus::Pending, OrderStatus::Closed) => closed_at_shop.push(id.clone()),
-                (OrderStatus::Pending, remote) => paid_or_cancelled_at_shop.push((id.clone(), local, remote)),
+                (OrderStatus::Pending, remote) => paid_or_cancelled_at_shop.push(StatusChange {
+                    id: id.clone(),
+                    from: local,
+                    to: remote,
+                }),
                 _ => ended_locally.push(id.clone()),
             }
         }
@@ -106,8 +112,16 @@ impl Reconciler<'_> {
                 OrderStatus::Paid if self.uses_shop_tables() && local == OrderStatus::Closed => {}
                 OrderStatus::Pending => pending.push(close_request(id, &order)),
                 // Overdue's table has the status closed only for Overdue's own closes.
-                OrderStatus::Closed => status_changes.push((id.clone(), local, OrderStatus::Cancelled)),
-                remote => status_changes.push((id.clone(), local, remote)),
+                OrderStatus::Closed => status_changes.push(StatusChange {
+                    id: id.clone(),
+                    from: local,
+                    to: OrderStatus::Cancelled,
+                }),
+                remote => status_changes.push(StatusChange {
+                    id: id.clone(),
+                    from: local,
+                    to: remote,
+                }),
             }
         }
 
@@ -133,7 +147,11 @@ impl Reconciler<'_> {
         for request in pending {
             if !replies.contains_key(&request.id) {
                 let local = copies[&request.id].facts.status;
-                status_changes.push((request.id, local, OrderStatus::Pending));
+                status_changes.push(StatusChange {
+                    id: request.id,
+                    from: local,
+                    to: OrderStatus::Pending,
+                });
             }
         }
 
@@ -235,7 +253,11 @@ impl Reconciler<'_> {
 
         let by_shop: Vec<_> = by_shop
             .into_iter()
-            .map(|request| (request.id, OrderStatus::Pending, OrderStatus::Cancelled))
+            .map(|request| StatusChange {
+                id: request.id,
+                from: OrderStatus::Pending,
+                to: OrderStatus::Cancelled,
+            })
             .collect();
         self.table.set_statuses(&by_shop, "closed by the shop").await?;
 

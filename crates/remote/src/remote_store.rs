@@ -13,7 +13,7 @@ use order::{OrderId, OrderStatus};
 use store::{
     Actor, BegunCloses, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, OrderStore,
     OverduePage, PageRequest, Payment, PaymentOutcome, ReceivedPayment, RemoteOrder, RemoteOrderTable, Reply,
-    ServerTime, StoreError, StoreResult, TradeNote, UnmatchedPayment,
+    ServerTime, StatusChange, StoreError, StoreResult, TradeNote, UnmatchedPayment,
 };
 use trace::TraceParent;
 
@@ -178,7 +178,11 @@ impl OrderStore for RemoteStore {
                 }
                 verdict => {
                     if verdict == Some(Ok(LoadResult::Unknown)) {
-                        deleted.push((id.clone(), OrderStatus::Pending, OrderStatus::Cancelled));
+                        deleted.push(StatusChange {
+                            id: id.clone(),
+                            from: OrderStatus::Pending,
+                            to: OrderStatus::Cancelled,
+                        });
                     }
                     items.insert(id.clone(), reply_to_load(verdict));
                 }
@@ -197,7 +201,8 @@ impl OrderStore for RemoteStore {
 
         let reused_ids = self.table.reused_ids();
         items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
-        items.extend(reused_ids.load_replaced(deleted.iter().map(|(id, ..)| id)).await?);
+        let deleted_ids = deleted.iter().map(|change| &change.id);
+        items.extend(reused_ids.load_replaced(deleted_ids).await?);
 
         let copies = self.update_copies(&reported, time, gateway).await?;
         let reconciler = Reconciler {

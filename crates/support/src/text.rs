@@ -1,6 +1,6 @@
 //! Reads text files and standard input in UTF-8 or UTF-16, with or without a byte-order mark, because editors and
 //! shells on Windows write all of these. Start with [`read`]; [`bare`] removes the spaces and quotes around a
-//! setting.
+//! setting, and [`escape`] makes an untrusted string safe to print.
 
 use std::fs::File;
 use std::io::{self, Cursor, Read};
@@ -84,6 +84,22 @@ pub fn line_at(text: &str, position: usize) -> usize {
 pub fn is_unprintable(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
+}
+
+/// Escapes control characters and invisible characters, so that untrusted input cannot control the terminal or be
+/// shown out of order. Escaping the result again does not change it.
+#[must_use]
+pub fn escape(input: &str) -> String {
+    let mut output = String::with_capacity(input.len());
+
+    for character in input.chars() {
+        if is_unprintable(character) {
+            output.extend(character.escape_unicode());
+        } else {
+            output.push(character);
+        }
+    }
+    output
 }
 
 #[cfg(test)]

@@ -20,10 +20,17 @@ pub struct Follower {
     reader: OrderReader,
     log: WatchLog,
     is_leader: Box<dyn Fn() -> bool + Send + Sync>,
-    /// True if the search of the crate `remote` finds the pending orders and gives them timeouts. The follower then
-    /// does not list them.
-    has_search: bool,
+    discovery: OrderDiscovery,
     warnings: Throttle,
+}
+
+/// Task that finds the pending orders during a watch and gives them timeouts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OrderDiscovery {
+    /// The follower lists them itself.
+    Follower,
+    /// [`remote::OrderSearch`] runs alongside the follower and finds them.
+    Search,
 }
 
 /// Time between two polls for orders that are to be read.
@@ -45,16 +52,19 @@ const LIST_EVERY: Duration = Duration::from_secs(5);
 const PAUSE_FACTOR: u32 = 50;
 
 impl Follower {
-    /// Returns a follower that starts with [`Follower::run`], and works while `is_leader` returns true. `has_search` is
-    /// true if [`remote::OrderSearch`] runs alongside it.
+    /// Returns a follower that starts with [`Follower::run`], and works while `is_leader` returns true.
     #[must_use]
-    pub fn new(reader: OrderReader, has_search: bool, is_leader: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+    pub fn new(
+        reader: OrderReader,
+        discovery: OrderDiscovery,
+        is_leader: impl Fn() -> bool + Send + Sync + 'static,
+    ) -> Self {
         let log = WatchLog::new(reader.client().clone());
         Self {
             reader,
             log,
             is_leader: Box::new(is_leader),
-            has_search,
+            discovery,
             warnings: Throttle::default(),
         }
     }
@@ -116,7 +126,7 @@ impl Follower {
         let problem = PostgresStore::new(client.clone()).closing_problem().await?;
         self.log.record_closing_problem(problem.as_deref()).await?;
 
-        if self.has_search {
+        if self.discovery == OrderDiscovery::Search {
             return Ok(());
         }
         let Some(pending) = self.reader.pending().await? else {

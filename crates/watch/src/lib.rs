@@ -9,7 +9,7 @@ mod reader;
 mod report;
 mod watching_store;
 
-pub use follower::Follower;
+pub use follower::{Follower, OrderDiscovery};
 pub use paid_orders::{PaymentLookup, PaymentTally, Share, recorded_payments};
 pub use reader::OrderReader;
 pub use report::{PendingOrders, Report, ReportRequest, SampledChange, StockSample, report};

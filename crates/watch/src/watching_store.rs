@@ -6,8 +6,9 @@ use order::{OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
 use store::{
     Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch,
-    OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore, ReceivedPayment,
-    RecordedTrade, Reply, ServerTime, StoreError, StoreResult, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
+    MissedPayments, OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore,
+    ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime, StoreError, StoreResult, TradeNote,
+    UnmatchedPayment, WatchLog, WatchedState,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -20,9 +21,8 @@ use crate::reader::{OrderReader, UNKNOWN_START};
 pub struct WatchingStore {
     reader: OrderReader,
     log: WatchLog,
-    /// True if this store serves the pipelines, which load orders because of messages. False if it serves the sweep or
-    /// a request.
-    is_for_messages: bool,
+    /// `Message` if this store serves the pipelines, and `Poll` if it serves the sweep or a request.
+    cause: ReadingCause,
     /// Time of the database or shop that has the orders, as of the last reading.
     clock: Mutex<ServerTime>,
 }
@@ -37,7 +37,7 @@ impl WatchingStore {
         Self {
             reader,
             log,
-            is_for_messages: false,
+            cause: ReadingCause::Poll,
             clock: Mutex::new(clock),
         }
     }
@@ -47,7 +47,7 @@ impl WatchingStore {
     #[must_use]
     pub fn for_messages(reader: OrderReader) -> Self {
         Self {
-            is_for_messages: true,
+            cause: ReadingCause::Message,
             ..Self::new(reader)
         }
     }
@@ -98,7 +98,7 @@ impl OrderStore for WatchingStore {
         let readings: Vec<OrderReading> = readings.into_values().collect();
         let states = self
             .log
-            .record_readings(&readings, reply.time.now(), self.is_for_messages)
+            .record_readings(&readings, reply.time.now(), self.cause)
             .await?;
 
         for (id, item) in &mut reply.items {
@@ -153,10 +153,12 @@ impl OrderStore for WatchingStore {
                 id: self.reader.stored_id(&payment.id),
                 ..payment.clone()
             };
-            let is_new = self
-                .log
-                .record_payment(&stored, time.now(), self.reader.records_payments())
-                .await?;
+            let missed_payments = if self.reader.records_payments() {
+                MissedPayments::Recordable
+            } else {
+                MissedPayments::Unrecordable
+            };
+            let is_new = self.log.record_payment(&stored, time.now(), missed_payments).await?;
 
             let outcome = if is_new {
                 PaymentOutcome::Paid
@@ -215,7 +217,7 @@ impl OrderStore for WatchingStore {
         let time = self.reader.ready().await?;
 
         // An empty write tests whether the record of the watch can be written.
-        match self.log.record_readings(&[], time.now(), false).await {
+        match self.log.record_readings(&[], time.now(), ReadingCause::Poll).await {
             Err(StoreError::Rejected(text)) => Err(StoreError::Misconfigured(text)),
             recorded => recorded.map(|_| time),
         }

@@ -286,11 +286,8 @@ pub(super) async fn assert_pages_read_little(world: &World, table: &str) {
                 orders_max: 50,
             };
             let list = async { assert!(!store::list_orders(&client, &request).await.unwrap().lacks_index) };
-            let (rows, entries) = read_by(&client, table, list).await;
-            assert!(
-                rows + entries < 1_000,
-                "{request:?} has read {rows} rows and {entries} index entries"
-            );
+            let reads = read_by(&client, table, list).await;
+            assert!(reads.total() < 1_000, "{request:?} has read {reads:?}");
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use database::Purpose;
-use store::{ParkedFilter, ParkedTable};
+use store::{IdRange, ParkedFilter, ParkedTable};
 use tests::{Proxy, World, eventually};
 use time::OffsetDateTime;
 
@@ -143,7 +143,7 @@ async fn requeue_is_dated_before_the_message_is_published() {
     };
     let table = ParkedTable::new(world.client(1, Purpose::Shop));
     table
-        .requeue(&ParkedFilter::default(), (0, i64::MAX), 10, "alice", publish)
+        .requeue(&ParkedFilter::default(), IdRange::ALL, 10, "alice", publish)
         .await
         .unwrap();
 

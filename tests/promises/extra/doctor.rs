@@ -6,15 +6,16 @@ use lapin::options::{ExchangeDeleteOptions, QueueDeleteOptions};
 use lapin::types::FieldTable;
 use reqwest::Method;
 use serde_json::json;
+use support::finding::Finding;
 use tests::{PgBouncer, World, env, eventually, management};
 
 use crate::doctor::{doctor_command, findings, wait_for_finding};
 
 #[track_caller]
-fn assert_finding(found: &[(String, String)], expected_object: &str, expected_problem: &str) {
+fn assert_finding(found: &[Finding], expected_object: &str, expected_problem: &str) {
     let is_reported = found
         .iter()
-        .any(|(object, problem)| object == expected_object && problem.contains(expected_problem));
+        .any(|finding| finding.object == expected_object && finding.problem.contains(expected_problem));
     assert!(is_reported, "{expected_object}: {expected_problem} is not in {found:?}");
 }
 
@@ -98,19 +99,22 @@ async fn an_unusable_server_is_reported_and_the_others_are_still_checked() {
     assert!(
         found
             .iter()
-            .any(|(object, _)| object.starts_with("queue overdue.v1.due")),
+            .any(|finding| finding.object.starts_with("queue overdue.v1.due")),
         "the broker is still checked: {found:?}"
     );
 
     let found = findings_with("OVERDUE_AMQP_URL", "amqp://nobody:x@127.0.0.1:1/none").await;
     assert_finding(&found, "broker", "127.0.0.1:1");
     assert!(
-        found.iter().any(|(object, _)| object == "sweep"),
+        found.iter().any(|finding| finding.object == "sweep"),
         "the database is still checked: {found:?}"
     );
 
     let found = findings_with("OVERDUE_MANAGEMENT_URL", "http://nobody:x@127.0.0.1:1").await;
-    assert!(found.iter().any(|(object, _)| object == "management API"), "{found:?}");
+    assert!(
+        found.iter().any(|finding| finding.object == "management API"),
+        "{found:?}"
+    );
 
     let pooler = PgBouncer::start(&world, "transaction").await;
     let found = findings_with("OVERDUE_DATABASE_URL", &pooler.url).await;

@@ -11,6 +11,7 @@ use lapin::{Channel, Connection, ConnectionProperties};
 use reqwest::Method;
 use serde_json::json;
 use sqlx::{Connection as _, PgConnection};
+use support::finding::Finding;
 use tests::{SHOP_KEY, World, management, read};
 use url::Url;
 
@@ -386,13 +387,13 @@ async fn assert_doctor_needs_the_operator_role(world: &World, worker_user: &str)
     let mut command = doctor_command(world);
     command.env("OVERDUE_DATABASE_URL", url.as_str());
 
-    let [_, _, fix] = run_doctor(command)
+    let Finding { advice, .. } = run_doctor(command)
         .await
         .into_iter()
-        .find(|[_, problem, _]| problem.contains("permission denied"))
+        .find(|finding| finding.problem.contains("permission denied"))
         .expect("a query is denied");
 
-    assert!(fix.contains("overdue_operator"), "{fix}");
+    assert!(advice.contains("overdue_operator"), "{advice}");
 }
 
 /// If orders are in the shop's service, the worker must also be able to write Overdue's copies of them.
@@ -405,12 +406,12 @@ async fn assert_remote_orders_need_another_role(world: &World, user: &str) {
         run_doctor(command)
             .await
             .into_iter()
-            .find(|[object, ..]| *object == format!("user {user}"))
+            .find(|finding| finding.object == format!("user {user}"))
     };
 
-    let [_, problem, fix] = find_user_problem().await.expect("the user is reported");
+    let Finding { problem, advice, .. } = find_user_problem().await.expect("the user is reported");
     assert!(problem.contains("may not write the rows"), "{problem}");
 
-    execute_advice(world, &fix).await;
+    execute_advice(world, &advice).await;
     assert_eq!(find_user_problem().await, None);
 }

@@ -193,7 +193,7 @@ async fn an_authentication_error_mentions_a_large_clock_skew() {
             .header("Date", date)
             .body(br#"{"code":"SIGN_ERROR","message":"x"}"#.to_vec())
             .unwrap();
-        *transport.response.lock().unwrap() = Some(response);
+        *transport.response.lock() = Some(response);
 
         let error = client.query("trade_1").await.unwrap_err();
         assert!(matches!(&error, GatewayError::Unauthenticated(_)), "{error:?}");

@@ -1,7 +1,7 @@
 //! Locking, batching, ordering and deduplication in the `parked` table.
 
 use database::Purpose;
-use store::{ParkRecord, ParkedFilter, ParkedState, ParkedTable};
+use store::{IdRange, ParkRecord, ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
 use tests::World;
 
 use crate::helpers::{count_rows, wait_for_lock_waiters};
@@ -31,7 +31,7 @@ async fn messages_being_requeued_are_locked_against_other_operators() {
         .await
         .unwrap();
     let all = ParkedFilter::default();
-    let range = (0, i64::MAX);
+    let range = IdRange::ALL;
     let mut drop_task = None;
     let mut park_task = None;
 
@@ -49,7 +49,10 @@ async fn messages_being_requeued_are_locked_against_other_operators() {
         let carols_table = ParkedTable::new(world.client(1, Purpose::Shop));
         let ids_to_drop = ids.clone();
         drop_task = Some(tokio::spawn(async move {
-            let transition = (ParkedState::OnHold, ParkedState::Dropped);
+            let transition = ParkedTransition {
+                from: ParkedState::OnHold,
+                to: ParkedState::Dropped,
+            };
             carols_table.change(&ids_to_drop, transition, "carol").await
         }));
         let workers_table = table.clone();
@@ -76,7 +79,7 @@ async fn messages_being_requeued_are_locked_against_other_operators() {
         assert_eq!(count_rows(&world, row).await, 1, "{row}");
     }
 
-    let empty_range = (i64::MAX - 1, i64::MAX);
+    let empty_range = IdRange::after(i64::MAX - 1);
     let batch = table.requeue(&all, empty_range, 1, "x", async |_| Vec::new()).await;
     assert_eq!(batch.unwrap(), None);
     world.close().await;
@@ -96,7 +99,7 @@ async fn requeue_batches_are_limited_by_size() {
     let mut batch_sizes = Vec::new();
     let all = ParkedFilter::default();
     while let Some(batch) = table
-        .requeue(&all, (last_id, i64::MAX), 100, "alice", async |rows| {
+        .requeue(&all, IdRange::after(last_id), 100, "alice", async |rows| {
             batch_sizes.push(rows.len());
             rows.iter().map(|row| row.id).collect()
         })

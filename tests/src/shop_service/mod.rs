@@ -21,8 +21,8 @@ pub use self::fault::Fault;
 use self::fault::HttpResult;
 pub use self::signing::SHOP_KEY;
 use self::signing::{MULTI_STATUS, header, is_signed, signed_response, unsigned_response};
-pub use self::state::ShopOrder;
 use self::state::State;
+pub use self::state::{ShopExchange, ShopOrder};
 use crate::{Received, Receiver, Reply, Stock};
 
 /// A handle of the fake service. Clones share their state.
@@ -150,9 +150,9 @@ impl ShopService {
         self.state().calls.get(path).copied().unwrap_or(0)
     }
 
-    /// Returns `(path, request body, response body)` of every request that was handled without a fault.
+    /// Returns every request that was handled without a fault.
     #[must_use]
-    pub fn exchanges(&self) -> Vec<(String, Value, Value)> {
+    pub fn exchanges(&self) -> Vec<ShopExchange> {
         self.state().exchanges.clone()
     }
 
@@ -216,7 +216,11 @@ impl ShopService {
             return fault.corrupt_response(path, nonce, response);
         }
 
-        state.exchanges.push((path.to_owned(), body, response.clone()));
+        state.exchanges.push(ShopExchange {
+            path: path.to_owned(),
+            request: body,
+            response: response.clone(),
+        });
         Ok(signed_response(MULTI_STATUS, nonce, response.to_string().into_bytes()))
     }
 }

@@ -32,6 +32,17 @@ pub struct ShopOrder {
 /// A change of the orders with which a test simulates a race.
 type Hook = Box<dyn FnOnce(&mut BTreeMap<String, ShopOrder>) + Send>;
 
+/// A request that the service has handled, with its response.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ShopExchange {
+    /// Path of the request.
+    pub path: String,
+    /// Body of the request.
+    pub request: Value,
+    /// Body of the response.
+    pub response: Value,
+}
+
 #[derive(Default)]
 pub(super) struct State {
     pub(super) orders: BTreeMap<String, ShopOrder>,
@@ -58,8 +69,7 @@ pub(super) struct State {
     pub(super) calls: HashMap<String, usize>,
     pub(super) nonces: HashSet<String>,
     pub(super) notes: Vec<Value>,
-    /// Path, request body and response body.
-    pub(super) exchanges: Vec<(String, Value, Value)>,
+    pub(super) exchanges: Vec<ShopExchange>,
 }
 
 impl State {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};
 use broker::Publisher;
-use store::{NewAction, OperatorActions, ParkedFilter, ParkedState, ParkedTable};
+use store::{NewAction, OperatorActions, ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
 use worker::{BulkProgress, ParkedSelection, RequeueResult, move_parked, requeue};
 
 use super::action::Action;
@@ -46,9 +46,11 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     } else {
         (ParkedState::Dropped, "dropped")
     };
+    let transition = ParkedTransition { from, to };
+
     let operator = record.operator.clone();
     let work = move |id, progress: Arc<BulkProgress>| async move {
-        match move_parked(&table, &selection, (from, to), &changed_by(&operator, id), &progress).await {
+        match move_parked(&table, &selection, transition, &changed_by(&operator, id), &progress).await {
             Ok(count) => Outcome {
                 result: Ok(format!("{count} {verb}")),
                 count: to_bigint(count),

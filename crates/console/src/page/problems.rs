@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker::QueueState;
-use store::{CircuitState, CircuitTarget, Overview, process_findings};
+use store::{CircuitState, CircuitTarget, Overview, WebhooksRole, process_findings};
 use time::OffsetDateTime;
 
 use crate::format::{count, messages, number, plain};
@@ -214,10 +214,10 @@ impl ProblemFinder<'_> {
     fn process_problems(&self, database: &DatabaseState) -> Vec<Problem> {
         // The role `webhooks` is needed only if endpoints are configured. The console has no list of them, so only
         // `overdue doctor` checks that role.
-        let needs_webhooks = false;
+        let webhooks = WebhooksRole::Optional;
 
         let mut found = Vec::new();
-        for finding in process_findings(&database.processes, needs_webhooks) {
+        for finding in process_findings(&database.processes, webhooks) {
             // The object "processes" has two findings: that none is running, and that their versions differ.
             let none_is_running = finding.object == "processes" && !finding.problem.contains("version");
             let lacks_role = finding.object.starts_with("role") || none_is_running;

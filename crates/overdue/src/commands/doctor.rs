@@ -2,7 +2,7 @@
 
 use support::finding::{Diagnosis, Finding};
 
-use crate::diagnosis::{self, Scope};
+use crate::diagnosis::{self, BrokerCheck, Scope};
 use crate::evidence_text;
 use crate::failure::Failure;
 use crate::output::{escape, print, print_json, print_to_stderr};
@@ -17,8 +17,7 @@ pub(crate) struct Args {
 }
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    let needs_broker = true;
-    let report = diagnosis::examine(&args.scope, needs_broker).await?;
+    let report = diagnosis::examine(&args.scope, BrokerCheck::Always).await?;
 
     if args.json {
         print_json(&report)?;

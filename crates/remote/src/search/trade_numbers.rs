@@ -8,7 +8,7 @@ use std::time::Instant;
 use connector::Connector;
 use database::Client;
 use order::OrderId;
-use store::{RemoteOrderTable, StoreError, registered_gateways};
+use store::{RemoteOrderTable, RemoteTrade, StoreError, registered_gateways};
 use tokio::sync::Mutex;
 use trace::Throttle;
 
@@ -74,7 +74,11 @@ impl TradeNumbers {
         let mut trades = Vec::new();
         for (id, trade) in self.connector.trades(ids).await.map_err(store_error)? {
             if wanted.contains(&id) && gateways.iter().any(|gateway| gateway.name == trade.gateway) {
-                trades.push((id, trade.gateway, trade.trade_no));
+                trades.push(RemoteTrade {
+                    order_id: id,
+                    gateway: trade.gateway,
+                    trade_no: trade.trade_no,
+                });
             }
         }
 

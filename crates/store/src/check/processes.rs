@@ -7,14 +7,23 @@ use support::finding::Finding;
 
 use crate::ProcessRow;
 
+/// Whether a deployment needs a process with the role `webhooks`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum WebhooksRole {
+    /// Its absence is a finding.
+    Required,
+    /// Its absence is not reported.
+    Optional,
+}
+
 /// Returns a finding for each needed role without a running process, for each silent process (one whose heartbeats have
 /// stopped) that was not replaced, for each process that drops log lines, and for different versions. The sweep is not
 /// among the roles, because [`crate::has_sweep_leader()`] checks it by its lock.
 #[must_use]
-pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
+pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> {
     let alive: Vec<&ProcessRow> = processes.iter().filter(|process| !process.is_silent()).collect();
 
-    let mut findings = missing_roles(&alive, needs_webhooks);
+    let mut findings = missing_roles(&alive, webhooks);
     findings.extend(mixed_versions(&alive));
     findings.extend(alive.iter().copied().filter_map(dropped_log_lines));
 
@@ -27,14 +36,14 @@ pub fn process_findings(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<F
     findings
 }
 
-fn missing_roles(alive: &[&ProcessRow], needs_webhooks: bool) -> Vec<Finding> {
+fn missing_roles(alive: &[&ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> {
     if alive.is_empty() {
         let advice = "start `overdue run`; without a process no order is closed";
         return vec![Finding::new("processes", "none is running", advice)];
     }
 
     let mut needed = vec!["relay", "worker"];
-    if needs_webhooks {
+    if webhooks == WebhooksRole::Required {
         needed.push("webhooks");
     }
 
@@ -142,8 +151,8 @@ pub(crate) mod tests {
         process
     }
 
-    fn problems(processes: &[ProcessRow], needs_webhooks: bool) -> Vec<String> {
-        process_findings(processes, needs_webhooks)
+    fn problems(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec<String> {
+        process_findings(processes, webhooks)
             .into_iter()
             .map(|finding| format!("{}: {}", finding.object, finding.problem))
             .collect()
@@ -155,21 +164,27 @@ pub(crate) mod tests {
     #[test]
     fn one_version_with_every_role_has_no_finding() {
         let single = [silent_for(14, process(1, ROLES))];
-        assert_eq!(problems(&single, false), NO_PROBLEMS);
+        assert_eq!(problems(&single, WebhooksRole::Optional), NO_PROBLEMS);
 
         let split = [process(1, &["relay"]), process(2, &["worker"])];
-        assert_eq!(problems(&split, false), NO_PROBLEMS);
+        assert_eq!(problems(&split, WebhooksRole::Optional), NO_PROBLEMS);
     }
 
     #[test]
     fn missing_roles_are_reported() {
-        assert_eq!(problems(&[], true), ["processes: none is running"]);
+        assert_eq!(problems(&[], WebhooksRole::Required), ["processes: none is running"]);
 
         let only_worker = [process(1, &["worker"])];
-        assert_eq!(problems(&only_worker, false), ["role relay: no process runs it"]);
+        assert_eq!(
+            problems(&only_worker, WebhooksRole::Optional),
+            ["role relay: no process runs it"]
+        );
 
         let no_webhooks = [process(1, ROLES)];
-        assert_eq!(problems(&no_webhooks, true), ["role webhooks: no process runs it"]);
+        assert_eq!(
+            problems(&no_webhooks, WebhooksRole::Required),
+            ["role webhooks: no process runs it"]
+        );
     }
 
     #[test]
@@ -178,7 +193,7 @@ pub(crate) mod tests {
         upgraded.heartbeat.version = "2".to_owned();
 
         assert_eq!(
-            problems(&[process(1, ROLES), upgraded], false),
+            problems(&[process(1, ROLES), upgraded], WebhooksRole::Optional),
             ["processes: run in different versions: 1, 2"]
         );
     }
@@ -188,7 +203,7 @@ pub(crate) mod tests {
         let processes = [process(1, ROLES), silent_for(200, process(2, &["relay"]))];
 
         assert_eq!(
-            problems(&processes, false),
+            problems(&processes, WebhooksRole::Optional),
             ["process 2 on a: has sent no heartbeat for 3 min (relay)"]
         );
     }
@@ -198,7 +213,7 @@ pub(crate) mod tests {
         let processes = [silent_for(16, process(1, ROLES))];
 
         assert_eq!(
-            problems(&processes, false),
+            problems(&processes, WebhooksRole::Optional),
             [
                 "processes: none is running",
                 "process 1 on a: has sent no heartbeat for 16 s (relay, worker, sweep)"
@@ -210,6 +225,6 @@ pub(crate) mod tests {
     fn a_restarted_process_is_not_reported() {
         let processes = [silent_for(60, process(1, ROLES)), process(2, ROLES)];
 
-        assert_eq!(problems(&processes, false), NO_PROBLEMS);
+        assert_eq!(problems(&processes, WebhooksRole::Optional), NO_PROBLEMS);
     }
 }

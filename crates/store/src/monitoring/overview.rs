@@ -97,13 +97,25 @@ fn read_count(row: &Row, name: &str) -> Result<Count, StoreError> {
     Ok(Count::up_to(COUNT_MAX, count))
 }
 
+/// Rows about one order that wait in the outbox.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OutboxCounts {
+    /// Number of timeouts.
+    pub timeouts: i64,
+    /// Number of event rows.
+    pub events: i64,
+}
+
 /// Returns the numbers of timeouts and of event rows about an order among the oldest [`COUNT_MAX`] rows of the outbox.
 /// A row with several events counts only for its first order.
-pub async fn waiting_in_outbox(client: &Client, id: &str) -> Result<(i64, i64), StoreError> {
+pub async fn waiting_in_outbox(client: &Client, id: &str) -> Result<OutboxCounts, StoreError> {
     let waiting = "select count(*) filter (where event is null) as timeouts,
                           count(*) filter (where event is not null) as events
                    from (select order_id, event from outbox order by id limit $2) oldest where order_id = $1";
 
     let row = client.query_one(waiting, &[&id, &bigint(COUNT_MAX)]).await?;
-    Ok((row.try_get("timeouts")?, row.try_get("events")?))
+    Ok(OutboxCounts {
+        timeouts: row.try_get("timeouts")?,
+        events: row.try_get("events")?,
+    })
 }

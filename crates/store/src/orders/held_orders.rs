@@ -5,9 +5,18 @@ use database::Client;
 
 use crate::StoreError;
 
-/// Releases the orders on hold to the sweep, which closes them, and returns their number. `with_stock` means that their
-/// stock was reserved in this database and becomes available again.
-pub async fn close_held_orders(client: &Client, with_stock: bool) -> Result<i64, StoreError> {
+/// Effect that closing the orders on hold has on their stock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OrderStock {
+    /// The stock was reserved in this database and becomes available again.
+    Release,
+    /// The stock was not reserved in this database.
+    LeaveUnchanged,
+}
+
+/// Releases the orders on hold to the sweep, which closes them, and returns their number.
+pub async fn close_held_orders(client: &Client, stock: OrderStock) -> Result<i64, StoreError> {
+    let with_stock = stock == OrderStock::Release;
     let query = "select overdue_close_held($1)";
     Ok(client.query_value(query, &[&with_stock]).await?)
 }
@@ -24,7 +33,7 @@ pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, Stor
         return Ok(None);
     }
 
-    let copied_count = close_held_orders(client, true).await?;
+    let copied_count = close_held_orders(client, OrderStock::Release).await?;
 
     let release = "update order_book set old_before = null, old_orders = 0
                    from (select old_orders as count from order_book where old_before is not null) before

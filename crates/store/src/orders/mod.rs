@@ -16,7 +16,7 @@ mod stock_repairs;
 mod sweep_lock;
 
 pub use self::column_types::unfit_columns;
-pub use self::held_orders::{close_held_orders, close_held_shop_orders, held_at_switch};
+pub use self::held_orders::{OrderStock, close_held_orders, close_held_shop_orders, held_at_switch};
 pub use self::list::{ListRequest, ListedOrder, OrderFilter, OrderList, PARKED_ORDERS_MAX, list_orders};
 pub use self::load_apart::load_apart;
 pub use self::order_location::{
@@ -31,8 +31,8 @@ pub use self::order_store::{
 pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{
     Attempt, BegunClose, BegunCloses, CopiedOrder, PendingOrder, PostgresStore, RemoteOrder, RemoteOrderTable,
-    RemotePayment, ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext, Sightings,
-    order_statements,
+    RemotePayment, RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext,
+    Sightings, StatusChange, order_statements,
 };
 pub use self::pruning::{PruneReport, Pruning, keeps_settled_orders};
 pub use self::stock_repairs::{

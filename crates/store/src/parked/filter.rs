@@ -25,6 +25,29 @@ pub struct ParkedFilter {
     pub changed_by: Option<String>,
 }
 
+/// Range of message IDs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct IdRange {
+    /// Lower bound, exclusive.
+    pub after: i64,
+    /// Upper bound, inclusive.
+    pub until: i64,
+}
+
+impl IdRange {
+    /// Range of all IDs.
+    pub const ALL: Self = Self::after(0);
+
+    /// Returns the range of all IDs above this one.
+    #[must_use]
+    pub const fn after(id: i64) -> Self {
+        Self {
+            after: id,
+            until: i64::MAX,
+        }
+    }
+}
+
 /// State of a parked message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ParkedState {

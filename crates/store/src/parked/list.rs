@@ -4,7 +4,7 @@ use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-use super::filter::{MATCHES, ParkedFilter, ParkedState, matching_page};
+use super::filter::{IdRange, MATCHES, ParkedFilter, ParkedState, matching_page};
 use crate::StoreError;
 use crate::parked::{COLUMNS as ALL_COLUMNS, ParkedRow, ParkedTable, parked_row};
 use crate::sql::arguments;
@@ -36,16 +36,24 @@ pub struct ParkedEntry {
     pub changed_by: Option<String>,
 }
 
+/// Result of [`ParkedTable::count`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, FromRow)]
+pub struct ParkedCount {
+    /// Number of matching messages.
+    pub messages: i64,
+    /// Highest ID among them, or 0 if there are none.
+    pub last_id: i64,
+}
+
 const COLUMNS: &str = "id, reason, detail, orders, times, first_at, last_at, state, note, changed_at, changed_by";
 
 impl ParkedTable {
-    /// Returns up to `count_max` messages that match the filter and the state, by ascending ID. `range` is `(after,
-    /// until)`, and selects the IDs above `after`, up to and including `until`.
+    /// Returns up to `count_max` messages that match the filter and the state, by ascending ID.
     pub async fn page(
         &self,
         filter: &ParkedFilter,
         state: ParkedState,
-        range: (i64, i64),
+        range: IdRange,
         count_max: i64,
     ) -> Result<Vec<ParkedRow>, StoreError> {
         let rows = self.matching_rows(ALL_COLUMNS, filter, state, range, count_max).await?;
@@ -53,7 +61,7 @@ impl ParkedTable {
     }
 
     /// Returns the number of messages that match the filter and the state, and the highest ID.
-    pub async fn count(&self, filter: &ParkedFilter, state: ParkedState) -> Result<(i64, i64), StoreError> {
+    pub async fn count(&self, filter: &ParkedFilter, state: ParkedState) -> Result<ParkedCount, StoreError> {
         let sql = format!("select count(*) as messages, coalesce(max(id), 0) as last_id from parked where {MATCHES}");
         let parameters = filter.parameters(state, &[]);
 
@@ -62,7 +70,7 @@ impl ParkedTable {
             .replanning()
             .query_one(&sql, &arguments(&parameters))
             .await?;
-        Ok((row.try_get("messages")?, row.try_get("last_id")?))
+        Ok(ParkedCount::try_from_row(&row)?)
     }
 
     /// Returns the number of messages up to the ID `until` that match the filter and the state. Counts up to
@@ -89,7 +97,7 @@ impl ParkedTable {
         &self,
         filter: &ParkedFilter,
         state: ParkedState,
-        range: (i64, i64),
+        range: IdRange,
         count_max: i64,
     ) -> Result<Vec<ParkedEntry>, StoreError> {
         let rows = self.matching_rows(COLUMNS, filter, state, range, count_max).await?;
@@ -101,7 +109,7 @@ impl ParkedTable {
         &self,
         filter: &ParkedFilter,
         state: ParkedState,
-        range: (i64, i64),
+        range: IdRange,
         count_max: i64,
     ) -> Result<Vec<i64>, StoreError> {
         let rows = self.matching_rows("id", filter, state, range, count_max).await?;
@@ -124,11 +132,11 @@ impl ParkedTable {
         columns: &str,
         filter: &ParkedFilter,
         state: ParkedState,
-        (after, until): (i64, i64),
+        range: IdRange,
         count_max: i64,
     ) -> Result<Vec<Row>, StoreError> {
         let page = format!("select {columns} from parked where {}", matching_page());
-        let parameters = filter.parameters(state, &[after, until, count_max]);
+        let parameters = filter.parameters(state, &[range.after, range.until, count_max]);
 
         Ok(self.client.replanning().query(&page, &arguments(&parameters)).await?)
     }

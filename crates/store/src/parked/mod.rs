@@ -15,9 +15,9 @@ use serde_json::Map;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-pub use self::filter::{ParkedFilter, ParkedState};
+pub use self::filter::{IdRange, ParkedFilter, ParkedState};
 pub use self::groups::ParkedGroup;
-pub use self::list::ParkedEntry;
+pub use self::list::{ParkedCount, ParkedEntry};
 pub use self::park_record::ParkRecord;
 use self::park_record::add_one;
 pub use self::requeue::RequeuedBatch;
@@ -48,6 +48,24 @@ pub struct ParkedRow {
     pub changed_at: Option<OffsetDateTime>,
     /// Author of that change.
     pub changed_by: Option<String>,
+}
+
+/// Change of the state of parked messages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ParkedTransition {
+    /// State that the messages must have.
+    pub from: ParkedState,
+    /// New state.
+    pub to: ParkedState,
+}
+
+/// Result of [`ParkedTable::clear_settled`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ClearedPage {
+    /// Number of dropped messages.
+    pub dropped: i64,
+    /// ID after which to continue. `None` after the last message.
+    pub next_after: Option<i64>,
 }
 
 /// Time for which a dropped message can be restored.
@@ -129,7 +147,7 @@ impl ParkedTable {
     pub async fn change(
         &self,
         ids: &[i64],
-        (from, to): (ParkedState, ParkedState),
+        ParkedTransition { from, to }: ParkedTransition,
         by: &str,
     ) -> Result<u64, StoreError> {
         // Changing to `held` restores a dropped message. If the same message was parked again since, it has a new row
@@ -155,9 +173,8 @@ impl ParkedTable {
     }
 
     /// Drops messages that were parked because their orders could not be settled, if all of these orders have settled
-    /// since. Checks up to `count_max` messages after the ID `after`. Returns the number of dropped messages and the ID
-    /// with which to continue, or `None` after the last message.
-    pub async fn clear_settled(&self, after: i64, count_max: i64) -> Result<(i64, Option<i64>), StoreError> {
+    /// since. Checks up to `count_max` messages after the ID `after`.
+    pub async fn clear_settled(&self, after: i64, count_max: i64) -> Result<ClearedPage, StoreError> {
         let reasons: Vec<&str> = ParkReason::codes_cleared_when_settled().collect();
         let row = self
             .client
@@ -167,7 +184,10 @@ impl ParkedTable {
         let checked_count: i64 = row.try_get("checked_count")?;
         let last_id: Option<i64> = row.try_get("last_id")?;
         let next_after = if checked_count == count_max { last_id } else { None };
-        Ok((row.try_get("dropped_count")?, next_after))
+        Ok(ClearedPage {
+            dropped: row.try_get("dropped_count")?,
+            next_after,
+        })
     }
 
     /// Deletes messages that were requeued or dropped longer than [`PARKED_RETENTION`] ago.

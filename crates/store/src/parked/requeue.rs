@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio_postgres::Row;
 
-use super::filter::{ParkedFilter, ParkedState, matching_page};
+use super::filter::{IdRange, ParkedFilter, ParkedState, matching_page};
 use crate::StoreError;
 use crate::parked::{COLUMNS, ParkedRow, ParkedTable, parked_row};
 use crate::sql::arguments;
@@ -27,17 +27,17 @@ const BATCH_BYTES_MAX: i64 = 8 * 1024 * 1024;
 
 impl ParkedTable {
     /// Locks a batch of waiting messages that match the filter, passes them to `publish`, and marks those as requeued
-    /// whose IDs it returns. Messages that another transaction has locked are skipped. The range is that of
-    /// [`ParkedTable::page`]. Returns `None` if no message is left.
+    /// whose IDs it returns. Messages that another transaction has locked are skipped. Returns `None` if no message is
+    /// left in the range.
     pub async fn requeue(
         &self,
         filter: &ParkedFilter,
-        (after, until): (i64, i64),
+        range: IdRange,
         count_max: i64,
         by: &str,
         publish: impl AsyncFnOnce(Vec<ParkedRow>) -> Vec<i64>,
     ) -> Result<Option<RequeuedBatch>, StoreError> {
-        let parameters = filter.parameters(ParkedState::OnHold, &[after, until, count_max]);
+        let parameters = filter.parameters(ParkedState::OnHold, &[range.after, range.until, count_max]);
         let client = self.client.clone().with_response_timeout(PUBLISH_TIMEOUT);
 
         let requeued = client.transaction(async |transaction| {

@@ -28,6 +28,24 @@ pub struct OrderReading {
     pub has_trades: bool,
 }
 
+/// Reason why orders were read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadingCause {
+    /// A message named the orders, which shows that they have a timeout.
+    Message,
+    /// Overdue read the orders without a message.
+    Poll,
+}
+
+/// Whether Overdue could record a payment that the shop has missed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MissedPayments {
+    /// Overdue could mark the order as paid.
+    Recordable,
+    /// The order would need an operator.
+    Unrecordable,
+}
+
 /// Facts that the watch has recorded about an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedState {
@@ -68,12 +86,11 @@ impl WatchLog {
     }
 
     /// Records orders as they were read, and returns what is known about them. `orders` has each ID once.
-    /// `is_by_message` is true if a message caused the reading, which shows that the orders have a timeout.
     pub async fn record_readings(
         &self,
         orders: &[OrderReading],
         now: OffsetDateTime,
-        is_by_message: bool,
+        cause: ReadingCause,
     ) -> Result<HashMap<OrderId, WatchedState>, StoreError> {
         let ids = array_of(orders, |order| order.id.as_str());
         let statuses = array_of(orders, |order| {
@@ -81,6 +98,7 @@ impl WatchLog {
         });
         let deadlines = array_of(orders, |order| order.state.map(|(_, deadline)| deadline.instant()));
         let has_trades = array_of(orders, |order| order.has_trades);
+        let is_by_message = cause == ReadingCause::Message;
 
         let record = include_str!("record_readings.sql");
         let rows = self
@@ -136,16 +154,16 @@ impl WatchLog {
         order_ids(&self.client.query(&record, &[&ids, &now]).await?, "order_id")
     }
 
-    /// Records a payment that a gateway has reported. Returns true if it would pay its order. `is_recordable` is true
-    /// if Overdue could record a payment that the shop has missed.
+    /// Records a payment that a gateway has reported. Returns true if it would pay its order.
     pub async fn record_payment(
         &self,
         payment: &Payment,
         now: OffsetDateTime,
-        is_recordable: bool,
+        missed_payments: MissedPayments,
     ) -> Result<bool, StoreError> {
         let record = include_str!("record_payment.sql");
         let receipt = &payment.receipt;
+        let is_recordable = missed_payments == MissedPayments::Recordable;
         let arguments: Arguments<'_> = &[
             &payment.id.as_str(),
             &payment.gateway,

@@ -18,5 +18,5 @@ pub use self::comparison::{
     Comparison, Delays, KnownTrades, OrderGroup, SeenOrder, WatchedOrder, compare, watched_among,
 };
 pub use self::history::WatchRecords;
-pub use self::log::{OrderReading, WatchLog, WatchedState, WatchedTrade};
-pub use self::stock_sample::{SampledItem, has_reserved_stock_without_items, stock_sample};
+pub use self::log::{MissedPayments, OrderReading, ReadingCause, WatchLog, WatchedState, WatchedTrade};
+pub use self::stock_sample::{SampledItem, StockChange, has_reserved_stock_without_items, stock_sample};

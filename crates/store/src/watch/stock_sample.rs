@@ -15,11 +15,23 @@ pub struct SampledItem {
     pub sku: String,
     /// Ordered quantity.
     pub quantity: String,
-    /// Stock in this order: available before a close, available after it, reserved before, reserved after. `None` if
-    /// the order has ended, or the SKU is missing.
-    pub stock: Option<[String; 4]>,
+    /// Effect of a close on the stock. `None` if the order has ended, or the SKU is missing.
+    pub stock: Option<StockChange>,
     /// Reason why a close would leave the stock wrong.
     pub problem: Option<String>,
+}
+
+/// Stock of a SKU before and after a close.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StockChange {
+    /// Available quantity before the close.
+    pub available_before: String,
+    /// Available quantity after the close.
+    pub available_after: String,
+    /// Reserved quantity before the close.
+    pub reserved_before: String,
+    /// Reserved quantity after the close.
+    pub reserved_after: String,
 }
 
 /// Returns the items of some watched orders, by order ID and SKU. The sample prefers pending orders, and among those
@@ -38,8 +50,20 @@ fn sampled_item(row: &Row) -> Result<SampledItem, StoreError> {
         order: row.try_get("order_id")?,
         sku: row.try_get("sku")?,
         quantity: row.try_get("quantity")?,
-        stock: stock.and_then(|numbers| numbers.try_into().ok()),
+        stock: stock.and_then(stock_change),
         problem: row.try_get("problem")?,
+    })
+}
+
+/// Converts the array `stock` of `stock_sample.sql`.
+fn stock_change(numbers: Vec<String>) -> Option<StockChange> {
+    let [available_before, available_after, reserved_before, reserved_after] = numbers.try_into().ok()?;
+
+    Some(StockChange {
+        available_before,
+        available_after,
+        reserved_before,
+        reserved_after,
     })
 }
 

@@ -102,9 +102,15 @@ fn changes_of_item(item: &SampledItem) -> [SampledChange; 2] {
     };
 
     match &item.stock {
-        Some([available, available_after, reserved, reserved_after]) => [
-            change("available", format!("{available} -> {available_after}")),
-            change("reserved", format!("{reserved} -> {reserved_after}")),
+        Some(stock) => [
+            change(
+                "available",
+                format!("{} -> {}", stock.available_before, stock.available_after),
+            ),
+            change(
+                "reserved",
+                format!("{} -> {}", stock.reserved_before, stock.reserved_after),
+            ),
         ],
         None => [
             change("available", format!("+{}", item.quantity)),

@@ -50,7 +50,7 @@ struct State<I> {
 /// call, because a later success may mean that an outage has just ended.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CallStart {
-    successes: u64,
+    pub(crate) successes: u64,
     /// True if other orders of the same batch had succeeded.
     pub(crate) after_successes: bool,
 }
@@ -153,11 +153,11 @@ impl<I: Clone + Eq + Hash + Send + Sync + 'static> FailureHistory<I> {
             .filter(|problem| problem.last_seen_at.elapsed() < PROBLEM_KEPT_FOR)
     }
 
-    /// Starts a call. `after_successes` is true if other orders of its batch have succeeded.
-    pub(crate) fn start_call(&self, after_successes: bool) -> CallStart {
+    /// Starts a call. The caller sets [`CallStart::after_successes`] if other orders of its batch have succeeded.
+    pub(crate) fn start_call(&self) -> CallStart {
         CallStart {
             successes: self.state.lock().successes,
-            after_successes,
+            after_successes: false,
         }
     }
 
@@ -287,7 +287,7 @@ mod tests {
 
     /// Fails these orders in a batch in which no order has succeeded.
     fn fail(history: &FailureHistory, ids: &[OrderId]) -> Vec<Cause> {
-        find_causes_since(history, history.start_call(false), ids)
+        find_causes_since(history, history.start_call(), ids)
     }
 
     fn find_causes_since(history: &FailureHistory, start: CallStart, ids: &[OrderId]) -> Vec<Cause> {
@@ -303,7 +303,10 @@ mod tests {
     fn an_order_is_the_cause_if_others_succeed_at_the_same_time() {
         let history: FailureHistory = FailureHistory::default();
         let many = ids("o", 20);
-        let after_successes = history.start_call(true);
+        let after_successes = CallStart {
+            after_successes: true,
+            ..history.start_call()
+        };
         assert_eq!(find_causes_since(&history, after_successes, &many), [Cause::Order; 20]);
 
         assert_eq!(fail(&history, &many[..1]), [SOON], "one alone may be either");
@@ -320,7 +323,7 @@ mod tests {
     fn an_order_that_fails_repeatedly_alone_is_the_cause_only_if_it_is_rejected() {
         let history: FailureHistory = FailureHistory::default();
         let both = ids("o", 2);
-        let fail_three_times = |id, kind| [(); 3].map(|()| history.find_cause(id, history.start_call(false), kind));
+        let fail_three_times = |id, kind| [(); 3].map(|()| history.find_cause(id, history.start_call(), kind));
 
         assert_eq!(
             fail_three_times(&both[0], FailureKind::Rejected),
@@ -355,7 +358,7 @@ mod tests {
         // The problem is solved while the last calls are in flight.
         let few = &many[..3];
         fail(&history, few);
-        let start = history.start_call(false);
+        let start = history.start_call();
         history.record_success();
         assert_eq!(find_causes_since(&history, start, few), [LATER; 3]);
         assert_eq!(

@@ -110,7 +110,10 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         let mut has_successes = false;
 
         while let Some(part) = parts.pop_front() {
-            let start = self.history.start_call(has_successes);
+            let start = CallStart {
+                after_successes: has_successes,
+                ..self.history.start_call()
+            };
             let busy_retries = if failed_calls == 0 { BUSY_RETRIES } else { 0 };
             let result = self.call_part(part, busy_retries, delays, call).await?;
             if result.is_err() {

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use broker::{OutgoingMessage, PublishError, Publisher};
 use order::UnknownKind;
-use store::{ParkedFilter, ParkedRow, ParkedState, ParkedTable, StoreError};
+use store::{IdRange, ParkedFilter, ParkedRow, ParkedTable, ParkedTransition, StoreError};
 use tokio_util::sync::CancellationToken;
 
 /// The parked messages that an action handles.
@@ -107,9 +107,11 @@ pub async fn requeue(
             published
         };
 
-        let chunk = table
-            .requeue(&selection.filter, (after, selection.until), CHUNK, by, publish_chunk)
-            .await;
+        let range = IdRange {
+            after,
+            until: selection.until,
+        };
+        let chunk = table.requeue(&selection.filter, range, CHUNK, by, publish_chunk).await;
 
         result.status = match (chunk, failure) {
             (Err(error), _) => Err(error.into()),
@@ -156,27 +158,28 @@ async fn publish(
     (published, results.into_iter().find_map(Result::err))
 }
 
-/// Changes the state of parked messages, for example to drop them, and returns their number. `states` is the pair of
-/// their present and their new state. After an error, `progress` has the number of messages that were handled.
+/// Changes the state of parked messages, for example to drop them, and returns their number. After an error,
+/// `progress` has the number of messages that were handled.
 pub async fn move_parked(
     table: &ParkedTable,
     selection: &ParkedSelection,
-    states: (ParkedState, ParkedState),
+    transition: ParkedTransition,
     by: &str,
     progress: &BulkProgress,
 ) -> Result<u64, BulkError> {
-    let (current_state, _) = states;
     let mut after = 0;
     let mut count = 0;
 
     loop {
-        let ids = table
-            .ids(&selection.filter, current_state, (after, selection.until), CHUNK)
-            .await?;
+        let range = IdRange {
+            after,
+            until: selection.until,
+        };
+        let ids = table.ids(&selection.filter, transition.from, range, CHUNK).await?;
         let Some(last) = ids.last() else { return Ok(count) };
         after = *last;
 
-        count += table.change(&ids, states, by).await?;
+        count += table.change(&ids, transition, by).await?;
         progress.add(ids.len() as u64)?;
     }
 }

@@ -2,7 +2,7 @@ use std::time::{Duration, Instant};
 
 use broker::{Broker, ParkedMessage, ParkedQueue, Publisher};
 use order::TimeoutId;
-use store::{ParkRecord, ParkedTable, StoreError};
+use store::{ClearedPage, ParkRecord, ParkedTable, StoreError};
 use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -202,8 +202,8 @@ impl ParkedRecorder {
 
         self.dropped_at = Instant::now();
         match self.table.clear_settled(self.drop_after, DROP_MESSAGES_MAX).await {
-            Ok((dropped, next)) => {
-                self.drop_after = next.unwrap_or(0);
+            Ok(ClearedPage { dropped, next_after }) => {
+                self.drop_after = next_after.unwrap_or(0);
                 if dropped > 0 {
                     tracing::info!(
                         messages = dropped,

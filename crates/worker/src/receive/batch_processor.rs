@@ -95,7 +95,11 @@ impl BatchProcessor {
         // Messages for another lane are collected across batches, and join this one only when they are ready.
         forward.add(std::mem::take(&mut sorted.forward));
         let is_single_mode = matches!(limit, BufferLimit::Nothing);
-        sorted.forward = forward.take(is_single_mode);
+        sorted.forward = if is_single_mode {
+            forward.take_now()
+        } else {
+            forward.take_if_ready()
+        };
 
         // Messages that left their lane too early go back to the outbox. If that fails, they are handled as due.
         let mut done: Vec<DeliveryTag> = Vec::new();

@@ -35,12 +35,17 @@ impl ForwardBatch {
         self.since.map(|since| wait.saturating_sub(since.elapsed()))
     }
 
-    /// Takes all messages if the batch is ready or `force` is set, otherwise none.
-    pub(crate) fn take(&mut self, force: bool) -> Vec<TimeoutMessage> {
-        if !force && self.ready_in() != Some(Duration::ZERO) {
-            return Vec::new();
+    /// Takes all messages if the batch is ready, otherwise none.
+    pub(crate) fn take_if_ready(&mut self) -> Vec<TimeoutMessage> {
+        if self.ready_in() == Some(Duration::ZERO) {
+            self.take_now()
+        } else {
+            Vec::new()
         }
+    }
 
+    /// Takes all messages, even if the batch is not ready.
+    pub(crate) fn take_now(&mut self) -> Vec<TimeoutMessage> {
         self.since = None;
         std::mem::take(&mut self.messages)
     }
@@ -61,7 +66,7 @@ mod tests {
         let mut batch = ForwardBatch::default();
 
         assert_eq!(batch.ready_in(), None);
-        assert_eq!(batch.take(false).len(), 0);
+        assert_eq!(batch.take_if_ready().len(), 0);
     }
 
     #[test]
@@ -70,10 +75,10 @@ mod tests {
         batch.add(messages(2));
         batch.add(messages(1));
         assert!(batch.ready_in().is_some_and(|wait| wait > Duration::ZERO));
-        assert_eq!(batch.take(false).len(), 0);
+        assert_eq!(batch.take_if_ready().len(), 0);
 
         batch.since = Instant::now().checked_sub(WAIT_MAX);
-        assert_eq!(batch.take(false).len(), 3);
+        assert_eq!(batch.take_if_ready().len(), 3);
     }
 
     #[test]
@@ -82,7 +87,7 @@ mod tests {
         batch.add(messages(MESSAGES_FULL));
 
         assert_eq!(batch.ready_in(), Some(Duration::ZERO));
-        assert_eq!(batch.take(false).len(), MESSAGES_FULL);
+        assert_eq!(batch.take_if_ready().len(), MESSAGES_FULL);
     }
 
     #[test]
@@ -90,7 +95,7 @@ mod tests {
         let mut batch = ForwardBatch::default();
         batch.add(messages(1));
 
-        assert_eq!(batch.take(true).len(), 1);
+        assert_eq!(batch.take_now().len(), 1);
         assert_eq!(batch.ready_in(), None);
     }
 }

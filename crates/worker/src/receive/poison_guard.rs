@@ -20,6 +20,15 @@ pub(crate) struct PoisonGuard {
     has_passed_single_mode: bool,
 }
 
+/// Whether a batch may be the reason why sessions end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BatchKind {
+    /// No message is a suspect.
+    Clean,
+    /// At least one message was delivered suspiciously often.
+    Suspect,
+}
+
 /// Batches without suspects after which single mode ends.
 const CLEAN_BATCHES: u32 = 5;
 
@@ -27,11 +36,14 @@ const CLEAN_BATCHES: u32 = 5;
 /// delivery limit.
 const SUSPECT_DELIVERIES: u32 = 3;
 
-/// Returns true if one of these messages was delivered so often that it may be the reason why sessions end.
-pub(crate) fn has_suspect(messages: &[TimeoutMessage]) -> bool {
-    messages
-        .iter()
-        .any(|message| message.earlier_deliveries() >= SUSPECT_DELIVERIES)
+impl BatchKind {
+    pub(crate) fn of(messages: &[TimeoutMessage]) -> Self {
+        let has_suspect = messages
+            .iter()
+            .any(|message| message.earlier_deliveries() >= SUSPECT_DELIVERIES);
+
+        if has_suspect { Self::Suspect } else { Self::Clean }
+    }
 }
 
 impl PoisonGuard {
@@ -58,12 +70,15 @@ impl PoisonGuard {
     }
 
     /// Counts an acknowledged batch. Returns true if single mode is over and the next session may take full batches.
-    pub(crate) fn count_batch(&mut self, has_suspect: bool) -> bool {
+    pub(crate) fn count_batch(&mut self, kind: BatchKind) -> bool {
         let Some(batches) = &mut self.clean_batches else {
             return false;
         };
 
-        *batches = if has_suspect { 0 } else { *batches + 1 };
+        match kind {
+            BatchKind::Clean => *batches += 1,
+            BatchKind::Suspect => *batches = 0,
+        }
 
         let is_over = *batches >= CLEAN_BATCHES;
         if is_over {
@@ -94,7 +109,7 @@ mod tests {
     /// Counts one clean batch less than single mode needs to end, and asserts that it continues.
     fn count_all_but_last_batch(guard: &mut PoisonGuard) {
         for _ in 1..CLEAN_BATCHES {
-            assert!(!guard.count_batch(false), "single mode ended too early");
+            assert!(!guard.count_batch(BatchKind::Clean), "single mode ended too early");
         }
     }
 
@@ -110,7 +125,7 @@ mod tests {
         let mut guard = PoisonGuard::default();
 
         assert_eq!(guard.prefetch(PREFETCH_MAX), PREFETCH_MAX);
-        assert!(!guard.count_batch(false), "single mode has not started");
+        assert!(!guard.count_batch(BatchKind::Clean), "single mode has not started");
         assert!(
             guard.rejects_suspects(),
             "a message may have killed the previous process"
@@ -126,7 +141,7 @@ mod tests {
             assert_eq!(guard.prefetch(PREFETCH_MAX), 1);
 
             count_all_but_last_batch(&mut guard);
-            assert!(guard.count_batch(false));
+            assert!(guard.count_batch(BatchKind::Clean));
 
             assert_eq!(guard.prefetch(PREFETCH_MAX), PREFETCH_MAX);
             assert!(
@@ -149,9 +164,9 @@ mod tests {
     fn a_suspect_restarts_the_count() {
         let mut guard = guard_before_last_batch();
 
-        assert!(!guard.count_batch(true));
+        assert!(!guard.count_batch(BatchKind::Suspect));
 
         count_all_but_last_batch(&mut guard);
-        assert!(guard.count_batch(false));
+        assert!(guard.count_batch(BatchKind::Clean));
     }
 }

@@ -9,7 +9,7 @@ use store::ServerTime;
 use super::batch_processor::BatchProcessor;
 use super::due_buffer::SessionBuffer;
 use super::forward_batch::ForwardBatch;
-use super::poison_guard::{PoisonGuard, has_suspect};
+use super::poison_guard::{BatchKind, PoisonGuard};
 use super::receipt_log::ReceiptLog;
 use super::sorted_messages::{BufferLimit, DUE_WITHIN_WHEN_FULL};
 use crate::call::retry_until::Interrupted;
@@ -96,8 +96,8 @@ impl<'a> SessionLoop<'a> {
                 Err(result) => return result,
             };
 
-            let has_suspect = has_suspect(&messages);
-            if has_suspect && self.guard.rejects_suspects() {
+            let batch_kind = BatchKind::of(&messages);
+            if batch_kind == BatchKind::Suspect && self.guard.rejects_suspects() {
                 return SessionResult::Suspect;
             }
 
@@ -131,7 +131,7 @@ impl<'a> SessionLoop<'a> {
             self.processor.metrics.batches.inc();
             self.processor.metrics.messages.inc_by(done.len() as u64);
 
-            if self.guard.count_batch(has_suspect) {
+            if self.guard.count_batch(batch_kind) {
                 return SessionResult::SingleModeOver;
             }
         }

@@ -33,7 +33,7 @@ use super::order_source::OrderSource;
 use super::plan::{Plan, PlanRules};
 use super::shared_store::SharedStore;
 use super::unknown_orders::UnknownOrders;
-use crate::call::failure_history::{Cause, FailureKind};
+use crate::call::failure_history::{CallStart, Cause, FailureKind};
 use crate::call::isolate_failures::{FailureIsolator, may_be_caused_by_orders};
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
@@ -117,7 +117,7 @@ impl Resolver {
         context: &Context,
     ) -> Result<BatchOutcome, Interrupted> {
         let retry_until = &context.retry_until;
-        let start = self.store.writes.start_call(false);
+        let start = self.store.writes.start_call();
         let mut progress = OrderProgress::new(due, &self.gateways, context.gateway_time_max, start);
 
         if self.is_fast_path_enabled() {
@@ -265,7 +265,10 @@ impl Resolver {
                 continue;
             }
 
-            progress.start = self.store.writes.start_call(has_successes);
+            progress.start = CallStart {
+                after_successes: has_successes,
+                ..self.store.writes.start_call()
+            };
             if progress.round > ROUNDS_WITHOUT_PAUSE {
                 let count = format!("{} orders", progress.batch.open.len());
                 let problem = "orders were not closed although they are due";

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use database::{Client, Purpose};
 use store::{OperatorActions, OrderStore, ParkedTable, PostgresStore, Processes, StoppedEndpoints};
-use tests::{World, read_by, reads};
+use tests::{World, read_by};
 
 use crate::console::order_list::assert_pages_read_little;
 use crate::console::stage::TestConsole;
@@ -104,7 +104,7 @@ async fn no_page_scans_a_whole_table_or_index() {
 async fn scanned_rows_by_table(client: &Client) -> Vec<(&'static str, i64)> {
     let mut counts = Vec::new();
     for table in ["orders", "parked", "order_trail", "operator_actions", "refunds"] {
-        let (scanned_rows, _) = reads(client, table).await;
+        let scanned_rows = tests::reads(client, table).await.scanned_rows;
         counts.push((table, scanned_rows));
     }
     counts
@@ -150,23 +150,23 @@ async fn load_all_pages(world: &World) {
 async fn assert_counts_stop_at_their_limits(client: &Client) {
     // Five reasons, each counted up to 1,000.
     let parked = ParkedTable::new(client.clone());
-    let (scanned_rows, index_entries) = read_by(client, "parked", parked.groups_up_to(1_000)).await;
-    assert_eq!(scanned_rows, 0);
-    assert!((5_000..6_000).contains(&index_entries), "{index_entries}");
+    let reads = read_by(client, "parked", parked.groups_up_to(1_000)).await;
+    assert_eq!(reads.scanned_rows, 0);
+    assert!((5_000..6_000).contains(&reads.index_entries), "{reads:?}");
 
     // Three counts, each up to 10,000.
-    let (scanned_rows, index_entries) = read_by(client, "orders", store::overview(client)).await;
-    assert_eq!(scanned_rows, 0);
-    assert!((10_001..30_100).contains(&index_entries), "{index_entries}");
+    let reads = read_by(client, "orders", store::overview(client)).await;
+    assert_eq!(reads.scanned_rows, 0);
+    assert!((10_001..30_100).contains(&reads.index_entries), "{reads:?}");
 }
 
 /// The sweep finds payments by the time of their next gateway query, and none of these is due.
 async fn assert_open_payments_are_found_by_index(client: &Client) {
     let store = PostgresStore::new(client.clone());
-    let (scanned_rows, index_entries) = read_by(client, "payments", store.ended_with_open_payments(100)).await;
+    let reads = read_by(client, "payments", store.ended_with_open_payments(100)).await;
 
-    assert_eq!(scanned_rows, 0);
-    assert!(index_entries < 100, "{index_entries}");
+    assert_eq!(reads.scanned_rows, 0);
+    assert!(reads.index_entries < 100, "{reads:?}");
 }
 
 async fn assert_trail_cleanup_reads_only_old_steps(world: &World, client: &Client) {
@@ -176,11 +176,11 @@ async fn assert_trail_cleanup_reads_only_old_steps(world: &World, client: &Clien
     let mut may_be_more = true;
     while may_be_more {
         let delete_batch = async { may_be_more = store::delete_old_steps(client).await.unwrap() };
-        let (scanned_rows, index_entries) = read_by(client, "order_trail", delete_batch).await;
+        let reads = read_by(client, "order_trail", delete_batch).await;
 
-        assert_eq!(scanned_rows, 0);
+        assert_eq!(reads.scanned_rows, 0);
         // A batch reads its 10,000 entries twice, and those of the previous batch once.
-        assert!(index_entries <= 30_100, "{index_entries}");
+        assert!(reads.index_entries <= 30_100, "{reads:?}");
     }
 
     assert_eq!(world.query_i64(old_steps).await, 0);

@@ -60,7 +60,7 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
     let steps = store::order_steps(client, id, STEPS_MAX).await?;
     let actions = OperatorActions::new(client.clone()).about(id, ROWS_MAX).await?;
     let parked = ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await?;
-    let (outbox_timeouts, outbox_events) = store::waiting_in_outbox(client, id).await?;
+    let in_outbox = store::waiting_in_outbox(client, id).await?;
 
     Ok(OrderRecords {
         order: view,
@@ -70,7 +70,7 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
         actions,
         parked,
         refunds,
-        outbox_timeouts,
-        outbox_events,
+        outbox_timeouts: in_outbox.timeouts,
+        outbox_events: in_outbox.events,
     })
 }

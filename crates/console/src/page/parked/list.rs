@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::response::Response;
-use store::{ParkedEntry, ParkedFilter, ParkedState, ParkedTable, StoreError};
+use store::{IdRange, ParkedEntry, ParkedFilter, ParkedState, ParkedTable, StoreError};
 
 use crate::console::ConsoleState;
 use crate::layout::{Layout, render};
@@ -45,7 +45,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 
     let layout = layout.without_refresh();
     let rows = match order.as_str() {
-        "" => table.entries(&filter, state, (after, i64::MAX), ROWS).await,
+        "" => table.entries(&filter, state, IdRange::after(after), ROWS).await,
         // An order has few messages, so they fit on one page.
         order => table.of_order(order, MESSAGES_PER_ORDER_MAX).await.map(|mut rows| {
             rows.retain(|row| row.state == state.as_str());

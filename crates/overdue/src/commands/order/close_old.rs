@@ -3,7 +3,7 @@
 
 use clap::Args;
 use database::Client;
-use store::OrderLocation;
+use store::{OrderLocation, OrderStock};
 
 use crate::failure::Failure;
 use crate::output::print;
@@ -56,7 +56,7 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
                 return Err(reject_flag("the shop's service decides about the stock"));
             }
 
-            let count = store::close_held_orders(client, true).await?;
+            let count = store::close_held_orders(client, OrderStock::Release).await?;
             Ok(count.max(count_at_switch.unwrap_or_default()))
         }
         Some(OrderLocation::ShopTables(_)) if stock.without_stock => {
@@ -66,7 +66,8 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
             let advice = "wait until the log of `overdue run` has reported their number, and try again";
             Failure::negative(format!("Overdue has not read all orders of the shop yet: {advice}"))
         }),
-        _ if stock.with_stock || stock.without_stock => Ok(store::close_held_orders(client, stock.with_stock).await?),
+        _ if stock.with_stock => Ok(store::close_held_orders(client, OrderStock::Release).await?),
+        _ if stock.without_stock => Ok(store::close_held_orders(client, OrderStock::LeaveUnchanged).await?),
         _ => Err(Failure::settings(
             "choose --with-stock if the stock of these orders is reserved in this database, or --without-stock if it \
              is not",

@@ -10,7 +10,7 @@ use clap::Subcommand;
 use database::Purpose;
 use doctor::ownership;
 use order::ParkReason;
-use store::{PARKED_RETENTION, ParkedState, ParkedTable};
+use store::{IdRange, PARKED_RETENTION, ParkedState, ParkedTable, ParkedTransition};
 use tokio_util::sync::CancellationToken;
 use worker::{BulkProgress, ParkedRecorder, RequeueResult};
 
@@ -169,8 +169,7 @@ async fn list(
     json: bool,
 ) -> Result<(), Failure> {
     let filter = selection.filter();
-    let all_ids = (0, i64::MAX);
-    let rows = table.page(&filter, state, all_ids, limit.into()).await?;
+    let rows = table.page(&filter, state, IdRange::ALL, limit.into()).await?;
 
     let if_empty = match state {
         ParkedState::Dropped => "nothing was dropped",
@@ -178,7 +177,7 @@ async fn list(
     };
     view::list(&rows, json, if_empty)?;
 
-    let (count, _) = table.count(&filter, state).await?;
+    let count = table.count(&filter, state).await?.messages;
     if count > limit.into() {
         let advice = "--limit prints more, `overdue parked groups` counts them by reason";
         print_to_stderr(format_args!("this list has {limit} of {count} messages; {advice}"));
@@ -217,7 +216,7 @@ async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Sele
 }
 
 async fn drop_selected(table: &ParkedTable, selection: &Selection, yes: bool) -> Result<(), Failure> {
-    let (count, _) = table.count(&selection.filter(), ParkedState::OnHold).await?;
+    let count = table.count(&selection.filter(), ParkedState::OnHold).await?.messages;
     if count > 0 && !yes && !is_confirmed(count)? {
         print("nothing was dropped");
         return Ok(());
@@ -250,7 +249,9 @@ async fn change_state(
     to: ParkedState,
 ) -> Result<u64, Failure> {
     let selected = selection.select(table, from).await?;
-    Ok(worker::move_parked(table, &selected, (from, to), &operator(), &BulkProgress::default()).await?)
+    let transition = ParkedTransition { from, to };
+
+    Ok(worker::move_parked(table, &selected, transition, &operator(), &BulkProgress::default()).await?)
 }
 
 /// Prints the number of changed messages, as in "3 messages dropped".

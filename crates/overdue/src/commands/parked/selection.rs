@@ -84,7 +84,7 @@ impl Selection {
     /// command from handling messages that are parked while it runs.
     pub(super) async fn select(&self, table: &ParkedTable, state: ParkedState) -> Result<ParkedSelection, Failure> {
         let filter = self.filter();
-        let (_, until) = table.count(&filter, state).await?;
+        let until = table.count(&filter, state).await?.last_id;
         Ok(ParkedSelection { filter, until })
     }
 }

@@ -11,7 +11,7 @@ use tokio_util::task::TaskTracker;
 use worker::PassiveClose;
 
 use crate::commands::audit::GRACE;
-use crate::diagnosis::{self, Scope};
+use crate::diagnosis::{self, BrokerCheck, Scope};
 use crate::failure::Failure;
 use crate::run::context::Context;
 use crate::watch_report::Extent;
@@ -72,7 +72,7 @@ struct Checks(Scope);
 #[async_trait]
 impl CheckRunner for Checks {
     async fn doctor(&self) -> Result<String, String> {
-        let report = diagnosis::examine(&self.0, false)
+        let report = diagnosis::examine(&self.0, BrokerCheck::IfConfigured)
             .await
             .map_err(|failure| failure.to_string())?;
         serde_json::to_string(&report).map_err(|error| error.to_string())

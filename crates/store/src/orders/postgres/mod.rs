@@ -32,7 +32,8 @@ use self::payments::{cancelled_authorizations, open_payments, received_payments,
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
     Attempt, BegunClose, BegunCloses, CopiedOrder, PendingOrder, RemoteOrder, RemoteOrderTable, RemotePayment,
-    ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext, Sightings,
+    RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext, Sightings,
+    StatusChange,
 };
 use self::settle::close::ClosedBy;
 use self::settle::{REFUNDED_OR_SHARED, close, pay};

@@ -9,7 +9,7 @@ use database::Client;
 use futures_util::future::OptionFuture;
 use remote::{OrderSearch, UpcomingOrders};
 use store::{Mode, WatchLog};
-use watch::Follower;
+use watch::{Follower, OrderDiscovery};
 use worker::WorkerMetrics;
 
 use super::held_orders;
@@ -58,7 +58,12 @@ pub(super) async fn run(
     let is_closing_remote_orders = mode == Mode::Closing && orders.registered().is_remote();
     let on_hold = is_closing_remote_orders.then(|| Box::pin(held_orders::report(&client, is_leader.clone())));
 
-    let follower = Follower::new(orders.reader(&client), search.is_some(), is_leader);
+    let discovery = if search.is_some() {
+        OrderDiscovery::Search
+    } else {
+        OrderDiscovery::Follower
+    };
+    let follower = Follower::new(orders.reader(&client), discovery, is_leader);
     let search = search.map(|search| match &period {
         Some(period) if mode == Mode::Watching => search
             .watching(WatchLog::new(client.clone()), period.first_deadline())

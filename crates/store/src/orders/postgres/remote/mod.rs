@@ -39,6 +39,28 @@ pub struct RemoteOrderTable {
     store: PostgresStore,
 }
 
+/// Change of the status in an order's row.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StatusChange {
+    /// ID of the order.
+    pub id: OrderId,
+    /// Status that the row must still have.
+    pub from: OrderStatus,
+    /// New status.
+    pub to: OrderStatus,
+}
+
+/// Trade that the shop has started for an order.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RemoteTrade {
+    /// ID of the order.
+    pub order_id: OrderId,
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number of the trade.
+    pub trade_no: String,
+}
+
 const SET_STATUSES: &str = include_str!("set_statuses.sql");
 
 impl RemoteOrderTable {
@@ -99,18 +121,14 @@ impl RemoteOrderTable {
         Ok(())
     }
 
-    /// Changes the status of rows as the shop's service reports it. Each entry has the order's ID, the status that its
-    /// row must still have, and the new status. Rows with another status stay as they are. The log stores the reason.
-    pub async fn set_statuses(
-        &self,
-        orders: &[(OrderId, OrderStatus, OrderStatus)],
-        reason: &str,
-    ) -> Result<(), StoreError> {
-        if orders.is_empty() {
+    /// Changes the status of rows as the shop's service reports it. Rows that do not have the expected status stay as
+    /// they are. The log stores the reason.
+    pub async fn set_statuses(&self, changes: &[StatusChange], reason: &str) -> Result<(), StoreError> {
+        if changes.is_empty() {
             return Ok(());
         }
 
-        self.change_statuses(orders, reason).await
+        self.change_statuses(changes, reason).await
     }
 
     /// Decides about payments, each with the shop's view of its order, which takes precedence over the row's status.
@@ -131,25 +149,21 @@ impl RemoteOrderTable {
         pay::reply(result)
     }
 
-    /// Stores trades of pending orders, each as order, gateway and number, unless they are stored already.
-    pub async fn remember_trades(&self, trades: &[(OrderId, String, String)]) -> Result<(), StoreError> {
-        let ids: Vec<&str> = trades.iter().map(|(id, ..)| id.as_str()).collect();
-        let gateways: Vec<&String> = trades.iter().map(|(_, gateway, _)| gateway).collect();
-        let trade_nos: Vec<&String> = trades.iter().map(|(.., trade_no)| trade_no).collect();
+    /// Stores trades of pending orders, unless they are stored already.
+    pub async fn remember_trades(&self, trades: &[RemoteTrade]) -> Result<(), StoreError> {
+        let ids = array_of(trades, |trade| trade.order_id.as_str());
+        let gateways = array_of(trades, |trade| &trade.gateway);
+        let trade_nos = array_of(trades, |trade| &trade.trade_no);
 
         self.execute(include_str!("remember_trades.sql"), &[&ids, &gateways, &trade_nos])
             .await
     }
 
     /// Runs the statement of `set_statuses`, even without orders, so that `ready` can test it.
-    async fn change_statuses(
-        &self,
-        orders: &[(OrderId, OrderStatus, OrderStatus)],
-        reason: &str,
-    ) -> Result<(), StoreError> {
-        let ids: Vec<&str> = orders.iter().map(|(id, ..)| id.as_str()).collect();
-        let expected: Vec<&str> = orders.iter().map(|(_, from, _)| from.as_str()).collect();
-        let statuses: Vec<&str> = orders.iter().map(|(.., to)| to.as_str()).collect();
+    async fn change_statuses(&self, changes: &[StatusChange], reason: &str) -> Result<(), StoreError> {
+        let ids = array_of(changes, |change| change.id.as_str());
+        let expected = array_of(changes, |change| change.from.as_str());
+        let statuses = array_of(changes, |change| change.to.as_str());
 
         self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &expected]).await
     }

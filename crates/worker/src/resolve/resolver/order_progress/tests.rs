@@ -13,7 +13,7 @@ use crate::resolve::plan::AfterClose;
 fn in_round(test: impl FnOnce(&mut OrderProgress<'_>)) {
     let due = due(&[]);
     let gateways = Gateways::none();
-    let start = FailureHistory::<OrderId>::default().start_call(false);
+    let start = FailureHistory::<OrderId>::default().start_call();
     test(&mut OrderProgress::new(&due, &gateways, Duration::from_mins(1), start));
 }
 
