@@ -36,15 +36,16 @@ pub(super) fn batch(footprint: &Footprint<'_>, catalog: &Catalog) -> Option<Stag
 /// `:orders` only filters the column that is returned as `order_id`, and no result row spans two orders.
 fn is_separable(footprint: &Footprint<'_>, catalog: &Catalog) -> bool {
     let Footprint { statement, outline, .. } = *footprint;
-    let is_owner = |column: &ColumnRef| footprint.owner_of(column, catalog) == Some(column.name.as_str());
+    let is_order_column =
+        |column: &ColumnRef| footprint.order_column_of_table(column, catalog) == Some(column.name.as_str());
 
     let keeps_orders_apart = match &outline.group_by {
-        Some(columns) => columns.iter().any(is_owner),
+        Some(columns) => columns.iter().any(is_order_column),
         None => outline.calls.iter().all(|(_, kind)| *kind != FunctionKind::Aggregate),
     };
 
     statement.parameters().count() == 1
-        && outline.output(ORDER_ID).is_some_and(is_owner)
+        && outline.output(ORDER_ID).is_some_and(is_order_column)
         && keeps_orders_apart
         && !outline.depends_on_row_set
 }

@@ -1,15 +1,21 @@
-//! Data that each operation may read and write. A footprint may be too large, but never too small: for example, every
-//! unqualified word of a statement counts as a column that it reads, in each of its tables.
+//! Finds conflicts between the operations of different orders, so that the planner reorders only independent ones.
 //!
-//! The planner uses footprints to decide whether the operations of two different orders can be reordered. They conflict
-//! if one writes data that the other reads or writes. An access that is limited to one order's rows, as by
-//! `where order_id = :order_id`, has that column as its *owner*. Two accesses with the same owner never share a row.
+//! The *footprint* of an operation is the data that it may read and write. Two operations conflict if one writes data
+//! that the other reads or writes. For example:
+//!
+//! - `update skus set stock = …` conflicts with `select stock from skus …`, because two orders may share a SKU.
+//! - Two updates of `coupons` that both have `where order_id = :order_id` do not conflict, because each order stays
+//!   within its own rows. `order_id` is then the *order column* of both accesses.
+//!
+//! A footprint may be too large, but never too small. Every unqualified word of a statement therefore counts as a
+//! column that it reads, in each of its tables.
 
+use super::access::{Access, Writes};
 use super::operation::Operation;
 use super::reason::Reason;
-use crate::catalog::{Catalog, Index, KeyType, Table, Triggers};
+use crate::catalog::{Catalog, KeyType, Triggers};
 use crate::file::Settlement;
-use crate::statement::{Action, ColumnRef, Filter, ORDER_ID, ORDERS, Outline, Statement, TableUse};
+use crate::statement::{Action, ColumnRef, Filter, ORDER_ID, ORDERS, Outline, Statement};
 use crate::syntax::FunctionKind;
 
 /// Table accesses of one operation.
@@ -20,70 +26,40 @@ pub(super) struct Footprint<'a> {
     accesses: Vec<Access<'a>>,
 }
 
-/// Access to one occurrence of a table.
-struct Access<'a> {
-    table: &'a TableUse,
-    definition: &'a Table,
-    writes: Writes,
-    /// Column that has the order's ID in every accessed row. Two orders then access different rows.
-    owner: Option<&'a str>,
-}
-
-#[derive(PartialEq)]
-enum Writes {
-    Nothing,
-    Columns(Vec<String>),
-    /// Rows are added or removed.
-    Rows,
-}
-
-impl Writes {
-    /// Returns the effect of a statement on a table that it changes.
-    fn of(outline: &Outline, definition: &Table) -> Self {
-        if outline.action != Action::Update {
-            return Self::Rows;
-        }
-
-        let assigned = outline.assigned.iter().map(|column| column.name.clone());
-        let derived = definition
-            .columns
-            .iter()
-            .filter(|column| column.is_derived)
-            .map(|column| column.name.to_lowercase());
-
-        Self::Columns(assigned.chain(derived).collect())
-    }
-}
-
 impl<'a> Footprint<'a> {
     /// Returns the footprint of each operation. Fails if any may have effects that its SQL does not show.
     pub(super) fn all(settlement: &'a Settlement, catalog: &'a Catalog) -> Result<Vec<Self>, Reason> {
-        let id_type = id_type(settlement, catalog);
-        let mut all: Vec<Self> = Vec::new();
+        let id_type = order_id_type(settlement, catalog);
+        let mut footprints: Vec<Self> = Vec::new();
 
         for operation in Operation::sequence(settlement) {
             let mut footprint = Self::of(operation, operation.statement(settlement), catalog)?;
-            let rows = match operation {
-                Operation::Change { step, .. } => all.iter().find(|other| other.operation == Operation::Rows { step }),
+
+            // A change gets its parameters from the `rows` query of its step, which is earlier in the sequence.
+            let rows_query = match operation {
+                Operation::Change { step, .. } => footprints
+                    .iter()
+                    .find(|other| other.operation == Operation::Rows { step }),
                 _ => None,
             };
 
-            footprint.find_owners(id_type, rows, catalog);
-            all.push(footprint);
+            footprint.find_order_columns(id_type, rows_query, catalog);
+            footprints.push(footprint);
         }
 
-        reject_indirect_effects(&all)?;
-        Ok(all)
+        reject_indirect_effects(&footprints)?;
+        Ok(footprints)
     }
 
+    /// Lists the accesses of a statement, still without their order columns.
     fn of(operation: Operation, statement: &'a Statement, catalog: &'a Catalog) -> Result<Self, Reason> {
         let outline = statement.outline.as_ref().ok_or(Reason::Unparsed(statement.line))?;
         if statement.uses_variables() {
             return Err(Reason::Variable(statement.line));
         }
 
-        let is_opaque = |kind| matches!(kind, FunctionKind::ReadOnly | FunctionKind::Unknown);
-        if let Some((name, _)) = outline.calls.iter().find(|(_, kind)| is_opaque(*kind)) {
+        let may_use_hidden_state = |kind| matches!(kind, FunctionKind::ReadOnly | FunctionKind::Unknown);
+        if let Some((name, _)) = outline.calls.iter().find(|(_, kind)| may_use_hidden_state(*kind)) {
             return Err(Reason::Function(statement.line, name.clone()));
         }
 
@@ -102,7 +78,7 @@ impl<'a> Footprint<'a> {
                 table,
                 definition,
                 writes,
-                owner: None,
+                order_column: None,
             });
         }
 
@@ -114,9 +90,8 @@ impl<'a> Footprint<'a> {
         })
     }
 
-    /// Marks the accesses that stay within the order's own rows: those filtered by its ID, or by a primary key that
-    /// the step's query `rows` has read from such rows.
-    fn find_owners(&mut self, id_type: Option<&KeyType>, rows: Option<&Self>, catalog: &Catalog) {
+    /// Finds the accesses that stay within the order's own rows, and sets their order column.
+    fn find_order_columns(&mut self, id_type: Option<&KeyType>, rows_query: Option<&Self>, catalog: &Catalog) {
         let id_parameter = if matches!(self.operation, Operation::Change { .. }) {
             ORDER_ID
         } else {
@@ -132,57 +107,53 @@ impl<'a> Footprint<'a> {
 
             // In another type or collation, one value could equal the IDs of two orders.
             let compares_like_ids = id_type.is_some() && access.definition.key_type(&column.name) == id_type;
-            let owner = if parameter == id_parameter && compares_like_ids {
-                Some(column.name.as_str())
-            } else {
-                rows.and_then(|rows| rows.owner_of_key(filter, access, catalog))
-            };
 
-            if access.owner.is_none() {
-                access.owner = owner.filter(|owner| access.stays_within(owner));
+            if parameter == id_parameter && compares_like_ids {
+                access.limit_to_order(&column.name);
+            } else if let Some(query) = rows_query
+                && let Some(order_column) = query.order_column_through_key(filter, access, catalog)
+            {
+                access.limit_to_order(order_column);
             }
         }
     }
 
-    /// Returns the owner of the row that `filter` selects in `target`, if this query supplies its primary key.
-    fn owner_of_key(&self, filter: &Filter, target: &Access<'_>, catalog: &Catalog) -> Option<&'a str> {
-        let source = self.outline.output(&filter.parameter)?;
-        let is_same_key = self.outline.table_of(source, catalog)?.name == target.table.name
-            && source.name == filter.column.name
-            && target.definition.is_integer_key(&source.name);
+    /// Returns the order column that a change inherits from this `rows` query, by selecting one of the query's rows by
+    /// primary key. `filter` and `target` belong to the change. In this example, the update inherits `order_id`:
+    ///
+    /// ```sql
+    /// select order_id, id as item from items where order_id in (:orders);
+    /// update items set released = 1 where id = :item;
+    /// ```
+    fn order_column_through_key(&self, filter: &Filter, target: &Access<'_>, catalog: &Catalog) -> Option<&'a str> {
+        let selected = self.outline.output(&filter.parameter)?;
+        let selected_table = self.outline.table_of(selected, catalog)?;
 
-        if !is_same_key {
+        let is_same_column = selected_table.name == target.table.name && selected.name == filter.column.name;
+        if !is_same_column || !target.definition.is_integer_key(&selected.name) {
             return None;
         }
 
-        self.owner_of(source, catalog)
+        self.order_column_of_table(selected, catalog)
     }
 
-    /// Returns the owner column of the table to which `column` belongs.
-    pub(super) fn owner_of(&self, column: &ColumnRef, catalog: &Catalog) -> Option<&'a str> {
+    /// Returns the order column of the table to which `column` belongs.
+    pub(super) fn order_column_of_table(&self, column: &ColumnRef, catalog: &Catalog) -> Option<&'a str> {
         let table = self.outline.table_of(column, catalog)?;
-        self.accesses.iter().find(|access| access.table == table)?.owner
+        self.accesses.iter().find(|access| access.table == table)?.order_column
     }
 
     pub(super) fn changes_unique_key(&self) -> bool {
-        self.accesses
-            .iter()
-            .any(|access| access.updated_indexes().any(|index| index.is_unique))
+        self.accesses.iter().any(Access::updates_unique_index)
     }
 
     /// Returns a conflict if it matters whether one order runs this operation before or after another order runs
     /// `other`.
     pub(super) fn conflict(&self, other: &Self) -> Option<Reason> {
-        for own in &self.accesses {
+        for ours in &self.accesses {
             for theirs in &other.accesses {
-                // Foreign keys and shared sequences can link the new or deleted rows of different tables.
-                let may_be_linked = own.writes == Writes::Rows && theirs.writes == Writes::Rows;
-                let both_write = own.writes != Writes::Nothing && theirs.writes != Writes::Nothing;
-                let share_data =
-                    own.overlaps(theirs) && (both_write || self.may_read(own, theirs) || other.may_read(theirs, own));
-
-                if may_be_linked || share_data {
-                    let table = own.table.name.clone();
+                if self.accesses_conflict(ours, other, theirs) {
+                    let table = ours.table.name.clone();
                     return Some(Reason::Conflict(self.statement.line, other.statement.line, table));
                 }
             }
@@ -191,48 +162,40 @@ impl<'a> Footprint<'a> {
         None
     }
 
-    /// Returns true if `own` may read data that another access to the same rows writes.
-    fn may_read(&self, own: &Access<'_>, access: &Access<'_>) -> bool {
-        match &access.writes {
+    /// Compares an access of this operation (`ours`) with one of `other` (`theirs`).
+    fn accesses_conflict(&self, ours: &Access<'_>, other: &Self, theirs: &Access<'_>) -> bool {
+        // Foreign keys and shared sequences can link new or deleted rows, even those of different tables.
+        if ours.writes == Writes::Rows && theirs.writes == Writes::Rows {
+            return true;
+        }
+        if !ours.may_share_rows(theirs) {
+            return false;
+        }
+
+        let both_write = ours.writes != Writes::Nothing && theirs.writes != Writes::Nothing;
+        both_write || self.may_read(ours, &theirs.writes) || other.may_read(theirs, &ours.writes)
+    }
+
+    /// Returns true if this operation may see the effect of `writes` in the table of `access`.
+    fn may_read(&self, access: &Access<'_>, writes: &Writes) -> bool {
+        match writes {
             Writes::Nothing => false,
-            Writes::Columns(columns) => {
-                self.outline.reads_all_columns
-                    || columns
-                        .iter()
-                        .any(|column| self.statement.may_name_column(own.table, column))
-            }
             Writes::Rows => true,
+            Writes::Columns(_) if self.outline.reads_all_columns => true,
+            Writes::Columns(columns) => columns
+                .iter()
+                .any(|column| self.statement.may_name_column(access.table, column)),
         }
     }
 }
 
-impl Access<'_> {
-    /// Returns true if the accesses of two different orders may meet in a row. Case and database are ignored, because
-    /// both spellings may name one table.
-    fn overlaps(&self, other: &Self) -> bool {
-        let is_same_table = self.table.name.table.to_lowercase() == other.table.name.table.to_lowercase();
-        is_same_table && (self.owner.is_none() || self.owner != other.owner)
-    }
-
-    /// Returns false if the access may move rows to another order, or take a unique value from one.
-    fn stays_within(&self, owner: &str) -> bool {
-        let moves_rows = matches!(&self.writes, Writes::Columns(columns) if columns.iter().any(|name| name == owner));
-        !moves_rows && !self.updated_indexes().any(|index| index.is_unique)
-    }
-
-    fn updated_indexes(&self) -> impl Iterator<Item = &Index> {
-        self.definition.indexes.iter().filter(|index| match &self.writes {
-            Writes::Columns(names) => index.columns.is_empty() || names.iter().any(|name| index.columns.contains(name)),
-            Writes::Nothing | Writes::Rows => false,
-        })
-    }
-}
-
-/// Returns the type of the order ID, which is the only filter of `set`.
-fn id_type<'a>(settlement: &Settlement, catalog: &'a Catalog) -> Option<&'a KeyType> {
+/// Returns the type of the order ID. Its column is the only filter of the statement that updates the orders.
+fn order_id_type<'a>(settlement: &Settlement, catalog: &'a Catalog) -> Option<&'a KeyType> {
     let outline = settlement.set.statement.outline.as_ref()?;
     let id = &outline.filters.first()?.column;
-    catalog.get(&outline.table_of(id, catalog)?.name)?.key_type(&id.name)
+    let table = outline.table_of(id, catalog)?;
+
+    catalog.get(&table.name)?.key_type(&id.name)
 }
 
 /// Fails if views, triggers or foreign keys may reach beyond the footprints.
@@ -241,7 +204,7 @@ fn reject_indirect_effects(footprints: &[Footprint<'_>]) -> Result<(), Reason> {
     let has_action = |action| footprints.iter().any(|footprint| footprint.outline.action == action);
 
     let deletes = has_action(Action::Delete) || has_action(Action::Replace);
-    let updates_index = accesses.iter().any(|access| access.updated_indexes().next().is_some());
+    let updates_index = accesses.iter().any(|access| access.updates_any_index());
     let updates_keys = deletes || updates_index || has_action(Action::Upsert);
 
     for access in accesses {

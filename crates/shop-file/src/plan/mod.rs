@@ -5,6 +5,7 @@
 //! operation of one order ahead of a late operation of the previous order, so it is made only where no two such
 //! operations conflict (`footprint.rs`). A stage of one operation may also share statements (`batching.rs`).
 
+mod access;
 mod batching;
 mod footprint;
 mod operation;

@@ -30,6 +30,7 @@ pub(super) fn collect_references(tree: &Tree, outline: &mut Outline, syntax: Syn
     Some(())
 }
 
+/// Visitor that fills in an outline. It breaks at syntax that an outline cannot describe.
 struct Collector<'a> {
     outline: &'a mut Outline,
     syntax: Syntax,
@@ -107,6 +108,7 @@ impl Visitor for Collector<'_> {
                 };
                 if let Some(alias) = alias {
                     table.alias.clone_from(&alias.name.value);
+                    // A column list after the alias renames the columns, so their names do not show which are read.
                     self.outline.reads_all_columns |= !alias.columns.is_empty();
                 }
 

@@ -119,14 +119,16 @@ impl Statement {
         let alias = self.syntax.quoted(&target.alias);
         let select = format!("select 1 from {name} as {alias} where {}", conditions.join(" or "));
         let select = Self::parse(&select, self.line, self.syntax).ok()?;
-        if conditions.is_empty() || select.mentions("default") || select.may_have_side_effects(0..select.tokens.len()) {
+
+        let is_repeatable = !select.mentions("default") && !select.may_have_side_effects(0..select.tokens.len());
+        if conditions.is_empty() || !is_repeatable {
             return None;
         }
 
+        let from_and_where = "select 1".len()..select.text.len();
         let mut query = Query::new(&format!("select {columns}"));
-        select
-            .append("select 1".len()..select.text.len(), parameters, &mut query)
-            .ok()?;
+        select.append(from_and_where, parameters, &mut query).ok()?;
+
         Some(query)
     }
 
@@ -155,6 +157,7 @@ impl Statement {
         self.syntax == Syntax::Postgres && self.action() == Some(Action::Insert) && !self.mentions("returning")
     }
 
+    /// Locates the table lists and the condition of an `update` or `delete`. Returns `None` for other statements.
     fn row_selection(&self) -> Option<RowSelection> {
         let tokens = &self.tokens;
         let condition = find_keyword(tokens, &["where", "order", "limit", "returning"]).unwrap_or(tokens.len());

@@ -140,6 +140,7 @@ fn character_offsets(text: &str) -> Vec<Vec<usize>> {
 pub(super) fn find_keyword(tokens: &[Token], keywords: &[&str]) -> Option<usize> {
     let is_in_expression =
         |at: usize| at > 0 && (tokens[at - 1].kind == Kind::Period || tokens[at - 1].is_among(&["distinct"]));
+
     (0..tokens.len()).find(|&at| tokens[at].depth == 0 && tokens[at].is_among(keywords) && !is_in_expression(at))
 }
 
