@@ -1,4 +1,4 @@
-//! Reports which statements are batched, and which could not be analysed.
+//! Part of `overdue shop check` that reports which statements are batched, and which could not be analysed.
 
 use connector::PlannedStatement;
 use shop_file::{Operation, Plan, Reason, Settlement, Stage, Triggers};

@@ -1,4 +1,4 @@
-//! Finds the statements that trials did not exercise. They may be wrong although nothing has failed.
+//! Finds the statements that no trial close has exercised. They may be wrong although nothing has failed.
 
 use std::collections::BTreeSet;
 

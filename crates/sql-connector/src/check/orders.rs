@@ -133,6 +133,7 @@ impl Check<'_> {
             }
             None => (format!("there is no order {id}"), "compare `id` in the file"),
         };
+
         if is_named || self.report.findings.len() < FINDINGS_MAX {
             self.report.error(None, problem, advice);
         }

@@ -109,6 +109,46 @@ impl<'a> Preview<'a> {
         self.rows.add(&target.name, table, rows, kind);
         Ok(is_found)
     }
+
+    /// Records the effect of a completed change on one table. If its rows cannot be identified, records a summary.
+    async fn record_effect(
+        &mut self,
+        connection: &mut Connection,
+        statement: &Statement,
+        target: &TableUse,
+        parameters: Parameters<'_>,
+        executed: &Executed,
+    ) -> Result<(), SqlError> {
+        let affected = self.select_affected(connection.dialect(), statement, target, parameters);
+        let is_recorded = match statement.action() {
+            // `before` has already run this query.
+            Some(Action::Update | Action::Delete) => affected.is_some(),
+            _ => {
+                self.record_rows(connection, target, affected, RowChangeKind::Added)
+                    .await?
+            }
+        };
+        if is_recorded {
+            return Ok(());
+        }
+
+        if statement.action() != Some(Action::Insert) {
+            let summary = "changed, but cannot be shown".to_owned();
+            self.rows.summarize(&target.name, RowChangeKind::Changed, summary);
+            return Ok(());
+        }
+
+        let generated = self.select_generated(connection.dialect(), target, executed);
+        let is_recorded = self
+            .record_rows(connection, target, generated, RowChangeKind::Added)
+            .await?;
+        if !is_recorded {
+            let row_count = executed.matched.to_string();
+            self.rows.summarize(&target.name, RowChangeKind::Added, row_count);
+        }
+
+        Ok(())
+    }
 }
 
 #[async_trait]
@@ -129,12 +169,14 @@ impl Observer for Preview<'_> {
             query.text(&format!("returning {columns}"));
         }
 
-        if !self.approved.insert(statement.text.clone()) {
+        let is_first_use = self.approved.insert(statement.text.clone());
+        if !is_first_use {
             return Ok(());
         }
 
         let mut reads = connection.full_reads(query).await?;
         reads.retain(|read| statement.action().is_none() || table_of(read, statement).is_some());
+
         if !connection.dialect().locks_scanned_rows() {
             self.full_reads
                 .extend(reads.into_iter().map(|read| (read, statement.clone())));
@@ -186,34 +228,8 @@ impl Observer for Preview<'_> {
         }
 
         for target in statement.changed_tables(self.catalog) {
-            let affected = self.select_affected(connection.dialect(), statement, target, parameters);
-            let is_shown = match statement.action() {
-                Some(Action::Update | Action::Delete) => affected.is_some(),
-                _ => {
-                    self.record_rows(connection, target, affected, RowChangeKind::Added)
-                        .await?
-                }
-            };
-            if is_shown {
-                continue;
-            }
-
-            if statement.action() == Some(Action::Insert) {
-                let generated = self.select_generated(connection.dialect(), target, &executed);
-                if !self
-                    .record_rows(connection, target, generated, RowChangeKind::Added)
-                    .await?
-                {
-                    self.rows
-                        .summarize(&target.name, RowChangeKind::Added, executed.matched.to_string());
-                }
-            } else {
-                self.rows.summarize(
-                    &target.name,
-                    RowChangeKind::Changed,
-                    "changed, but cannot be shown".to_owned(),
-                );
-            }
+            self.record_effect(connection, statement, target, parameters, &executed)
+                .await?;
         }
 
         Ok(())

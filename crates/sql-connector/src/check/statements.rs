@@ -181,6 +181,7 @@ impl Check<'_> {
         statement: &Statement,
         samples: Option<&Row>,
     ) -> Result<Option<Row>, SqlError> {
+        // A parameter without a sample is null. `Row::get` returns the first match, so the samples take precedence.
         let mut values = samples.cloned().unwrap_or_default();
         for name in statement.parameters() {
             values.push(name.to_lowercase(), Value::Null);

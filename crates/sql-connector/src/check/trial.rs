@@ -97,6 +97,7 @@ impl Check<'_> {
         Ok(())
     }
 
+    /// Runs a trial, and adds its changed rows or its error to the report.
     async fn preview(&mut self, id: &OrderId, order: &TableOrder, spec: TrialSpec<'_>) -> Result<(), SqlError> {
         if self.report.has_incomplete_rollback {
             return Ok(());

@@ -34,6 +34,7 @@ impl<'a> Activity<'a> {
         }
     }
 
+    /// Records the tables that have changed for the first time since the last call.
     pub(super) async fn update(
         &mut self,
         connection: &mut Connection,
@@ -45,7 +46,7 @@ impl<'a> Activity<'a> {
             }
 
             let previous_writes = self.writes.insert(table.name.clone(), table.writes);
-            let mut is_touched = self.scope.has_moved(&table);
+            let mut is_touched = self.scope.has_new_change_time(&table);
 
             // A counter also moves for the trial and for changes before the start, so the rows must confirm it.
             if !is_touched && previous_writes != Some(table.writes) {

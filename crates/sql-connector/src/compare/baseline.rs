@@ -65,7 +65,7 @@ impl Baseline {
 
         for table in scope.tables.values().filter(|table| !table.has_snapshots) {
             let copied = baseline.copy(table).await;
-            baseline.tolerate(&table.name, copied)?;
+            baseline.skip_if_unreadable(&table.name, copied)?;
         }
 
         baseline.connection.begin_snapshot().await?;
@@ -97,7 +97,7 @@ impl Baseline {
 
         for table in tables {
             let delta = self.delta(current, table).await;
-            if let Some(delta) = self.tolerate(&table.name, delta)?
+            if let Some(delta) = self.skip_if_unreadable(&table.name, delta)?
                 && !delta.rows.is_empty()
             {
                 changes.insert(table.name.clone(), delta);
@@ -109,6 +109,7 @@ impl Baseline {
         Ok(changes)
     }
 
+    /// Compares the checksums of a table, and then the old and new rows of the buckets that differ.
     async fn delta(&mut self, current: &mut Connection, table: &TableStatus) -> Result<TableDelta, SqlError> {
         let new = self.current_checksums(current, table).await?;
         let KnownTable {
@@ -116,6 +117,7 @@ impl Baseline {
             checksums: old,
             copy,
         } = &self.tables[&table.name];
+
         let buckets: BTreeSet<i64> = old
             .keys()
             .chain(new.keys())
@@ -140,6 +142,7 @@ impl Baseline {
 
         let values = |rows: Vec<BucketRow>| rows.into_iter().map(|row| row.values).collect();
         let delta = TableDelta::between(scan.definition.clone(), values(before?), values(after?));
+
         match delta.rows.len() {
             0 if !buckets.is_empty() => Err(unreadable("it has changed in a value that cannot be shown as text")),
             ..=CHANGES_MAX => Ok(delta),
@@ -175,7 +178,7 @@ impl Baseline {
     }
 
     /// Notes an error that concerns only this table, so that the others are still compared.
-    fn tolerate<T>(&mut self, name: &TableName, result: Result<T, SqlError>) -> Result<Option<T>, SqlError> {
+    fn skip_if_unreadable<T>(&mut self, name: &TableName, result: Result<T, SqlError>) -> Result<Option<T>, SqlError> {
         match result {
             Err(error) if error.kind != ErrorKind::Unreachable => {
                 self.unread.entry(name.clone()).or_insert(error.text);

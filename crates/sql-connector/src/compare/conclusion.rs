@@ -1,4 +1,5 @@
-//! Judges the observed changes. A difference counts against the file only if no other activity can explain it.
+//! Decides the result of `overdue shop compare`: whether the shop file's close and the shop's own close make the same
+//! changes. A difference counts against the file only if no other activity in the shop can explain it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,8 +19,10 @@ use crate::driver::Dialect;
 pub(super) struct Observation {
     pub(super) scope: Scope,
     pub(super) period: Period,
+    /// Effects of the shop file's close, which was rolled back.
     pub(super) prediction: Prediction,
     pub(super) ending: Ending,
+    /// Rows that changed while the shop closed the same orders.
     pub(super) by_shop: Changes,
     /// Tables that could not be compared, with the reason.
     pub(super) unread: BTreeMap<TableName, String>,
@@ -67,7 +70,7 @@ impl Observation {
         }
     }
 
-    /// Sorts the tables with differences into failed and disturbed ones.
+    /// Reports each table with differences: as failed, or as not verified if other activity may have changed it.
     fn judge(&self, file: &ShopFile, differences: &[Pair<'_>]) -> Evidence {
         let mut evidence = Evidence::default();
         let repeat_advice = format!("run overdue shop compare {} on an otherwise unused copy", file.name);

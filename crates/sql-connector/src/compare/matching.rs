@@ -151,10 +151,10 @@ impl<'a> Matcher<'a> {
         }
     }
 
-    /// Adds a row to the diff. Returns true if the two sides differ in a way that the file does not declare.
+    /// Adds a row to the diff. Returns true if the two sides differ in a column that the shop file does not ignore.
     pub(super) fn add(&mut self, pair: &Pair<'_>) -> bool {
         let mut same = Vec::new();
-        let mut declared = Vec::new();
+        let mut ignored = Vec::new();
         let mut different = Vec::new();
 
         for (column, definition) in pair.table.columns.iter().enumerate() {
@@ -162,7 +162,7 @@ impl<'a> Matcher<'a> {
             if self.is_same(pair, column) {
                 same.push(column);
             } else if is_ignored(self.ignored, &name) {
-                declared.push(column);
+                ignored.push(column);
             } else if self.is_random(pair, column) {
                 self.random_columns.insert(name);
             } else {
@@ -173,8 +173,8 @@ impl<'a> Matcher<'a> {
         self.diff.both.extend(pair.report(pair.by_shop, &same));
         self.diff.only_shop.extend(pair.report(pair.by_shop, &different));
         self.diff.only_file.extend(pair.report(pair.by_file, &different));
-        self.diff.ignored.extend(pair.report(pair.by_shop, &declared));
-        self.diff.ignored.extend(pair.report(pair.by_file, &declared));
+        self.diff.ignored.extend(pair.report(pair.by_shop, &ignored));
+        self.diff.ignored.extend(pair.report(pair.by_file, &ignored));
 
         // If both sides insert the row, no statement is missing.
         if let Some(row) = pair.by_shop
@@ -203,22 +203,32 @@ impl<'a> Matcher<'a> {
             _ => return false,
         };
 
+        self.is_new_id(pair, column, file, shop)
+            || self.refers_to_new_row(pair, column, file, shop)
+            || self.period.is_equivalent(file, shop)
+    }
+
+    /// Returns true if the values are the generated IDs of a new row. A UUID from an existing row was copied instead.
+    fn is_new_id(&self, pair: &Pair<'_>, column: usize, file: Option<&str>, shop: Option<&str>) -> bool {
         let definition = &pair.table.columns[column];
         let is_added = pair.by_shop.is_some_and(|row| row.kind() == RowChangeKind::Added);
-        let is_known_uuid = definition.key_type == Some(KeyType::Uuid)
-            && [file, shop]
-                .into_iter()
-                .flatten()
-                .any(|value| self.known_values.contains(value));
-        let is_new_id = definition.is_generated_id && is_added && !is_known_uuid;
 
-        let refers_to_new_row = definition.name.to_lowercase().ends_with("id")
-            && self
-                .generated_ids
-                .iter()
-                .any(|id| id.table != pair.name && file == Some(id.by_file) && shop == Some(id.by_shop));
+        let is_known = |value: &str| self.known_values.contains(value);
+        let is_uuid = definition.key_type == Some(KeyType::Uuid);
+        let is_copied_uuid = is_uuid && (file.is_some_and(is_known) || shop.is_some_and(is_known));
 
-        is_new_id || refers_to_new_row || self.period.is_equivalent(file, shop)
+        definition.is_generated_id && is_added && !is_copied_uuid
+    }
+
+    /// Returns true if the values are foreign keys to a row that both sides have added to another table.
+    fn refers_to_new_row(&self, pair: &Pair<'_>, column: usize, file: Option<&str>, shop: Option<&str>) -> bool {
+        if !pair.table.columns[column].name.to_lowercase().ends_with("id") {
+            return false;
+        }
+
+        self.generated_ids
+            .iter()
+            .any(|id| id.table != pair.name && file == Some(id.by_file) && shop == Some(id.by_shop))
     }
 
     /// Returns true if both sides have inserted a generated token, such as a serial number.

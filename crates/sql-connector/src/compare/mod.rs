@@ -69,9 +69,10 @@ async fn observe(
     let ids = groups.concat();
     chosen.extend(ids.iter().map(ToString::to_string));
 
-    // In the second in which an order was placed, `updated_at = now()` would change nothing.
+    // Wait for the next second: in the second in which an order was placed, `updated_at = now()` would change nothing.
     let start = now(connection).await?;
-    tokio::time::sleep(Duration::from_millis(1000 - u64::from(start.millisecond()))).await;
+    let until_next_second = Duration::from_millis(1000 - u64::from(start.millisecond()));
+    tokio::time::sleep(until_next_second).await;
 
     let mut baseline = Baseline::open(database.pool.driver().connect().await?, &scope).await?;
     let prediction = prediction::predict(connection, &mut baseline, &scope, schema, &catalog, &groups).await?;

@@ -1,4 +1,4 @@
-//! Chooses the orders of a comparison.
+//! Chooses the unpaid orders on which `overdue shop compare` runs both the shop file's close and the shop's own.
 
 use connector::{OrderLookup, TableOrder};
 use order::{OrderId, OrderStatus};

@@ -1,4 +1,5 @@
-//! Closes the orders with the worker's runner, reads the changes, and rolls back.
+//! First half of `overdue shop compare`: finds the rows that the shop file's close would change. It closes the orders
+//! as a worker does, reads the differences from the baseline, and rolls back.
 
 use std::collections::BTreeSet;
 
@@ -112,7 +113,7 @@ fn stop_for(error: SqlError) -> Stop {
     }
 }
 
-/// Returns the tables in which the close may show, and the ones that are skipped because of their size.
+/// Returns the tables that the close may change, and the ones that are skipped because of their size.
 fn tables_to_search(scope: &Scope, file: &ShopFile, catalog: &Catalog) -> (Vec<TableStatus>, Vec<TableName>) {
     let targets: BTreeSet<_> = file
         .close

@@ -69,7 +69,8 @@ impl Scope {
         predicted: &Changes,
     ) -> Result<Vec<TableStatus>, SqlError> {
         let mut tables = self.current(connection).await?;
-        let is_changed = |table: &TableStatus| self.has_moved(table) || table.changed_at > Some(start.unix_timestamp());
+        let is_changed =
+            |table: &TableStatus| self.has_new_change_time(table) || table.changed_at > Some(start.unix_timestamp());
 
         // The orders have ended, so statistics that show no such change are stale, as behind some proxies.
         let are_statistics_fresh = tables
@@ -83,8 +84,8 @@ impl Scope {
         Ok(tables)
     }
 
-    /// Returns true if the time of the last change has moved since the start.
-    pub(super) fn has_moved(&self, table: &TableStatus) -> bool {
+    /// Returns true if the table is new, or the time of its last change differs from that at the start.
+    pub(super) fn has_new_change_time(&self, table: &TableStatus) -> bool {
         self.tables
             .get(&table.name)
             .is_none_or(|before| before.changed_at != table.changed_at)

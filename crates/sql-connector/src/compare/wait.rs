@@ -25,6 +25,7 @@ pub(super) struct Ending {
     pub(super) delay: Option<time::Duration>,
 }
 
+/// Polls the orders until the shop has closed or deleted all of them, and then waits for the grace period.
 pub(super) async fn until_ended(
     connection: &mut Connection,
     baseline: &mut Baseline,

@@ -1,4 +1,5 @@
 //! Guesses from names which tables of an unknown shop contain its orders, order lines and stock.
+//! Each table gets a score per role from its name and columns. A score of 0 rules it out.
 
 use std::cmp::Reverse;
 

@@ -10,6 +10,7 @@ use super::samples::{comment, frequencies, values};
 use super::tables::{Column, Tables};
 use crate::driver::{Connection, SqlError};
 
+/// Returns the text of the draft.
 pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Result<String, SqlError> {
     let syntax = connection.dialect().syntax();
     let name = |column| column_sql(column, syntax);

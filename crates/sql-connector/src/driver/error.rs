@@ -59,7 +59,7 @@ pub(crate) struct Blame {
     /// Row that another transaction had locked, if that is the cause.
     pub(crate) locked_row: Option<LockedRow>,
     /// Query that locks this row.
-    pub(crate) lock: Option<Query>,
+    pub(crate) lock_query: Option<Query>,
     /// True if the transaction should restart immediately: either a row was locked and the statement was not allowed
     /// to wait for it, or an update of many rows failed and must be repeated row by row.
     pub(crate) is_conflict: bool,

@@ -15,7 +15,7 @@ use super::error::SqlError;
 pub(crate) struct Pool {
     pool: managed::Pool<DriverManager>,
     /// True while a task waits to close idle connections.
-    has_closer: Arc<AtomicBool>,
+    has_idle_reaper: Arc<AtomicBool>,
 }
 
 /// Manager that opens connections, and checks them before they are used again.
@@ -47,7 +47,7 @@ impl Pool {
 
         Self {
             pool: pool.expect("a pool with a runtime is valid"),
-            has_closer: Arc::default(),
+            has_idle_reaper: Arc::default(),
         }
     }
 
@@ -83,11 +83,11 @@ impl Pool {
 
     /// Starts a task that closes idle connections until the pool is empty, unless that task is running already.
     fn close_idle_later(&self) {
-        if self.has_closer.swap(true, Ordering::Relaxed) {
+        if self.has_idle_reaper.swap(true, Ordering::Relaxed) {
             return;
         }
 
-        let Self { pool, has_closer } = self.clone();
+        let Self { pool, has_idle_reaper } = self.clone();
         tokio::spawn(async move {
             while pool.status().size > 0 {
                 tokio::time::sleep(IDLE_MAX / 2).await;
@@ -96,7 +96,7 @@ impl Pool {
                 }
             }
 
-            has_closer.store(false, Ordering::Relaxed);
+            has_idle_reaper.store(false, Ordering::Relaxed);
         });
     }
 }

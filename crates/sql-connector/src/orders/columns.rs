@@ -63,7 +63,7 @@ impl Columns {
         self.dialect.instant(&format!("({}\n)", created.text), self.created)
     }
 
-    /// Returns the SQL for the last moment that has the local time of creation.
+    /// Returns the SQL for the second occurrence of the local time of creation, which repeats when clocks are put back.
     pub(crate) fn repeated(self, created: &Statement) -> String {
         if !self.has_local_times() {
             return "null".to_owned();

@@ -1,5 +1,8 @@
-//! Finds rows that become orders after the cursor has passed them, as carts do at the checkout. It searches by
-//! `created`, and only if an index makes that cheap. Otherwise the periodic reading of the table finds such rows.
+//! Finds carts that have become orders. Some shops keep both in one table, so the search for new rows (`new_orders.rs`)
+//! has already passed a row when the checkout turns it into an order.
+//!
+//! This search uses the column `created`, and runs only if an index makes that cheap. Otherwise, the periodic scan of
+//! the whole table finds such rows.
 
 use std::collections::HashSet;
 use std::time::Instant;
@@ -13,10 +16,10 @@ use crate::driver::{Connection, Fetch as _, SqlError};
 use crate::orders::{Schema, creation_time, meets_waiting, now};
 
 /// Delay between a row's `created` and its commit that every poll allows for.
-const COMMIT_USUAL: Duration = Duration::seconds(2);
+const COMMIT_DELAY_USUAL: Duration = Duration::seconds(2);
 
 /// Longer delay that the occasional thorough poll allows for.
-const COMMIT_MAX: Duration = Duration::seconds(30);
+const COMMIT_DELAY_MAX: Duration = Duration::seconds(30);
 
 /// Time after which the indexes are read again.
 const INDEXES_AGE_MAX: Duration = Duration::seconds(30);
@@ -47,11 +50,17 @@ impl Carts {
 
         let now = now(connection).await?;
         let previous = self.polled_at.replace(now).unwrap_or(now);
+
+        // Consecutive polls overlap, so recent orders are remembered in order to report each only once.
         self.reported
-            .retain(|(_, created_at)| *created_at > previous - 2 * COMMIT_MAX);
+            .retain(|(_, created_at)| *created_at > previous - 2 * COMMIT_DELAY_MAX);
         self.reported.extend(rows.iter().filter_map(waiting_order));
 
-        let overlap = if is_thorough { COMMIT_MAX } else { COMMIT_USUAL };
+        let overlap = if is_thorough {
+            COMMIT_DELAY_MAX
+        } else {
+            COMMIT_DELAY_USUAL
+        };
         let since = previous - overlap;
         let mut placed = waiting_since(select_where, schema, since).rows(connection).await?;
 
@@ -61,7 +70,12 @@ impl Carts {
             };
 
             // A row from the future is not new: with a wrong time zone, it may be hours old.
-            created_at < now + COMMIT_MAX && self.reported.insert((id, created_at))
+            let is_from_future = created_at >= now + COMMIT_DELAY_MAX;
+            if is_from_future {
+                return false;
+            }
+
+            self.reported.insert((id, created_at))
         });
 
         // A row may have changed between the two queries, and the later state counts.
@@ -101,6 +115,7 @@ pub(crate) async fn is_created_indexed(connection: &mut Connection, schema: Sche
     let reads = connection
         .full_reads(&waiting_since(select_where, schema, OffsetDateTime::now_utc()))
         .await;
+
     match reads {
         Ok(reads) => Ok(reads.iter().all(|read| !read.alias.eq_ignore_ascii_case(&table.alias))),
         // Some proxies do not explain statements, and MySQL needs a further privilege for views.

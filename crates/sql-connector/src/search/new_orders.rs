@@ -50,7 +50,7 @@ const GAP_AGE_MAX: Duration = Duration::from_mins(1);
 const THOROUGH_POLL_INTERVAL: u32 = 10;
 
 /// Time that a transaction may take between the time of creation that it writes and its commit.
-const COMMIT_MAX: time::Duration = time::Duration::seconds(5);
+const COMMIT_DELAY_MAX: time::Duration = time::Duration::seconds(5);
 
 /// Maximum time by which a search by time goes back when it continues from a stored position.
 const INTERRUPTION_MAX: time::Duration = time::Duration::hours(1);
@@ -61,7 +61,7 @@ impl NewOrders {
         matches!(self.cursor, Cursor::Ids { .. })
     }
 
-    /// Returns true if the last poll has found as many orders as it can, so that others may follow.
+    /// Returns true if the last poll has reached its limit, so that more new orders may be waiting.
     pub(crate) fn has_more(&self) -> bool {
         self.is_full
     }
@@ -110,8 +110,7 @@ impl Database {
         .await
     }
 
-    /// Returns orders that are new since the last poll. Some may be found twice. After an error, the search is where it
-    /// was.
+    /// Returns orders that are new since the last poll. Some may be found twice. An error leaves `search` unchanged.
     pub(crate) async fn find_new(&self, search: &mut NewOrders) -> Result<FoundOrders, SqlError> {
         let result = self.poll(search, select_orders).await;
         if is_row_error(&result) {
@@ -198,16 +197,10 @@ impl Database {
                 .map(id_value)
                 .collect();
 
-            for part in late.chunks(IDS_MAX) {
-                let mut query = select_where.clone();
-                query
-                    .text(&format!("{id}\n in ("))
-                    .values(&padded(part.to_vec()))
-                    .text(")");
-                rows.extend(query.rows(connection).await?);
-            }
+            rows.extend(self.rows_with_ids(connection, select_where, &late).await?);
         }
 
+        // Advance the cursor, and remember the IDs that it skips.
         for id in rows.iter().filter_map(row_id) {
             if id > *last {
                 skipped.add(*last + 1..id, Instant::now());
@@ -227,6 +220,28 @@ impl Database {
         Ok(rows)
     }
 
+    async fn rows_with_ids(
+        &self,
+        connection: &mut Connection,
+        select_where: &Query,
+        ids: &[Value],
+    ) -> Result<Vec<Row>, SqlError> {
+        let id = &self.file.orders.id.text;
+        let mut rows = Vec::new();
+
+        for chunk in ids.chunks(IDS_MAX) {
+            let mut query = select_where.clone();
+            query
+                .text(&format!("{id}\n in ("))
+                .values(&padded(chunk.to_vec()))
+                .text(")");
+            rows.extend(query.rows(connection).await?);
+        }
+
+        Ok(rows)
+    }
+
+    /// Returns the rows that were created since shortly before `last`, and advances `last`.
     async fn rows_by_time(
         &self,
         connection: &mut Connection,
@@ -234,7 +249,7 @@ impl Database {
         mut query: Query,
         last: &mut OffsetDateTime,
     ) -> Result<Vec<Row>, SqlError> {
-        columns.add_created_since(&self.file.orders.created, *last - COMMIT_MAX, &mut query);
+        columns.add_created_since(&self.file.orders.created, *last - COMMIT_DELAY_MAX, &mut query);
         let rows = query.rows(connection).await?;
 
         if let Some(newest) = rows.iter().filter_map(creation_time).max() {

@@ -34,8 +34,8 @@ impl Database {
         })
     }
 
-    /// Reads the terms of orders that were found by ID only, halving each batch that fails. The good rows need their
-    /// terms, because an old order without a deadline would not wait for the operator's decision.
+    /// Reads the terms (times and amount) of orders that were found by ID only, halving each batch that fails. Valid
+    /// rows need their terms, because a long-overdue order is put on hold only if its deadline is known.
     async fn with_terms(&self, mut orders: FoundOrders) -> Result<FoundOrders, SqlError> {
         let ids: Vec<OrderId> = orders.waiting.drain(..).map(|order| order.id).collect();
         let mut batches: Vec<&[OrderId]> = ids.chunks(IDS_MAX).collect();

@@ -1,27 +1,31 @@
-//! Closes a batch of orders in small transactions (parts), by ascending ID. A failed part is divided until the orders
-//! that cause the failure are isolated.
+//! Closes a batch of orders, and isolates the orders that fail, so that they do not block the others.
+//!
+//! The batch is divided into *parts* of one transaction each, which wait in a queue. A part consists of *groups*:
+//! orders that share a trade, and close together or not at all. If a part fails, it is split and queued again, until
+//! the failing groups are found and set aside.
+//!
+//! A failure counts against an order only if another order of the batch has closed. Until then, the shop file or the
+//! database may be the cause, so the call as a whole fails.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use connector::{ErrorKind, NoVerdict, Outcome, Verdicts};
 use order::OrderId;
 use time::OffsetDateTime;
 
-use super::transaction::{Closer, Committed, DueGroup, TRANSACTION_ORDERS_MAX};
+use super::parts::{Part, divide_into_parts};
+use super::transaction::{Closer, Committed, DueGroup};
 use crate::driver::SqlError;
 
-/// Time from which a failed part is not divided further. Its orders count as locked, so that they are retried later.
-const DIVIDING_MAX: Duration = Duration::from_secs(10);
+/// Time after which a failed part is not halved further. Its orders count as locked, so that they are retried later.
+const BISECTION_MAX: Duration = Duration::from_secs(10);
 
-/// Time from which no further transaction starts. After 30 s, other processes assume that the call has ended.
+/// Time after which no further transaction starts. After 30 s, other processes assume that the call has ended.
 const CALL_MAX: Duration = Duration::from_secs(20);
 
 /// Number of failures after which a call ends if no order was closed.
 const FAILURES_MAX: usize = 4;
-
-/// Groups of one transaction.
-type Part = Vec<DueGroup>;
 
 /// Progress of one call.
 struct Batch {
@@ -29,21 +33,24 @@ struct Batch {
     /// Last time that the database has reported. Until a part succeeds, it is this machine's time.
     database_time: OffsetDateTime,
     database_time_read_at: Instant,
-    untried: VecDeque<Part>,
+    /// Parts that have yet to run.
+    queue: VecDeque<Part>,
+    /// Groups that were set aside. `finish` decides their verdicts.
     failed: Vec<(Part, SqlError)>,
-    has_closed: bool,
+    has_closed_any: bool,
     verdicts: Verdicts<Outcome>,
 }
 
 impl Closer {
-    /// Implements [`connector::Connector::close`].
+    /// Closes orders, each given with the revision at which it was loaded. Returns the database's time, and a verdict
+    /// per order.
     pub(crate) async fn close(
         &self,
         orders: &[(OrderId, String)],
     ) -> Result<(OffsetDateTime, Verdicts<Outcome>), SqlError> {
         let mut batch = Batch::new(orders);
 
-        while let Some(part) = batch.untried.pop_front() {
+        while let Some(part) = batch.queue.pop_front() {
             match self.transact(&part).await {
                 Ok(committed) => batch.add_commit(committed),
                 Err(error) if error.is_about_orders() => {
@@ -51,13 +58,14 @@ impl Closer {
                         self.locked_rows.add(row, Instant::now());
                     }
 
-                    batch.add_failure(part, error)?;
+                    batch.isolate_failure(part, error);
+                    batch.fail_if_nothing_closes()?;
                 }
                 Err(error) => batch.abort(&part, error)?,
             }
 
             if batch.started.elapsed() > CALL_MAX {
-                batch.skip_untried(&Outcome::RetryLater("the orders before it took too long".to_owned()));
+                batch.skip_queued(&Outcome::RetryLater("the orders before it took too long".to_owned()));
             }
         }
 
@@ -71,9 +79,9 @@ impl Batch {
             started: Instant::now(),
             database_time: OffsetDateTime::now_utc(),
             database_time_read_at: Instant::now(),
-            untried: parts(orders).into(),
+            queue: divide_into_parts(orders).into(),
             failed: Vec::new(),
-            has_closed: false,
+            has_closed_any: false,
             verdicts: Verdicts::new(),
         }
     }
@@ -84,38 +92,52 @@ impl Batch {
 
         self.record(&committed.closed, &Ok(Outcome::Done(None)));
         self.record(&committed.changed, &Ok(Outcome::Changed));
-        self.try_next(committed.postponed);
+        self.queue_first(committed.postponed);
 
-        if !self.has_closed && !committed.closed.is_empty() {
-            self.has_closed = true;
+        if !self.has_closed_any && !committed.closed.is_empty() {
+            self.has_closed_any = true;
             // The earlier failures are retried, because the database may have caused them and works now.
-            self.untried.extend(self.failed.drain(..).map(|(part, _)| part));
+            self.queue.extend(self.failed.drain(..).map(|(part, _)| part));
         }
     }
 
-    /// Splits a failed part for a retry, or sets the groups aside that caused the error. Fails if the call must end.
-    fn add_failure(&mut self, mut part: Part, error: SqlError) -> Result<(), SqlError> {
+    /// Narrows a failure down: queues the part again in smaller pieces, or sets the failing groups aside.
+    fn isolate_failure(&mut self, part: Part, error: SqlError) {
         let is_blamed = |group: &DueGroup| group.ids.iter().any(|id| error.blame.orders.contains(id));
-        let blamed = part.iter().position(is_blamed);
-        let split_at = match blamed {
-            // An earlier order that fails too may be the cause, so a rejection counts only for the first of a part.
-            Some(position) if error.kind == ErrorKind::Rejected => position,
-            None if self.started.elapsed() < DIVIDING_MAX => part.len() / 2,
-            _ => 0,
-        };
 
-        if split_at > 0 {
-            self.try_next(part.split_off(split_at));
-            self.try_next(part);
-        } else {
-            let (culprits, others) = part.into_iter().partition(|group| blamed.is_none() || is_blamed(group));
-            self.try_next(others);
-            self.failed.push((culprits, error));
+        match part.iter().position(is_blamed) {
+            // An earlier order of the transaction may have caused the rejection, so the blamed group gets another
+            // attempt at the start of a part.
+            Some(position) if position > 0 && error.kind == ErrorKind::Rejected => self.split_and_retry(part, position),
+            Some(_) => {
+                let (blamed, others) = part.into_iter().partition(is_blamed);
+                self.queue_first(others);
+                self.failed.push((blamed, error));
+            }
+            // The error names no order, so bisection must find it.
+            None if part.len() > 1 && self.started.elapsed() < BISECTION_MAX => {
+                let middle = part.len() / 2;
+                self.split_and_retry(part, middle);
+            }
+            None => self.failed.push((part, error)),
+        }
+    }
+
+    fn split_and_retry(&mut self, mut part: Part, position: usize) {
+        let tail = part.split_off(position);
+
+        self.queue_first(tail);
+        self.queue_first(part);
+    }
+
+    /// Returns the last error if no order has closed, and either all parts have run or too many have failed.
+    fn fail_if_nothing_closes(&mut self) -> Result<(), SqlError> {
+        if self.has_closed_any {
+            return Ok(());
         }
 
-        // As long as no order has closed, the file or the database may be the cause, so no order is blamed.
-        let gives_up = !self.has_closed && (self.untried.is_empty() || self.failed.len() >= FAILURES_MAX);
-        if gives_up && let Some((_, error)) = self.failed.pop() {
+        let is_exhausted = self.queue.is_empty() || self.failed.len() >= FAILURES_MAX;
+        if is_exhausted && let Some((_, error)) = self.failed.pop() {
             return Err(error);
         }
 
@@ -125,25 +147,28 @@ impl Batch {
     /// Ends the call because the database is unreachable or misconfigured. Orders that are certainly still open count
     /// as changed, which makes the caller load them again.
     fn abort(&mut self, part: &Part, error: SqlError) -> Result<(), SqlError> {
-        if self.verdicts.is_empty() && !error.blame.is_uncertain {
+        let may_have_committed = error.blame.is_uncertain;
+        if self.verdicts.is_empty() && !may_have_committed {
             return Err(error);
         }
 
-        let verdict = if error.blame.is_uncertain {
+        let verdict = if may_have_committed {
             Err(NoVerdict::NoResponse)
         } else {
             Ok(Outcome::Changed)
         };
 
         self.record(part, &verdict);
-        self.skip_untried(&Outcome::Changed);
+        self.skip_queued(&Outcome::Changed);
         Ok(())
     }
 
+    /// Adds the verdicts of the failed groups. A rejection is final only for a single group, and only if another one
+    /// has closed. All other failures are reported as locked, so that the caller retries them.
     fn finish(mut self) -> (OffsetDateTime, Verdicts<Outcome>) {
         for (part, error) in std::mem::take(&mut self.failed) {
             let outcome = match error.kind {
-                ErrorKind::Rejected if part.len() == 1 && self.has_closed => Outcome::Rejected(error.text),
+                ErrorKind::Rejected if part.len() == 1 && self.has_closed_any => Outcome::Rejected(error.text),
                 _ => Outcome::Locked(error.text),
             };
 
@@ -154,14 +179,14 @@ impl Batch {
         (now, self.verdicts)
     }
 
-    fn try_next(&mut self, part: Part) {
+    fn queue_first(&mut self, part: Part) {
         if !part.is_empty() {
-            self.untried.push_front(part);
+            self.queue.push_front(part);
         }
     }
 
-    fn skip_untried(&mut self, outcome: &Outcome) {
-        while let Some(part) = self.untried.pop_front() {
+    fn skip_queued(&mut self, outcome: &Outcome) {
+        while let Some(part) = self.queue.pop_front() {
             self.record(&part, &Ok(outcome.clone()));
         }
     }
@@ -170,69 +195,5 @@ impl Batch {
         for id in part.iter().flat_map(|group| &group.ids) {
             self.verdicts.insert(id.clone(), verdict.clone());
         }
-    }
-}
-
-/// Divides orders into transactions. Orders with the same revision share their trades, and stay together.
-fn parts(orders: &[(OrderId, String)]) -> Vec<Part> {
-    let mut by_revision: HashMap<&String, Vec<OrderId>> = HashMap::new();
-    for (id, revision) in orders {
-        by_revision.entry(revision).or_default().push(id.clone());
-    }
-
-    let mut groups: Vec<_> = by_revision.into_iter().collect();
-
-    // Comparing the length first puts 9 before 10.
-    groups.sort_by_cached_key(|(_, ids)| ids.iter().map(|id| (id.as_str().len(), id.clone())).min());
-
-    let mut parts: Vec<Part> = Vec::new();
-    let mut size = 0;
-    for (revision, ids) in groups {
-        let group = DueGroup {
-            revision: revision.clone(),
-            ids,
-        };
-
-        size += group.ids.len();
-        match parts.last_mut() {
-            Some(part) if size <= TRANSACTION_ORDERS_MAX => part.push(group),
-            _ => {
-                size = group.ids.len();
-                parts.push(vec![group]);
-            }
-        }
-    }
-
-    parts
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the number of orders per transaction, if every `group_size` consecutive orders share a trade.
-    fn transaction_sizes(order_count: usize, group_size: usize) -> Vec<usize> {
-        let mut orders = Vec::new();
-        for number in 0..order_count {
-            let id = OrderId::new(&number.to_string()).unwrap();
-            let revision = format!("{:03}", number / group_size);
-            orders.push((id, revision));
-        }
-
-        parts(&orders)
-            .iter()
-            .map(|part| part.iter().map(|group| group.ids.len()).sum())
-            .collect()
-    }
-
-    #[test]
-    fn orders_with_a_common_trade_are_in_one_transaction() {
-        assert_eq!(transaction_sizes(40, 4), [32, 8]);
-        assert_eq!(transaction_sizes(35, 5), [30, 5]);
-    }
-
-    #[test]
-    fn a_group_above_the_transaction_limit_stays_whole() {
-        assert_eq!(transaction_sizes(40, 40), [40]);
     }
 }

@@ -28,7 +28,8 @@ impl Job<'_> {
     }
 }
 
-/// Hooks by which a trial follows the runner. They may read, or stop the run with an error.
+/// Hooks that the runner calls during a trial, which is a close that is rolled back. They may run queries, or stop
+/// the run with an error.
 #[async_trait]
 pub(crate) trait Observer: Send + Sync {
     /// Notes that a query has returned rows.

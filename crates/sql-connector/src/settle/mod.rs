@@ -1,10 +1,11 @@
-//! Closes orders and records payments. `close` divides orders into transactions, `transaction` runs one of them, and
-//! `runner` executes the file's statements, for workers and `overdue shop check` alike.
+//! Closes orders and records payments. `close` works through a batch in several transactions, `transaction` runs one of
+//! them, and `runner` executes the file's statements, for workers and `overdue shop check` alike.
 
 mod close;
 mod job;
 mod locked_rows;
 mod locking;
+mod parts;
 mod payment;
 mod plans;
 mod row_locks;

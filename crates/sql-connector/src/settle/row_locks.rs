@@ -1,7 +1,12 @@
-//! Locks the rows of queued changes, and attributes failures to rows and orders.
+//! Locks the rows that a close is about to change, such as stock, and finds the orders that a failure affects.
 //!
-//! To avoid deadlocks with customers, a close waits for a row only while it has locked nothing but its orders. Any
-//! later lock fails immediately, and the transaction restarts (`locking.rs`).
+//! To avoid deadlocks with customers, a close waits for a row only while it has locked nothing but its orders. It
+//! spends this one wait on the row that is most likely to be locked:
+//!
+//! 1. the row at which the previous attempt of this transaction failed ([`wait_for_conflicting_row`]), or else
+//! 2. a row at which a recent close timed out (`locked_rows.rs`).
+//!
+//! Any other locked row is a *conflict*: the statement fails immediately, and the transaction restarts (`locking.rs`).
 
 use std::collections::HashSet;
 use std::time::Instant;
@@ -21,15 +26,18 @@ pub(super) struct RowLocks<'a> {
     targets: Vec<Target<'a>>,
 }
 
-/// Table row that a statement changes for one of its inputs.
+/// Table row that a statement changes, such as the stock of one SKU.
 #[derive(Clone, Copy)]
 pub(super) struct Target<'a> {
+    /// Statement that changes the row.
     pub(super) write: &'a Write<'a>,
+    /// Parameters that select the row, and the order that needs it.
     pub(super) input: &'a Input<'a>,
 }
 
 impl Target<'_> {
-    fn row(self) -> LockedRow {
+    /// Identifies the row across orders and transactions, by the statement and the values in its `where` clause.
+    fn row_key(self) -> LockedRow {
         let names = self.write.change.statement.condition_parameters();
         let values = names
             .filter_map(|name| self.input.row.get(&name.to_lowercase()))
@@ -58,41 +66,48 @@ impl<'a> RowLocks<'a> {
     /// Locks rows before they are changed. `has_locks` is true if the transaction may already have locked rows other
     /// than its orders, so that it must not wait.
     pub(super) async fn acquire(&self, connection: &mut Connection, has_locks: bool) -> Result<(), SqlError> {
-        let recently_locked = self.check_lock_history()?;
-        if !has_locks && let Some(target) = recently_locked {
-            self.lock(connection, &[target], LockWait::Wait).await?;
-            self.job.locked_rows.remove(&target.row());
+        // A close has just timed out on this row, so another wait would only delay customers.
+        if let Some(target) = self.find_in_state(RowState::Locked) {
+            return Err(self.fail_fast_error(target));
         }
 
-        // If the server supports `nowait` only in queries, `select … for update` locks the rows before the changes.
-        if self.job.locking.wait() == LockWait::Fail && connection.no_wait() != NoWait::AllStatements {
+        // After an older timeout, the row may be free again.
+        if !has_locks && let Some(target) = self.find_in_state(RowState::RecentlyLocked) {
+            self.lock(connection, &[target], LockWait::Wait).await?;
+            self.job.locked_rows.remove(&target.row_key());
+        }
+
+        // On MySQL, an `update` always waits for a locked row, so `select … for update` takes the locks first.
+        let must_not_wait = self.job.locking.wait() == LockWait::Fail;
+        let changes_always_wait = connection.no_wait() != NoWait::AllStatements;
+        if must_not_wait && changes_always_wait {
             self.lock(connection, &self.in_lock_order(), LockWait::Fail).await?;
         }
 
         Ok(())
     }
 
-    /// Fails if one of the rows is [`RowState::Locked`]. Otherwise returns one that is [`RowState::RecentlyLocked`].
-    fn check_lock_history(&self) -> Result<Option<Target<'a>>, SqlError> {
+    /// Returns the first row that has this state in the record of lock timeouts.
+    fn find_in_state(&self, state: RowState) -> Option<Target<'a>> {
         if self.job.locked_rows.is_empty() {
-            return Ok(None);
+            return None;
         }
 
-        let find = |state| self.targets.iter().copied().find(|target| self.state(*target) == state);
-        let Some(locked) = find(RowState::Locked) else {
-            return Ok(find(RowState::RecentlyLocked));
-        };
+        self.targets.iter().copied().find(|target| self.state(*target) == state)
+    }
 
+    /// Returns an error like that of a lock timeout, for a row that was not tried.
+    fn fail_fast_error(&self, locked: Target<'_>) -> SqlError {
         let error = SqlError::new(ErrorKind::Slow, "another transaction holds the row".to_owned());
         let mut error = self.blame(error, locked, LockWait::Wait);
 
-        // Naming the row would renew its entry, so that it would never be tried again.
+        // The caller records `locked_row` as a new timeout, which would keep the row from ever being tried again.
         error.blame.locked_row = None;
-        Err(error)
+        error
     }
 
     fn state(&self, target: Target<'_>) -> RowState {
-        self.job.locked_rows.state(&target.row(), Instant::now())
+        self.job.locked_rows.state(&target.row_key(), Instant::now())
     }
 
     /// Returns each row once, by statement and key. On servers that can only wait, this order avoids most deadlocks.
@@ -102,7 +117,7 @@ impl<'a> RowLocks<'a> {
             .targets
             .iter()
             .copied()
-            .filter(|target| seen.insert(target.row()))
+            .filter(|target| seen.insert(target.row_key()))
             .collect();
 
         targets.sort_by(|one, other| {
@@ -112,21 +127,28 @@ impl<'a> RowLocks<'a> {
         targets
     }
 
+    /// Locks these rows with `select … for update`.
     async fn lock(&self, connection: &mut Connection, targets: &[Target<'a>], wait: LockWait) -> Result<(), SqlError> {
-        let (targets, queries): (Vec<_>, Vec<_>) = targets
-            .iter()
-            .filter_map(|target| Some((*target, self.lock_query(*target, wait)?)))
-            .unzip();
+        let mut lockable = Vec::new();
+        let mut queries = Vec::new();
+        for &target in targets {
+            if let Some(query) = self.lock_query(target, wait) {
+                lockable.push(target);
+                queries.push(query);
+            }
+        }
 
-        let results = connection.execute(&queries.iter().collect::<Vec<_>>(), wait).await;
-        for (target, result) in targets.into_iter().zip(results) {
+        let queries: Vec<&Query> = queries.iter().collect();
+        let results = connection.execute(&queries, wait).await;
+
+        for (target, result) in lockable.into_iter().zip(results) {
             result.map_err(|error| self.blame(error, target, wait))?;
         }
 
         Ok(())
     }
 
-    /// Returns a query that locks the row, or `None` if only the change itself can find it.
+    /// Returns a query that locks the row, or `None` if the change has no condition to reuse, as with an `insert`.
     fn lock_query(&self, Target { write, input }: Target<'_>, wait: LockWait) -> Option<Query> {
         let statement = &write.change.statement;
         let mut query = statement.select_matched("1", Parameters::of(&input.row))?;
@@ -139,38 +161,41 @@ impl<'a> RowLocks<'a> {
         Some(query)
     }
 
-    /// Adds the line and the affected orders to an error. For a locked row, these are all orders that need it.
+    /// Adds the line of the shop file and the affected orders to an error, so that the close can retry without them.
     pub(super) fn blame(&self, error: SqlError, target: Target<'_>, wait: LockWait) -> SqlError {
         let mut error = self.job.locate(error, target.write.operation);
-        if error.kind != ErrorKind::Slow {
+
+        let is_lock_or_timeout = error.kind == ErrorKind::Slow;
+        if !is_lock_or_timeout {
             error.blame.orders = vec![target.input.order.clone()];
             return error;
         }
 
-        let row = target.row();
+        // All orders that need this row would fail too, as would those that need another row known to be locked.
+        let row = target.row_key();
         let blocked = self
             .targets
             .iter()
-            .filter(|other| other.row() == row || self.state(**other) == RowState::Locked);
+            .filter(|other| other.row_key() == row || self.state(**other) == RowState::Locked);
 
         error.blame.orders = blocked.map(|other| other.input.order.clone()).collect();
         error.blame.locked_row = Some(row);
-        error.blame.lock = self.lock_query(target, LockWait::Wait);
+        error.blame.lock_query = self.lock_query(target, LockWait::Wait);
         error.blame.is_conflict = wait == LockWait::Fail && error.is_locked();
         error
     }
 }
 
-/// Waits for the row that caused the previous attempt's conflict. Returns false if there is no such row.
-pub(super) async fn await_conflict(connection: &mut Connection, job: Job<'_>) -> Result<bool, SqlError> {
+/// Waits for the row that caused the previous attempt's conflict, and locks it. Returns false if there is no such row.
+pub(super) async fn wait_for_conflicting_row(connection: &mut Connection, job: Job<'_>) -> Result<bool, SqlError> {
     let Some(conflict) = &job.locking.last_conflict else {
         return Ok(false);
     };
-    let Some(lock) = &conflict.blame.lock else {
+    let Some(lock_query) = &conflict.blame.lock_query else {
         return Ok(false);
     };
 
-    match connection.execute(&[lock], LockWait::Wait).await.pop() {
+    match connection.execute(&[lock_query], LockWait::Wait).await.pop() {
         Some(Err(error)) if error.is_locked() => {
             // The wait has timed out, so another restart would not help.
             let mut error = conflict.clone();

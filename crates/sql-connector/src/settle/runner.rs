@@ -66,7 +66,7 @@ struct Order<'a> {
     key: Value,
     /// Index of the group.
     group: usize,
-    /// Rows by step.
+    /// Parameters for the changes, by step: the result of the step's query, or one row with the ID if it has no query.
     rows: Vec<Vec<Row>>,
 }
 
@@ -88,9 +88,10 @@ impl<'a> Order<'a> {
 }
 
 impl Runner<'_> {
+    /// Runs all `operations` for one order after another. It may stop between two groups, and then drops the rest.
     async fn perform_per_order(&mut self, operations: &[Operation]) -> Result<(), SqlError> {
         // Orders can be left out only as long as no earlier stage has changed them.
-        let may_stop = operations[0] <= Operation::Set;
+        let may_stop = matches!(operations[0], Operation::Rows { .. } | Operation::Set);
         let must_stop = operations.contains(&Operation::Set) && self.needs_transaction_per_group();
         let started = Instant::now();
 
@@ -160,6 +161,7 @@ impl Runner<'_> {
         result.map_err(|error| job.locate(error, operation))
     }
 
+    /// Queues a change for each row of its step. `step` and `change` are indexes into the settlement.
     fn queue_change(
         &mut self,
         step: usize,

@@ -5,7 +5,7 @@ use connector::ErrorKind;
 use shop_file::{Operation, Row, Value};
 
 use super::job::{Job, Observer};
-use super::row_locks::{RowLocks, Target, await_conflict};
+use super::row_locks::{RowLocks, Target, wait_for_conflicting_row};
 use super::write::Write;
 use crate::driver::{Cause, Connection, LockWait, SqlError};
 
@@ -50,6 +50,7 @@ impl<'a> Sender<'a> {
             error.blame.is_conflict = wait == LockWait::Fail && error.is_locked();
             self.job.locate(error, operation)
         })?;
+
         if !rows.is_empty()
             && let Some(observer) = &mut self.observer
         {
@@ -66,14 +67,16 @@ impl<'a> Sender<'a> {
         }
 
         self.has_locks = true;
-        await_conflict(self.connection, self.job).await
+        wait_for_conflicting_row(self.connection, self.job).await
     }
 
+    /// Locks the rows of the queued changes, and runs the changes.
     async fn flush(&mut self) -> Result<(), SqlError> {
         let mut writes = std::mem::take(&mut self.queue);
         if writes.is_empty() {
             return Ok(());
         }
+
         if let Some(observer) = &mut self.observer {
             for write in &mut writes {
                 observer
@@ -99,6 +102,7 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
+    /// Sends changes together, and checks the number of rows that each has matched.
     async fn execute(&mut self, writes: &[Write<'_>], locks: &RowLocks<'_>) -> Result<(), SqlError> {
         if let Some(observer) = &mut self.observer {
             for write in writes {
@@ -118,8 +122,9 @@ impl<'a> Sender<'a> {
             });
             let executed = match checked {
                 Ok(executed) => executed,
-                Err(error) => return Err(self.attribute(error, write, locks).await),
+                Err(error) => return Err(self.blame(error, write, locks).await),
             };
+
             if let Some(observer) = &mut self.observer {
                 let statement = &write.change.statement;
                 let parameters = write.parameters(self.job);
@@ -131,7 +136,7 @@ impl<'a> Sender<'a> {
     }
 
     /// Determines which orders a failed change concerns.
-    async fn attribute(&mut self, mut error: SqlError, write: &Write<'_>, locks: &RowLocks<'_>) -> SqlError {
+    async fn blame(&mut self, mut error: SqlError, write: &Write<'_>, locks: &RowLocks<'_>) -> SqlError {
         // If the server can explain the statement, the missing column or privilege is a trigger's, which may fail for
         // single orders only.
         let is_invalid = error.kind == ErrorKind::Misconfigured && error.cause != Cause::Client;
@@ -140,12 +145,15 @@ impl<'a> Sender<'a> {
         }
 
         let wait = self.job.locking.wait();
-        error.blame.is_conflict = match &write.inputs[..] {
-            [] => wait == LockWait::Fail && error.is_locked(),
+        match &write.inputs[..] {
+            // A change of a single row.
             [input] => return locks.blame(error, Target { write, input }, wait),
-            // A restart with a statement per row shows which row of a combined update has failed.
-            _ => error.is_about_orders(),
-        };
+            // The update of the orders themselves.
+            [] => error.blame.is_conflict = wait == LockWait::Fail && error.is_locked(),
+            // A combined update. A restart with a statement per row shows which row has failed.
+            _ => error.blame.is_conflict = error.is_about_orders(),
+        }
+
         self.job.locate(error, write.operation)
     }
 }

@@ -74,6 +74,7 @@ impl Closer {
         }
     }
 
+    /// Closes these groups in one transaction, which is restarted after a conflict or deadlock.
     pub(super) async fn transact(&self, groups: &[DueGroup]) -> Result<Committed, SqlError> {
         let mut locking = Locking::default();
         let mut retries = 0;
@@ -109,7 +110,8 @@ impl Closer {
         }
     }
 
-    /// Runs the transaction once. After an inner error it is rolled back, and the connection remains usable.
+    /// Runs the transaction once. After the inner error, it was rolled back and the connection remains usable. The
+    /// outer error makes the pool discard the connection.
     async fn attempt(
         &self,
         connection: &mut Connection,
