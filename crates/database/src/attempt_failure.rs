@@ -1,3 +1,5 @@
+//! Failure of a single connection attempt, in the same form for both drivers.
+
 use std::time::Duration;
 
 use crate::hidden_rows::HiddenRows;

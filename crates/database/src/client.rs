@@ -1,3 +1,5 @@
+//! Runs queries and transactions on pooled tokio-postgres connections, and discards connections that may be broken.
+
 use std::time::Duration;
 
 use deadpool_postgres::{ClientWrapper, Transaction};
@@ -203,6 +205,7 @@ impl Client {
             Err(_) => CallError::Timeout(self.response_timeout.as_millis()),
         };
 
+        // Taking the connection out of the pool makes the drop close it.
         drop(deadpool::managed::Object::take(client));
 
         // Row security was turned on after this connection was set up. A test connection either fails with an error

@@ -1,3 +1,5 @@
+//! The database server's clock, against which deadlines are measured.
+
 use std::time::Instant;
 
 use sqlx::PgConnection;

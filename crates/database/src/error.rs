@@ -1,3 +1,5 @@
+//! Errors of configuring and opening connections.
+
 use network::tls::BadCertificates;
 
 use crate::hidden_rows::HiddenRows;

@@ -52,6 +52,7 @@ pub(crate) fn hosts(names: &[String], ports: Option<&str>) -> Result<Vec<Host>, 
             password: None,
         });
     }
+
     Ok(hosts)
 }
 

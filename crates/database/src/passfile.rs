@@ -31,6 +31,7 @@ pub(crate) fn password_for(
             file.display()
         ));
     }
+
     let text = text::read(&file).map_err(|error| format!("passfile {}: {error}", file.display()))?;
 
     let name = match &host.name {

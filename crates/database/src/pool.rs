@@ -120,7 +120,9 @@ impl SqlxConnection {
     /// Removes the connection from its pool and closes it, because it may be dead or lead to a server that has become
     /// read-only.
     pub fn discard(mut self) {
-        drop(self.0.take().map(Object::take));
+        if let Some(connection) = self.0.take() {
+            close_pooled(connection);
+        }
     }
 }
 
@@ -134,17 +136,22 @@ impl Drop for SqlxConnection {
         }
 
         let Ok(runtime) = Handle::try_current() else {
-            drop(Object::take(connection));
+            close_pooled(connection);
             return;
         };
 
         runtime.spawn(async move {
             let ping = tokio::time::timeout(RESPONSE_GRACE, connection.ping()).await;
             if !matches!(ping, Ok(Ok(()))) {
-                drop(Object::take(connection));
+                close_pooled(connection);
             }
         });
     }
+}
+
+/// Closes a connection. Merely dropping it would return it to its pool.
+fn close_pooled(connection: Object<SqlxManager>) {
+    drop(Object::take(connection));
 }
 
 impl Deref for SqlxConnection {

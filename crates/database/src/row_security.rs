@@ -60,6 +60,7 @@ pub(crate) async fn configure_session(connection: &mut impl TextQuery) -> Result
     if relies_on_policies {
         connection.query_text("set row_security = on").await?;
     }
+
     Ok(relies_on_policies)
 }
 

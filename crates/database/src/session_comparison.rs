@@ -91,6 +91,7 @@ async fn query_with_sqlx(connection: &mut PgConnection) -> Result<SessionPropert
     for (index, column) in columns.iter_mut().enumerate() {
         *column = row.try_get(index)?;
     }
+
     Ok(properties(&columns))
 }
 
@@ -120,6 +121,7 @@ pub fn differences(sqlx: &SessionProperties, tokio: &SessionProperties) -> Vec<D
             });
         }
     }
+
     differences
 }
 

@@ -22,6 +22,9 @@ use crate::text_query::{TextQuery, TextRow};
 use crate::tokio_pool::{self, TokioManager};
 use crate::url::Binding;
 
+/// SQLSTATE of a connection that the server's access rules (`pg_hba.conf`) reject.
+const INVALID_AUTHORIZATION: &str = "28000";
+
 /// Manager that opens connections and checks them before they are reused.
 pub(crate) struct SqlxManager {
     connector: Connector,
@@ -173,7 +176,7 @@ fn attempt_failure(error: &sqlx::Error) -> AttemptFailure {
             io.kind(),
             ErrorKind::InvalidData | ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
         ),
-        sqlx::Error::Database(error) => error.code().as_deref() == Some("28000"),
+        sqlx::Error::Database(error) => error.code().as_deref() == Some(INVALID_AUTHORIZATION),
         _ => false,
     };
 

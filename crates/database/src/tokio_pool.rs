@@ -93,15 +93,15 @@ impl TextQuery for ClientWrapper {
             .await
             .map_err(|error| attempt_failure(&error))?;
 
-        let text_row = |message: &SimpleQueryMessage| match message {
-            SimpleQueryMessage::Row(row) => Some(
-                (0..row.len())
-                    .map(|column| row.get(column).map(str::to_owned))
-                    .collect(),
-            ),
-            _ => None,
-        };
-        Ok(messages.iter().filter_map(text_row).collect())
+        let mut rows = Vec::new();
+        for message in &messages {
+            if let SimpleQueryMessage::Row(row) = message {
+                let values = (0..row.len()).map(|column| row.get(column).map(str::to_owned));
+                rows.push(values.collect());
+            }
+        }
+
+        Ok(rows)
     }
 }
 
@@ -171,6 +171,7 @@ where
 /// they are recognised by their messages.
 pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
     let is_access_denied = error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION);
+
     // With TLS 1.3, a server may reject the client's certificate after the handshake. rustls reports that alert as an
     // I/O error of the kind `InvalidData`.
     let is_tls_alert = error

@@ -98,6 +98,7 @@ impl UrlParts {
                 return Err(format!("the parameter {} is not supported", name_for_error(&name)));
             }
         }
+
         Ok(())
     }
 

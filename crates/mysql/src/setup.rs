@@ -54,6 +54,7 @@ impl Server {
         Ok(server)
     }
 
+    /// Returns the statements that can fail at a locked row instead of waiting, which needs MySQL 8 or MariaDB 10.3.
     pub(crate) fn no_wait(&self) -> NoWait {
         let is_old = ["5.", "10.1.", "10.2."]
             .iter()

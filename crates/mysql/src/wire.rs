@@ -71,6 +71,7 @@ pub(crate) async fn execute(
     results
 }
 
+/// Sends statements as one multi-statement query. Returns their results up to the first error.
 async fn send_packet(statements: &[String], connection: &mut MySqlConnection) -> Vec<Result<Executed, SqlError>> {
     let mut results = Vec::new();
     let mut responses = sqlx::raw_sql(AssertSqlSafe(statements.join("\n;\n"))).execute_many(connection);

@@ -50,6 +50,7 @@ impl PostgresSession {
         let statements: Vec<_> = statements.iter().map(String::as_str).collect();
         let Responses { completed, error } = self.wire.run(&statements, Scope::Shared).await;
 
+        // The first and the last response belong to the lock timeout.
         let mut results = Vec::new();
         for response in completed.iter().skip(1).take(queries.len()) {
             // An aborted transaction cannot look up the types of returned rows.

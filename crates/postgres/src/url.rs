@@ -38,6 +38,7 @@ impl PostgresUrl {
     }
 }
 
+/// Rewrites the scheme and the parameters of a URL for libpq.
 fn for_libpq(url: &str) -> String {
     let Some((_, rest)) = url.split_once("://") else {
         return url.to_owned();

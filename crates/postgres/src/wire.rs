@@ -1,4 +1,7 @@
 //! Sends statements as text, several per round trip, always within a transaction that has Overdue's settings.
+//!
+//! In PostgreSQL, any error aborts the whole transaction. Statements that may fail harmlessly, or that must leave no
+//! trace, are therefore wrapped in a savepoint. Callers choose this with a [`Scope`].
 
 use std::collections::HashMap;
 
@@ -66,7 +69,7 @@ pub(crate) struct Responses {
 
 impl Responses {
     /// Returns the rows of the last statement.
-    pub(crate) fn last(mut self) -> Result<Vec<PgRow>, SqlError> {
+    pub(crate) fn into_last_rows(mut self) -> Result<Vec<PgRow>, SqlError> {
         if let Some(error) = self.error {
             return Err(error);
         }
@@ -110,11 +113,11 @@ impl Wire {
 
     /// Sends SQL as it is, and discards the result.
     pub(crate) async fn command(&mut self, sql: &str) -> Result<(), SqlError> {
-        self.send(sql.to_owned()).await.last().map(drop)
+        self.send(sql.to_owned()).await.into_last_rows().map(drop)
     }
 
     pub(crate) async fn fetch(&mut self, sql: &str) -> Result<Vec<Row>, SqlError> {
-        let rows = self.run(&[sql], Scope::Shared).await.last()?;
+        let rows = self.run(&[sql], Scope::Shared).await.into_last_rows()?;
         self.decode(&rows).await
     }
 
@@ -247,7 +250,7 @@ impl Wire {
 
     async fn read_type(&mut self, id: u32) -> Result<Type, SqlError> {
         let select = format!("select format_type(oid, -1), typcategory from pg_type where oid = {id}");
-        let Some(row) = self.run(&[&select], Scope::Shared).await.last()?.pop() else {
+        let Some(row) = self.run(&[&select], Scope::Shared).await.into_last_rows()?.pop() else {
             return Err(SqlError::new(
                 ErrorKind::Busy,
                 "the type of a column has just been dropped".to_owned(),

@@ -1,3 +1,5 @@
+//! Errors of the schema check and of `overdue migrate`.
+
 use crate::encoding::OtherEncoding;
 
 /// Reason why this program cannot work with the schema.

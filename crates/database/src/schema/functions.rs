@@ -10,6 +10,7 @@ use sqlx::{Connection as _, PgConnection};
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
 const REVISION: i64 = 7;
 
+/// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
     "accounts" "compatibility" "deleted_stock" "events" "held_orders" "late_payments" "orders" "payment_outcomes"
     "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers" "watch"
@@ -19,16 +20,17 @@ const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
 /// same one with a text that the database never had, as during development.
 pub(super) async fn are_outdated(connection: &mut PgConnection) -> Result<bool, sqlx::Error> {
     // The row is read through JSON, so that the query also works before `apply` has added the two columns.
-    let are_current = "select exists (
+    let query = "select exists (
         select from overdue_migrations m,
             jsonb_to_record(to_jsonb(m)) as f (functions_revision bigint, functions_checksums text[])
         where m.version = 1
           and (f.functions_revision > $1 or f.functions_revision = $1 and $2 = any(f.functions_checksums)))";
-    let are_current: bool = sqlx::query_scalar(are_current)
+    let are_current: bool = sqlx::query_scalar(query)
         .bind(REVISION)
         .bind(checksum())
         .fetch_one(connection)
         .await?;
+
     Ok(!are_current)
 }
 
@@ -39,7 +41,9 @@ pub(super) async fn apply(connection: &mut PgConnection) -> Result<(), sqlx::Err
     if !are_outdated(connection).await? {
         return Ok(());
     }
+
     let mut transaction = connection.begin().await?;
+
     // `alter table` waits for running backups even with `if not exists`, so it runs only if the columns are missing.
     let add_columns = "do $$ begin
         if not exists (select from overdue_migrations m where to_jsonb(m) ? 'functions_revision') then
@@ -47,16 +51,19 @@ pub(super) async fn apply(connection: &mut PgConnection) -> Result<(), sqlx::Err
         end if;
     end $$";
     sqlx::raw_sql(add_columns).execute(&mut *transaction).await?;
+
     // A check of the bodies would lock tables, and would depend on the order of the files.
     sqlx::raw_sql("set local check_function_bodies = off")
         .execute(&mut *transaction)
         .await?;
+
     for (_, functions) in FILES {
         sqlx::raw_sql(*functions).execute(&mut *transaction).await?;
     }
     sqlx::raw_sql("select overdue_find_tables()")
         .execute(&mut *transaction)
         .await?;
+
     let record = "update overdue_migrations
                   set functions_revision = $1, functions_checksums = functions_checksums || $2 where version = 1";
     sqlx::query(record)
@@ -64,13 +71,16 @@ pub(super) async fn apply(connection: &mut PgConnection) -> Result<(), sqlx::Err
         .bind(checksum())
         .execute(&mut *transaction)
         .await?;
+
     transaction.commit().await
 }
 
 fn checksum() -> String {
-    let hash = FILES
-        .iter()
-        .fold(Sha256::new(), |hash, (_, text)| hash.chain_update(text));
+    let mut hash = Sha256::new();
+    for (_, sql) in FILES {
+        hash.update(sql);
+    }
+
     HEXLOWER.encode(&hash.finalize()[..8])
 }
 
@@ -78,7 +88,7 @@ fn checksum() -> String {
 mod tests {
     use super::*;
 
-    /// Checksum of each revision, beginning with the first.
+    /// Checksum of each revision, starting with the first.
     const CHECKSUMS: [&str; REVISION as usize] = [
         "c30e0456c20f31bd",
         "b49c957ddb5e163d",
@@ -100,17 +110,15 @@ mod tests {
 
     #[test]
     fn every_file_is_applied_and_has_each_function_once() {
-        assert_eq!(
-            super::super::names_in("migrations/functions"),
-            FILES.iter().map(|file| file.0).collect::<Vec<_>>()
-        );
-        let (text, mut names) = (
-            FILES.iter().map(|file| file.1).collect::<String>(),
-            std::collections::HashSet::new(),
-        );
+        let listed: Vec<&str> = FILES.iter().map(|(name, _)| *name).collect();
+        assert_eq!(super::super::names_in("migrations/functions"), listed);
+
+        let text: String = FILES.iter().map(|(_, sql)| *sql).collect();
+        let mut names = std::collections::HashSet::new();
+
         for definition in text.split("create or replace function ").skip(1) {
             let name = definition.split('(').next().unwrap();
-            assert!(names.insert(name), "{name} stands twice");
+            assert!(names.insert(name), "{name} is defined twice");
         }
     }
 }

@@ -33,6 +33,7 @@ pub(super) const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 /// statement timeout afterwards.
 pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     remove_time_limits(connection).await?;
+
     // During a watch, the trigger `overdue_watch_guard` rejects changes by sessions that have this setting on.
     // Migrations must be able to change rows even then.
     sqlx::raw_sql("set overdue.is_program = off")

@@ -85,6 +85,7 @@ pub(super) async fn move_migration_table(connection: &mut PgConnection) -> Resul
     sqlx::query(AssertSqlSafe(create_table))
         .execute(&mut *transaction)
         .await?;
+
     let move_rows = format!(
         "with moved as (delete from {SHARED_TABLE} where {is_ours} returning *) insert into {TABLE} select * from moved"
     );

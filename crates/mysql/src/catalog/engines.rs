@@ -81,7 +81,7 @@ async fn changed_with(name: &TableName, connection: &mut MySqlConnection) -> Res
     Ok(tables)
 }
 
-/// Returns a change that may follow words such as `begin` or `if … then`.
+/// Parses the change in one statement of a trigger's body, skipping leading words such as `begin` or `if … then`.
 fn embedded_change(part: &str) -> Option<Statement> {
     let lower_case = part.to_ascii_lowercase();
     let starts = ["insert", "replace", "update", "delete"]

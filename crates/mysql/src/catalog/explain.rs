@@ -1,4 +1,4 @@
-//! Statements that read a whole table, as the server's own plan shows.
+//! Finds full table scans in the output of MySQL's `explain`.
 
 use shop_file::{Row, Value};
 use sql_connector::FullRead;

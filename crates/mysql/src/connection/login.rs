@@ -52,6 +52,7 @@ pub(super) async fn log_in(url: &MySqlUrl) -> Result<Login, SqlError> {
     }
 }
 
+/// Connects directly, or through `tls_bridge` if the server's certificate must come from the CA in the URL.
 async fn connect(url: &MySqlUrl) -> Result<MySqlConnection, sqlx::Error> {
     let verify = match (url.tls.mode, &url.tls.root) {
         (TlsMode::VerifyCa, Some(_)) => Verify::Authority,

@@ -49,7 +49,7 @@ pub(crate) async fn result_columns(sql: &str, wire: &mut Wire) -> Result<Vec<Res
 
     // The driver reports columns only along with a row, so the join supplies one of nulls.
     let nulls = format!("select q.* from (select) one left join ({sql}\n) q on false");
-    let rows = wire.run(&[&nulls], Scope::Undone).await.last()?;
+    let rows = wire.run(&[&nulls], Scope::Undone).await.into_last_rows()?;
     wire.describe(&rows).await
 }
 
@@ -88,7 +88,7 @@ async fn plan(sql: &str, wire: &mut Wire) -> Result<Vec<Node>, SqlError> {
     let explain = format!("explain (format json, verbose) {sql}");
     let mut statements = PREFER_INDEXES.to_vec();
     statements.push(&explain);
-    let rows = wire.run(&statements, Scope::Undone).await.last()?;
+    let rows = wire.run(&statements, Scope::Undone).await.into_last_rows()?;
 
     let json: String = wire
         .decode(&rows)

@@ -79,8 +79,8 @@ impl<'a> Parameters<'a> {
             return Ok(None);
         }
 
-        let zone = TimeZone::parse(&decode(zone)?);
-        zone.map(Some)
+        TimeZone::parse(&decode(zone)?)
+            .map(Some)
             .map_err(|rule| format!("the URL's time zone (serverTimezone) {rule}"))
     }
 
@@ -102,8 +102,8 @@ impl<'a> Parameters<'a> {
 
 /// Decodes the percent escapes of a part of the URL.
 pub(super) fn decode(text: &str) -> Result<String, String> {
-    let decoded = percent_decode_str(text).decode_utf8();
-    decoded
+    percent_decode_str(text)
+        .decode_utf8()
         .map(|text| text.into_owned())
         .map_err(|_| format!("the URL is not UTF-8; {ENCODING_ADVICE}"))
 }
