@@ -62,25 +62,29 @@ pub(crate) async fn alarms(
         }
     }
 
+    findings.extend(clock_finding(management, clock).await?);
+    Ok(findings)
+}
+
+/// Returns a finding if the broker's clock differs too much from the database's.
+async fn clock_finding(
+    management: &Management,
+    clock: Option<DatabaseClock>,
+) -> Result<Option<Finding>, ManagementError> {
     let requested_at = Instant::now();
     let broker_time = management.clock().await?;
-    if let Some(clock) = clock
-        && let Some(broker_time) = broker_time
-        && let Some(skew) = skew(
-            broker_time,
-            clock.time + clock.read_at.elapsed(),
-            requested_at.elapsed(),
-        )
-    {
-        let problem = format!("differs from the database's by {} s", skew.whole_seconds());
-        findings.push(Finding::new(
-            "clock of the broker",
-            problem,
-            "synchronize the clocks of all machines by NTP",
-        ));
-    }
+    let (Some(clock), Some(broker_time)) = (clock, broker_time) else {
+        return Ok(None);
+    };
 
-    Ok(findings)
+    let database_time = clock.time + clock.read_at.elapsed();
+    let Some(skew) = skew(broker_time, database_time, requested_at.elapsed()) else {
+        return Ok(None);
+    };
+
+    let problem = format!("differs from the database's by {} s", skew.whole_seconds());
+    let advice = "synchronize the clocks of all machines by NTP";
+    Ok(Some(Finding::new("clock of the broker", problem, advice)))
 }
 
 fn stuck_advice(version: &str) -> String {

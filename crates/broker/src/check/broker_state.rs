@@ -106,7 +106,7 @@ impl BrokerState {
         let mut findings = Vec::new();
 
         for wanted in &topology.bindings {
-            if !self.bindings.iter().any(|live| is_same(wanted, live)) {
+            if !self.bindings.iter().any(|live| is_same_binding(wanted, live)) {
                 let object = binding_label(wanted.source, &wanted.queue, &wanted.routing_key);
                 findings.push(Finding::new(object, "is missing", DECLARE));
             }
@@ -114,7 +114,7 @@ impl BrokerState {
 
         for live in &self.bindings {
             let object = binding_label(&live.source, &live.destination, &live.routing_key);
-            if topology.retired.iter().any(|retired| is_same(retired, live)) {
+            if topology.retired.iter().any(|retired| is_same_binding(retired, live)) {
                 let problem = "belongs to an earlier version, and routes messages to the wrong lane";
                 findings.push(Finding::new(object, problem, DECLARE));
             } else if let Some(problem) = foreign_binding_problem(topology, live) {
@@ -128,13 +128,13 @@ impl BrokerState {
     /// Returns notes about the broker's version. `vhost` is quoted for a shell.
     pub(crate) fn notes(&self, topology: &Topology, vhost: &str) -> Vec<Finding> {
         let mut notes = version_notes(&self.version, self.nodes);
-        notes.extend(self.late_return_note(topology, vhost));
+        notes.extend(self.late_redelivery_note(topology, vhost));
         notes
     }
 
     /// Returns a note if a cluster may return the messages of a crashed node's consumers late. This is a note and not a
     /// problem, because the nodes' configuration may set a shorter time, which the management API does not show.
-    fn late_return_note(&self, topology: &Topology, vhost: &str) -> Option<Finding> {
+    fn late_redelivery_note(&self, topology: &Topology, vhost: &str) -> Option<Finding> {
         if self.nodes < 2 || parse_version(&self.version) < Some((4, 3, 0)) {
             return None;
         }
@@ -288,7 +288,7 @@ fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Optio
     };
     let is_of_other_lanes = binding.destination_type == "queue" && binding.destination.starts_with("overdue.v");
 
-    if binding.source.is_empty() || topology.bindings.iter().any(|wanted| is_same(wanted, binding)) {
+    if binding.source.is_empty() || topology.bindings.iter().any(|wanted| is_same_binding(wanted, binding)) {
         return None;
     }
 
@@ -307,7 +307,7 @@ fn foreign_binding_problem(topology: &Topology, binding: &BindingState) -> Optio
     }
 }
 
-fn is_same(wanted: &Binding, live: &BindingState) -> bool {
+fn is_same_binding(wanted: &Binding, live: &BindingState) -> bool {
     live.destination_type == "queue"
         && live.source == wanted.source
         && live.destination == wanted.queue
@@ -375,7 +375,7 @@ mod tests {
                 queues,
                 ..BrokerState::default()
             };
-            state.late_return_note(&topology, "shop").map(|note| note.advice)
+            state.late_redelivery_note(&topology, "shop").map(|note| note.advice)
         };
 
         assert!(

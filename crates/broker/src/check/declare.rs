@@ -87,14 +87,8 @@ async fn declare_on(topology: &Topology, channel: &Channel) -> Result<(), lapin:
     for binding in &topology.retired {
         let queue = binding.queue.as_str().into();
         let source = binding.source.into();
-        channel
-            .queue_unbind(
-                queue,
-                source,
-                binding.routing_key.as_str().into(),
-                FieldTable::default(),
-            )
-            .await?;
+        let key = binding.routing_key.as_str().into();
+        channel.queue_unbind(queue, source, key, FieldTable::default()).await?;
     }
 
     Ok(())

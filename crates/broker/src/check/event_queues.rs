@@ -50,15 +50,16 @@ pub async fn diagnose_events(
     let bound = bound_queues(&queues, &bindings);
     let mut unresponsive = BTreeSet::new();
     for queue in &bound {
-        // Only a queue that seems healthy, although its events wait, needs the slow test.
-        if queue.problem().is_some() || queue.rejected(rejected).next().is_none() {
+        // The probe is slow, so it runs only for a queue that seems healthy although its events wait.
+        let has_waiting_events = queue.rejected(rejected).next().is_some();
+        if !has_waiting_events || queue.problem().is_some() {
             continue;
         }
 
-        let test = inspect(broker, "doctor", async |inspection| {
+        let probe = inspect(broker, "doctor", async |inspection| {
             is_unresponsive(&inspection, &queue.state.name).await
         });
-        if test.await? {
+        if probe.await? {
             unresponsive.insert(queue.state.name.as_str());
         }
     }
@@ -92,19 +93,18 @@ pub async fn event_queue_problems(
 ) -> Result<Vec<EventQueueProblem>, ManagementError> {
     let (queues, bindings) = load(management, vhost).await?;
 
-    let problem = |queue: BoundQueue<'_>| {
-        let (problem, _) = queue.problem()?;
-        let patterns = queue.patterns.into_iter().map(str::to_owned).collect();
-        Some(EventQueueProblem {
-            queue: queue.state.name.clone(),
-            problem,
-            patterns,
-        })
-    };
-    Ok(bound_queues(&queues, &bindings)
-        .into_iter()
-        .filter_map(problem)
-        .collect())
+    let mut problems = Vec::new();
+    for queue in bound_queues(&queues, &bindings) {
+        if let Some((problem, _advice)) = queue.problem() {
+            problems.push(EventQueueProblem {
+                queue: queue.state.name.clone(),
+                problem,
+                patterns: queue.patterns.into_iter().map(str::to_owned).collect(),
+            });
+        }
+    }
+
+    Ok(problems)
 }
 
 async fn load(management: &Management, vhost: &str) -> Result<(Vec<QueueState>, Vec<BindingState>), ManagementError> {
@@ -177,28 +177,38 @@ impl BoundQueue<'_> {
 
 /// Returns the queues that are bound to the events exchange, directly or through other exchanges.
 fn bound_queues<'a>(queues: &'a [QueueState], bindings: &'a [BindingState]) -> Vec<BoundQueue<'a>> {
-    let mut patterns: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    let mut patterns_by_queue: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for binding in bindings.iter().filter(|binding| binding.source == EVENTS_EXCHANGE) {
-        // Follow exchange-to-exchange bindings down to the queues. `seen` guards against cycles.
-        let mut destinations = vec![(binding.destination.as_str(), binding.destination_type.as_str())];
-        let mut seen = BTreeSet::new();
-        while let Some((name, kind)) = destinations.pop() {
-            if kind == "queue" {
-                patterns.entry(name).or_default().push(&binding.routing_key);
-            } else if seen.insert(name) {
-                let next = bindings.iter().filter(|next| next.source == name);
-                destinations.extend(next.map(|next| (next.destination.as_str(), next.destination_type.as_str())));
-            }
+        for queue in reachable_queues(binding, bindings) {
+            patterns_by_queue.entry(queue).or_default().push(&binding.routing_key);
         }
     }
 
-    let bound = |state: &'a QueueState| {
-        Some(BoundQueue {
-            state,
-            patterns: patterns.remove(state.name.as_str())?,
+    queues
+        .iter()
+        .filter_map(|state| {
+            let patterns = patterns_by_queue.remove(state.name.as_str())?;
+            Some(BoundQueue { state, patterns })
         })
-    };
-    queues.iter().filter_map(bound).collect()
+        .collect()
+}
+
+/// Returns the queues to which a binding leads, following exchange-to-exchange bindings, which may form a cycle.
+fn reachable_queues<'a>(start: &'a BindingState, bindings: &'a [BindingState]) -> Vec<&'a str> {
+    let mut queues = Vec::new();
+    let mut pending = vec![start];
+    let mut visited_exchanges = BTreeSet::new();
+
+    while let Some(binding) = pending.pop() {
+        let destination = binding.destination.as_str();
+        if binding.destination_type == "queue" {
+            queues.push(destination);
+        } else if visited_exchanges.insert(destination) {
+            pending.extend(bindings.iter().filter(|next| next.source == destination));
+        }
+    }
+
+    queues
 }
 
 fn any_matches(patterns: &[impl AsRef<str>], event_type: &str) -> bool {

@@ -63,7 +63,8 @@ impl Inspection<'_> {
         self.broker.channel(self.connection).await
     }
 
-    /// Makes requests on a dedicated channel. The outer error means that no channel could be opened.
+    /// Makes requests on a dedicated channel, and returns their result. The outer error means that no channel could be
+    /// opened.
     pub(super) async fn attempt<T>(
         &self,
         requests: impl AsyncFnOnce(&Channel) -> lapin::Result<T>,

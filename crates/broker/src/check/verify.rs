@@ -1,5 +1,10 @@
 //! `overdue topology verify`, which is also a part of `overdue doctor`: compares a live broker with the topology, and
-//! lists the commands that repair it.
+//! lists the commands that repair it. The broker is not changed. The check has two parts:
+//!
+//! 1. AMQP shows whether each exchange and queue exists and has the right arguments. A passive declaration fails if the
+//!    object is missing. Declaring an existing object again changes nothing, but fails if the arguments differ.
+//! 2. The management API, if its URL is given, shows bindings, policies, the broker's version and its feature flags.
+//!    `broker_state.rs` compares these.
 
 use lapin::Channel;
 use support::finding::Finding;
@@ -8,6 +13,7 @@ use super::broker_state::BrokerState;
 use super::declare::{declare_exchange, declare_queue};
 use super::inspection::{Inspection, find_exchange, find_queue, inspect};
 use crate::topology::routing::is_due_queue;
+use crate::topology::{Exchange, Queue};
 use crate::{Broker, BrokerError, Management, QueueState, Topology};
 
 /// The result of a check.
@@ -33,27 +39,29 @@ const DECLARE: &str = "overdue topology declare";
 const STOP_FIRST: &str = "# stop all processes of Overdue first, and verify again if any ran: messages that \
     they had not acknowledged return to the queue, and messages that they publish while it is replaced are lost";
 
-/// Compares the live broker with the topology, without a change to it. AMQP shows which objects exist and whether their
-/// arguments are right. The management API adds bindings, policies that change the dead-lettering, the broker's version
-/// and its feature flags. A management API that cannot be queried is one of the findings.
+/// Compares the live broker with the topology. If the management API cannot be queried, that is one of the findings.
 pub async fn verify(
     topology: &Topology,
     broker: &Broker,
     management: Option<&Management>,
 ) -> Result<Verification, BrokerError> {
-    let state = match management {
+    // The state is loaded first, because the advice for a wrong queue depends on its number of messages.
+    let load_result = match management {
         Some(management) => Some(BrokerState::load(management, broker.vhost()).await),
         None => None,
     };
-    let loaded = state.as_ref().and_then(|state| state.as_ref().ok());
+    let state = match &load_result {
+        Some(Ok(state)) => Some(state),
+        Some(Err(_)) | None => None,
+    };
 
     let mut verification = inspect(broker, "verify", async |inspection| {
-        verify_by_amqp(&inspection, topology, loaded).await
+        verify_by_amqp(&inspection, topology, state).await
     })
     .await?;
 
-    match state {
-        Some(Ok(state)) => verify_state(topology, broker, &state, &mut verification),
+    match load_result {
+        Some(Ok(state)) => verify_by_management_api(topology, broker, &state, &mut verification),
         // A check that the user has requested and that failed must not count as passed.
         Some(Err(error)) => verification.findings.push(Finding::new(
             "management API",
@@ -68,26 +76,157 @@ pub async fn verify(
         }
     }
 
-    if verification
+    // One run of `DECLARE` creates all missing objects, including the queues that the commands before it delete.
+    let needs_declare = verification
         .findings
         .iter()
-        .any(|finding| finding.advice.contains(DECLARE))
-    {
+        .any(|finding| finding.advice.contains(DECLARE));
+    if needs_declare {
         verification.commands.push(DECLARE.to_owned());
     }
 
     Ok(verification)
 }
 
+/// Checks that all exchanges and queues exist and have the right arguments.
+async fn verify_by_amqp(
+    inspection: &Inspection<'_>,
+    topology: &Topology,
+    state: Option<&BrokerState>,
+) -> Result<Verification, BrokerError> {
+    let mut verification = Verification::default();
+
+    for exchange in &topology.exchanges {
+        verify_exchange(inspection, exchange, &mut verification).await?;
+    }
+    for queue in &topology.queues {
+        verify_queue(inspection, queue, state, &mut verification).await?;
+    }
+
+    if !verification.commands.is_empty() {
+        verification.commands.insert(0, STOP_FIRST.to_owned());
+    }
+    Ok(verification)
+}
+
+async fn verify_exchange(
+    inspection: &Inspection<'_>,
+    exchange: &Exchange,
+    verification: &mut Verification,
+) -> Result<(), BrokerError> {
+    let redeclare = async |channel: &Channel| {
+        find_exchange(exchange.name, channel).await?;
+        declare_exchange(exchange, channel).await
+    };
+    let Err(error) = inspection.attempt(redeclare).await? else {
+        return Ok(());
+    };
+
+    let rejection = Rejection::from_error(error)?;
+    let replace_advice = format!("delete it and run `{DECLARE}`");
+    let finding = rejection.into_finding(format!("exchange {}", exchange.name), replace_advice);
+    verification.findings.push(finding);
+
+    Ok(())
+}
+
+async fn verify_queue(
+    inspection: &Inspection<'_>,
+    queue: &Queue,
+    state: Option<&BrokerState>,
+    verification: &mut Verification,
+) -> Result<(), BrokerError> {
+    let mut messages_ready = 0;
+    let redeclare = async |channel: &Channel| {
+        messages_ready = find_queue(&queue.name, channel).await?.messages_ready;
+        declare_queue(queue, channel).await
+    };
+    let Err(error) = inspection.attempt(redeclare).await? else {
+        return Ok(());
+    };
+    let rejection = Rejection::from_error(error)?;
+
+    // Only the management API can show that a queue is empty, because AMQP counts neither unacknowledged messages nor
+    // expired ones that the next queue has not accepted. AMQP's count is more recent, so the higher one is used.
+    let messages = state
+        .and_then(|state| state.messages(&queue.name))
+        .map(|total| total.max(messages_ready));
+
+    // A queue with different arguments must be deleted and declared again, but not while it has messages.
+    if matches!(rejection, Rejection::DifferentArguments(_)) && messages == Some(0) {
+        let command = delete_command(inspection.broker, &queue.name);
+        verification.commands.push(command);
+    }
+
+    let finding = rejection.into_finding(format!("queue {}", queue.name), replace_queue_advice(messages));
+    verification.findings.push(finding);
+
+    Ok(())
+}
+
+/// The reason why the broker rejected a declaration. The strings are the broker's error messages.
+enum Rejection {
+    Missing,
+    DifferentArguments(String),
+    AccessDenied(String),
+}
+
+impl Rejection {
+    /// Classifies an error. Errors that do not concern the object, such as a lost connection, are returned unchanged.
+    fn from_error(error: BrokerError) -> Result<Self, BrokerError> {
+        match error {
+            BrokerError::Topology(text) if text.starts_with("NOT_FOUND") => Ok(Self::Missing),
+            BrokerError::Topology(text) => Ok(Self::DifferentArguments(text)),
+            BrokerError::AccessRefused(text) => Ok(Self::AccessDenied(text)),
+            other => Err(other),
+        }
+    }
+
+    /// Describes the rejection. `replace_advice` is used only if the object has different arguments.
+    fn into_finding(self, object: String, replace_advice: String) -> Finding {
+        match self {
+            Self::Missing => Finding::new(object, "is missing", format!("run `{DECLARE}`")),
+            Self::DifferentArguments(text) => {
+                let problem = format!("was declared with different arguments ({text})");
+                Finding::new(object, problem, replace_advice)
+            }
+            Self::AccessDenied(text) => {
+                let advice = "verify with a user that may configure and read overdue.*";
+                Finding::new(object, format!("cannot be checked ({text})"), advice)
+            }
+        }
+    }
+}
+
+/// Returns advice on replacing a queue without losing its messages. `None` means that their number is unknown.
+fn replace_queue_advice(messages: Option<u64>) -> String {
+    match messages {
+        Some(0) => format!("stop all processes, delete the queue, which is empty, and run `{DECLARE}`"),
+        Some(messages) => format!(
+            "{messages} messages wait in it: stop the relays, so that new ones wait in the outbox, and \
+             verify again when it is empty"
+        ),
+        None => format!(
+            "stop all processes, delete the queue once the management API shows that it is empty, and \
+             run `{DECLARE}`"
+        ),
+    }
+}
+
 /// Adds the results of the checks that need the management API to `verification`.
-fn verify_state(topology: &Topology, broker: &Broker, state: &BrokerState, verification: &mut Verification) {
+fn verify_by_management_api(
+    topology: &Topology,
+    broker: &Broker,
+    state: &BrokerState,
+    verification: &mut Verification,
+) {
+    let quoted_vhost = shell_quote(broker.vhost());
     verification.findings.extend(state.compare(topology));
-    verification
-        .notes
-        .extend(state.notes(topology, &shell_quote(broker.vhost())));
-    verification
-        .left_over
-        .extend(state.left_over(topology).map(|queue| left_over(broker, queue)));
+    verification.notes.extend(state.notes(topology, &quoted_vhost));
+
+    for queue in state.left_over(topology) {
+        verification.left_over.push(left_over_finding(broker, queue));
+    }
 
     if state.feature_flags.is_none() {
         let advice = "the user has no permission to list them; older brokers require the tag `administrator`";
@@ -97,7 +236,7 @@ fn verify_state(topology: &Topology, broker: &Broker, state: &BrokerState, verif
 
 /// Returns the finding for a queue of Overdue that is not part of the current topology. Processes with earlier settings
 /// may use it, during an upgrade or after a rollback.
-fn left_over(broker: &Broker, queue: &QueueState) -> Finding {
+fn left_over_finding(broker: &Broker, queue: &QueueState) -> Finding {
     let advice = match queue.messages {
         Some(0) if queue.consumers > 0 => {
             "processes with its settings still read it: stop them, then verify again".to_owned()
@@ -139,90 +278,4 @@ fn shell_quote(word: &str) -> String {
     } else {
         format!("'{}'", word.replace('\'', r"'\''"))
     }
-}
-
-/// Checks that all objects exist and have the right arguments. A passive declaration shows whether an object exists. An
-/// active one of an existing object changes nothing, but is rejected if the arguments differ.
-async fn verify_by_amqp(
-    inspection: &Inspection<'_>,
-    topology: &Topology,
-    state: Option<&BrokerState>,
-) -> Result<Verification, BrokerError> {
-    let mut findings = Vec::new();
-    let mut commands = Vec::new();
-
-    for exchange in &topology.exchanges {
-        let declare = async |channel: &Channel| {
-            find_exchange(exchange.name, channel).await?;
-            declare_exchange(exchange, channel).await
-        };
-        let Err(error) = inspection.attempt(declare).await? else {
-            continue;
-        };
-
-        let replace = || format!("delete it and run `{DECLARE}`");
-        findings.push(object_finding(format!("exchange {}", exchange.name), error, replace)?);
-    }
-
-    for queue in &topology.queues {
-        let mut ready = 0;
-        let declare = async |channel: &Channel| {
-            ready = find_queue(&queue.name, channel).await?.messages_ready;
-            declare_queue(queue, channel).await
-        };
-        let Err(error) = inspection.attempt(declare).await? else {
-            continue;
-        };
-
-        // A queue with other arguments must be deleted and declared again, but not while it has messages. Only the
-        // management API (`state`) can show that it is empty, because AMQP counts neither unacknowledged messages nor
-        // expired ones that the next queue has not accepted.
-        let total = state.and_then(|state| state.messages(&queue.name));
-        let replace = || match total.map(|total| total.max(ready)) {
-            Some(0) => {
-                commands.push(delete_command(inspection.broker, &queue.name));
-                format!("stop all processes, delete the queue, which is empty, and run `{DECLARE}`")
-            }
-            Some(messages) => format!(
-                "{messages} messages wait in it: stop the relays, so that new ones wait in the outbox, and \
-                 verify again when it is empty"
-            ),
-            None => format!(
-                "stop all processes, delete the queue once the management API shows that it is empty, and \
-                 run `{DECLARE}`"
-            ),
-        };
-        findings.push(object_finding(format!("queue {}", queue.name), error, replace)?);
-    }
-
-    if !commands.is_empty() {
-        commands.insert(0, STOP_FIRST.to_owned());
-    }
-    Ok(Verification {
-        findings,
-        commands,
-        ..Verification::default()
-    })
-}
-
-/// Returns the finding for a rejected declaration. `replace` is called for an object with other arguments, and returns
-/// the advice.
-fn object_finding(
-    object: String,
-    error: BrokerError,
-    replace: impl FnOnce() -> String,
-) -> Result<Finding, BrokerError> {
-    let (problem, advice) = match error {
-        BrokerError::Topology(text) if text.starts_with("NOT_FOUND") => {
-            ("is missing".to_owned(), format!("run `{DECLARE}`"))
-        }
-        BrokerError::Topology(text) => (format!("was declared with different arguments ({text})"), replace()),
-        BrokerError::AccessRefused(text) => (
-            format!("cannot be checked ({text})"),
-            "verify with a user that may configure and read overdue.*".into(),
-        ),
-        other => return Err(other),
-    };
-
-    Ok(Finding::new(object, problem, advice))
 }

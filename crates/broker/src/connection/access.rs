@@ -46,7 +46,7 @@ impl Access {
             tls.trust(file)?;
         }
         if let Some((certificate, key)) = &identity_files {
-            tls.identify(certificate, key)?;
+            tls.set_identity(certificate, key)?;
         }
         if uri.scheme == AMQPScheme::AMQPS {
             tls.check_ca_certificates()?;

@@ -1,5 +1,5 @@
-//! `Broker` opens all connections and channels to RabbitMQ. Checks and `SeparatePublisher` get a connection of their
-//! own. Consumers and other publishers get a channel of a shared connection (`shared.rs`).
+//! `Broker` opens all connections and channels to RabbitMQ. Checks and `SeparatePublisher` get a dedicated connection.
+//! Consumers and other publishers get a channel of a shared connection (`shared.rs`).
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub struct Broker {
     url_file: Option<PathBuf>,
     /// Index of the node that accepted the last connection. Processes start with different nodes, so that they spread
     /// over the cluster.
-    node: Arc<AtomicUsize>,
+    node_index: Arc<AtomicUsize>,
     connect_timeout: Duration,
     vhost: String,
     address: String,
@@ -74,7 +74,7 @@ impl Broker {
         };
 
         Ok(Self {
-            node: Arc::new(AtomicUsize::new(std::process::id() as usize % access.nodes.len())),
+            node_index: Arc::new(AtomicUsize::new(std::process::id() as usize % access.nodes.len())),
             connect_timeout: access.connect_timeout.unwrap_or(CONNECT_TIMEOUT),
             vhost: access.uri.vhost.clone(),
             address: access.nodes.iter().map(address).collect::<Vec<_>>().join(", "),
@@ -199,19 +199,19 @@ impl Broker {
         purpose: &str,
         frame_bytes_max: Option<u32>,
     ) -> Result<Connection, BrokerError> {
-        let first = self.node.load(Ordering::Relaxed);
+        let first = self.node_index.load(Ordering::Relaxed);
         let nodes = &access.nodes;
         let mut failure: Option<BrokerError> = None;
 
-        for node in (first..first + nodes.len()).map(|node| node % nodes.len()) {
+        for node_index in (first..first + nodes.len()).map(|node_index| node_index % nodes.len()) {
             let mut uri = access.uri.clone();
             uri.query.frame_max = uri.query.frame_max.or(frame_bytes_max);
-            (uri.authority.host, uri.authority.port) = nodes[node].clone();
+            (uri.authority.host, uri.authority.port) = nodes[node_index].clone();
 
             let was_rejected = failure.as_ref().is_some_and(|failure| !failure.is_outage());
             match self.connect_to(uri, &access.tls, purpose).await {
                 Ok(connection) => {
-                    self.node.store(node, Ordering::Relaxed);
+                    self.node_index.store(node_index, Ordering::Relaxed);
                     return Ok(connection);
                 }
                 Err(error) if error.is_outage() && was_rejected => {}

@@ -36,10 +36,10 @@ pub(crate) struct GuardedStream {
     inner: Box<dyn Duplex>,
     guard: FrameGuard,
     /// Buffer for the bytes from the socket, before they pass through the guard.
-    read: Vec<u8>,
+    input: Vec<u8>,
     /// Output of the guard.
-    guarded: Vec<u8>,
-    /// Number of bytes of `guarded` that the library has read.
+    output: Vec<u8>,
+    /// Number of bytes of `output` that the library has read.
     consumed: usize,
 }
 
@@ -76,8 +76,8 @@ impl GuardedStream {
         Self {
             inner,
             guard,
-            read: vec![0; READ_BYTES],
-            guarded: Vec::new(),
+            input: vec![0; READ_BYTES],
+            output: Vec::new(),
             consumed: 0,
         }
     }
@@ -88,20 +88,20 @@ impl AsyncRead for GuardedStream {
         let this = self.get_mut();
 
         // The guard outputs nothing while a frame is incomplete, so the socket may have to be read several times.
-        while this.consumed == this.guarded.len() {
-            this.guarded.clear();
+        while this.consumed == this.output.len() {
+            this.output.clear();
             this.consumed = 0;
 
-            let count = ready!(Pin::new(&mut this.inner).poll_read(context, &mut this.read))?;
+            let count = ready!(Pin::new(&mut this.inner).poll_read(context, &mut this.input))?;
             if count == 0 {
                 return Poll::Ready(Ok(0));
             }
-            this.guard.filter(&this.read[..count], &mut this.guarded);
+            this.guard.filter(&this.input[..count], &mut this.output);
         }
 
-        let waiting = &this.guarded[this.consumed..];
-        let count = waiting.len().min(buffer.len());
-        buffer[..count].copy_from_slice(&waiting[..count]);
+        let unread = &this.output[this.consumed..];
+        let count = unread.len().min(buffer.len());
+        buffer[..count].copy_from_slice(&unread[..count]);
         this.consumed += count;
 
         Poll::Ready(Ok(count))

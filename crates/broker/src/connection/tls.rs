@@ -48,7 +48,7 @@ impl Tls {
     }
 
     /// Sets the certificate that the client presents to the broker.
-    pub(crate) fn identify(&mut self, certificate: &Path, key: &Path) -> Result<(), BrokerError> {
+    pub(crate) fn set_identity(&mut self, certificate: &Path, key: &Path) -> Result<(), BrokerError> {
         self.identity = Some((read(certificate)?, read(key)?));
         Ok(())
     }

@@ -8,16 +8,16 @@ use lapin::types::{AMQPValue, DecimalValue, FieldArray, FieldTable};
 use serde_json::{Map, Value, json};
 
 /// Converts headers to JSON.
-pub(crate) fn json_of_headers(table: &FieldTable) -> Map<String, Value> {
+pub(crate) fn headers_to_json(table: &FieldTable) -> Map<String, Value> {
     table
         .inner()
         .iter()
-        .map(|(name, value)| (without_nul(name.as_str()), json_of_value(value)))
+        .map(|(name, value)| (without_nul(name.as_str()), value_to_json(value)))
         .collect()
 }
 
 /// Converts all properties except the headers to JSON, by their names in AMQP.
-pub(crate) fn json_of_properties(properties: &BasicProperties) -> Map<String, Value> {
+pub(crate) fn properties_to_json(properties: &BasicProperties) -> Map<String, Value> {
     let mut object = Map::new();
 
     let texts = [
@@ -33,7 +33,7 @@ pub(crate) fn json_of_properties(properties: &BasicProperties) -> Map<String, Va
     ];
     for (name, text) in texts {
         if let Some(text) = text {
-            object.insert(name.to_owned(), json_of_bytes('S', text.as_str().as_bytes()));
+            object.insert(name.to_owned(), bytes_to_json('S', text.as_str().as_bytes()));
         }
     }
 
@@ -60,7 +60,7 @@ pub(crate) fn json_to_headers(headers: &Map<String, Value>) -> FieldTable {
     table
 }
 
-fn json_of_value(value: &AMQPValue) -> Value {
+fn value_to_json(value: &AMQPValue) -> Value {
     let typed = |letter: char, value: Value| json!({ "type": letter.to_string(), "value": value });
     match value {
         AMQPValue::Boolean(value) => json!(value),
@@ -74,12 +74,12 @@ fn json_of_value(value: &AMQPValue) -> Value {
         AMQPValue::Float(number) => typed('f', json!(number.to_string())),
         AMQPValue::Double(number) => typed('d', json!(number.to_string())),
         AMQPValue::DecimalValue(decimal) => typed('D', json!([decimal.scale, decimal.value])),
-        AMQPValue::ShortString(text) => json_of_bytes('S', text.as_str().as_bytes()),
-        AMQPValue::LongString(text) => json_of_bytes('S', text.as_bytes()),
+        AMQPValue::ShortString(text) => bytes_to_json('S', text.as_str().as_bytes()),
+        AMQPValue::LongString(text) => bytes_to_json('S', text.as_bytes()),
         AMQPValue::ByteArray(bytes) => typed('x', json!(HEXLOWER.encode(bytes.as_slice()))),
         AMQPValue::Timestamp(seconds) => typed('T', json!(seconds)),
-        AMQPValue::FieldArray(values) => Value::Array(values.as_slice().iter().map(json_of_value).collect()),
-        AMQPValue::FieldTable(table) => typed('F', Value::Object(json_of_headers(table))),
+        AMQPValue::FieldArray(values) => Value::Array(values.as_slice().iter().map(value_to_json).collect()),
+        AMQPValue::FieldTable(table) => typed('F', Value::Object(headers_to_json(table))),
         AMQPValue::Void => Value::Null,
     }
 }
@@ -118,8 +118,8 @@ fn json_to_typed_value(typed: &Map<String, Value>) -> AMQPValue {
                 value: u32::try_from(part(1)).unwrap_or(0),
             })
         }
-        "S" => AMQPValue::LongString(bytes(text).into()),
-        "x" => AMQPValue::ByteArray(bytes(text).into()),
+        "S" => AMQPValue::LongString(decode_hex(text).into()),
+        "x" => AMQPValue::ByteArray(decode_hex(text).into()),
         "T" => AMQPValue::Timestamp(value.as_u64().unwrap_or(0)),
         "F" => AMQPValue::FieldTable(value.as_object().map(json_to_headers).unwrap_or_default()),
         _ => AMQPValue::Void,
@@ -127,7 +127,7 @@ fn json_to_typed_value(typed: &Map<String, Value>) -> AMQPValue {
 }
 
 /// Converts bytes to a string if PostgreSQL can store it, and otherwise to hexadecimal digits.
-fn json_of_bytes(letter: char, bytes: &[u8]) -> Value {
+fn bytes_to_json(letter: char, bytes: &[u8]) -> Value {
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains('\0') => json!(text),
         _ => json!({ "type": letter.to_string(), "value": HEXLOWER.encode(bytes) }),
@@ -139,7 +139,7 @@ pub(crate) fn without_nul(text: &str) -> String {
     text.replace('\0', "\u{fffd}")
 }
 
-fn bytes(hex: &str) -> Vec<u8> {
+fn decode_hex(hex: &str) -> Vec<u8> {
     HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).unwrap_or_default()
 }
 
@@ -172,7 +172,7 @@ mod tests {
             table.insert(name.into(), value);
         }
 
-        let json = json_of_headers(&table);
+        let json = headers_to_json(&table);
         assert!(
             !serde_json::to_string(&json).unwrap().contains("\\u0000"),
             "PostgreSQL cannot store NUL"
@@ -192,7 +192,7 @@ mod tests {
             .with_priority(9)
             .with_timestamp(7);
 
-        let json = Value::Object(json_of_properties(&properties));
+        let json = Value::Object(properties_to_json(&properties));
         let expected = json!({
             "content-type": "text/plain", "content-encoding": "gzip", "type": "order", "reply-to": "answers",
             "message-id": "m-1", "app-id": "shop", "priority": 9, "timestamp": 7,

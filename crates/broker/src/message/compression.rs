@@ -44,17 +44,21 @@ pub(crate) fn decompressed<'a>(compression: Option<&str>, body: &'a [u8]) -> Res
 
     let mut output = Vec::new();
     // The output is cut one byte after the maximum, by which the caller recognises a body that is too large.
-    let limit = BODY_BYTES_MAX as u64 + 1;
+    let output_bytes_max = BODY_BYTES_MAX as u64 + 1;
     let result = match name.as_str() {
         // The body's first bytes decide the format, because Celery's library kombu labels zlib as `application/x-gzip`.
         "gzip" | "x-gzip" | "application/x-gzip" | "application/gzip" | "deflate" | "zlib" => {
             if body.starts_with(&GZIP_MAGIC) {
-                MultiGzDecoder::new(body).take(limit).read_to_end(&mut output)
+                MultiGzDecoder::new(body)
+                    .take(output_bytes_max)
+                    .read_to_end(&mut output)
             } else if name == "deflate" && !has_zlib_header(body) {
                 // Some libraries, such as .NET's `DeflateStream`, leave out the header of zlib.
-                DeflateDecoder::new(body).take(limit).read_to_end(&mut output)
+                DeflateDecoder::new(body)
+                    .take(output_bytes_max)
+                    .read_to_end(&mut output)
             } else {
-                ZlibDecoder::new(body).take(limit).read_to_end(&mut output)
+                ZlibDecoder::new(body).take(output_bytes_max).read_to_end(&mut output)
             }
         }
         // A body that is valid UTF-8 counts as uncompressed, even if the properties name an unsupported compression.

@@ -8,7 +8,7 @@ use order::{Attempts, ParkReason, Shard, TimeoutId, TimeoutKind, UnknownKind};
 use serde_json::{Map, Value};
 use time::OffsetDateTime;
 
-use super::amqp_json::{json_of_headers, json_of_properties, json_to_headers, without_nul};
+use super::amqp_json::{headers_to_json, json_to_headers, properties_to_json, without_nul};
 use super::compression::compression_of;
 use super::headers::{ATTEMPTS_MADE_HEADER, DETAIL_HEADER, REASON_HEADER, attempts, last_dead_lettering, text};
 use super::republish::{is_dead_letter_header, republished_headers, without_headers};
@@ -22,7 +22,7 @@ use crate::{IdFields, OutgoingMessage};
 /// A message from the parked queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParkedMessage {
-    /// The code of a [`ParkReason`], or the broker's own word for why it has dead-lettered the message.
+    /// The code of a [`ParkReason`], or the broker's reason for dead-lettering the message.
     pub reason: String,
     /// The reason in a sentence.
     pub detail: Option<String>,
@@ -30,7 +30,7 @@ pub struct ParkedMessage {
     pub parked_at: Option<OffsetDateTime>,
     /// The orders, or timers, that the message names, as far as it can be read.
     pub ids: Vec<TimeoutId>,
-    /// The attempts at its orders before the message was parked.
+    /// The attempts to settle its orders before the message was parked.
     pub attempts: Attempts,
     /// The routing key that brings the message back to its queue.
     pub routing_key: String,
@@ -65,7 +65,7 @@ impl ParkedMessage {
         let death_reason = death.and_then(|death| text(death, "reason"));
         let reason = trusted_headers
             .and_then(|headers| text(headers, REASON_HEADER))
-            .unwrap_or_else(|| reason_of_broker(death_reason, &routing_key));
+            .unwrap_or_else(|| broker_park_reason(death_reason, &routing_key));
         let detail = trusted_headers.and_then(|headers| text(headers, DETAIL_HEADER));
 
         let mut attempts = trusted_headers
@@ -73,7 +73,7 @@ impl ParkedMessage {
             .unwrap_or_default();
         attempts.history = attempts.history.iter().map(|line| without_nul(line)).collect();
 
-        let time = match death.and_then(|death| death.inner().get("time")) {
+        let timestamp = match death.and_then(|death| death.inner().get("time")) {
             Some(AMQPValue::Timestamp(seconds)) if !is_from_overdue => Some(*seconds),
             _ => *delivery.properties.timestamp(),
         };
@@ -85,19 +85,19 @@ impl ParkedMessage {
         Self {
             reason: without_nul(&reason),
             detail: detail.as_deref().map(without_nul),
-            parked_at: time.and_then(|time| OffsetDateTime::from_unix_timestamp(time.cast_signed()).ok()),
+            parked_at: timestamp
+                .and_then(|timestamp| OffsetDateTime::from_unix_timestamp(timestamp.cast_signed()).ok()),
             ids: content.map(|decoded| decoded.ids).unwrap_or_default(),
             attempts,
             routing_key,
-            properties: json_of_properties(&delivery.properties),
-            headers: json_of_headers(&headers),
+            properties: properties_to_json(&delivery.properties),
+            headers: headers_to_json(&headers),
             body: delivery.data,
             tag: delivery.delivery_tag,
         }
     }
 
-    /// Returns a copy of this message for the queue `overdue.v1.unreadable`, where it goes if the database rejects to
-    /// store it.
+    /// Returns a copy of this message for the queue `overdue.v1.unreadable`, where it goes if the database rejects it.
     #[must_use]
     pub fn unreadable(&self) -> OutgoingMessage {
         let headers = republished_headers(Some(&json_to_headers(&self.headers)));
@@ -132,7 +132,8 @@ impl OutgoingMessage {
         };
 
         let parking_headers = [REASON_HEADER, DETAIL_HEADER, ATTEMPTS_MADE_HEADER];
-        let headers = without_headers(&republished_headers(Some(&json_to_headers(headers))), |name| {
+        let original_headers = republished_headers(Some(&json_to_headers(headers)));
+        let headers = without_headers(&original_headers, |name| {
             is_dead_letter_header(name) || name == "x-delivery-count" || parking_headers.contains(&name)
         });
 
@@ -179,7 +180,7 @@ fn requeue_key(delivery: &Delivery, death_queue: &str) -> String {
 /// Returns the reason of a message that the broker itself has parked. Without a death, the message fitted no lane. With
 /// the death `expired`, it left its lane and found no due queue. Any other reason of the broker, such as
 /// `delivery_limit`, is kept.
-fn reason_of_broker(death_reason: Option<String>, routing_key: &str) -> String {
+fn broker_park_reason(death_reason: Option<String>, routing_key: &str) -> String {
     let is_event_or_command = endpoint_of_key(routing_key).is_some() || routing_key == COMMANDS_QUEUE;
     match death_reason.as_deref() {
         None | Some("expired") if is_event_or_command => ParkReason::Unroutable.code().to_owned(),
@@ -204,7 +205,7 @@ mod tests {
             (Some("maxlen"), "30m.payment", "maxlen"),
         ] {
             assert_eq!(
-                reason_of_broker(death_reason.map(str::to_owned), key),
+                broker_park_reason(death_reason.map(str::to_owned), key),
                 reason,
                 "{death_reason:?} {key}"
             );

@@ -28,9 +28,9 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
 
     // `queues/confirms.rs` sets this `app_id` on each message of Overdue, whose properties need not be preserved.
     let is_foreign = original.app_id().as_ref().is_none_or(|app| app.as_str() != "overdue");
-    let mut as_headers = vec![(ORIGINAL_ID_HEADER, text(original.message_id()))];
+    let mut preserved = vec![(ORIGINAL_ID_HEADER, text(original.message_id()))];
     if is_foreign {
-        as_headers.extend([
+        preserved.extend([
             ("x-overdue-original-reply-to", text(original.reply_to())),
             ("x-overdue-original-expiration", text(original.expiration())),
             ("x-overdue-original-user-id", text(original.user_id())),
@@ -43,7 +43,7 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
         ]);
     }
 
-    for (name, value) in as_headers {
+    for (name, value) in preserved {
         if let Some(value) = value
             && !headers.contains_key(name)
         {
@@ -68,16 +68,16 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
     properties
 }
 
-/// Returns the message that replaces a received one, whose properties and body are `original` and `body`. `json` is a
-/// new, uncompressed body, or `None` to keep the original one.
+/// Returns the message that replaces a received one, whose properties and body are `original` and `body`.
+/// `new_json_body` is an uncompressed replacement for the body, or `None` to keep it.
 pub(crate) fn republished(
     exchange: &'static str,
     routing_key: String,
     (original, body): (&BasicProperties, &[u8]),
     headers: FieldTable,
-    json: Option<Vec<u8>>,
+    new_json_body: Option<Vec<u8>>,
 ) -> OutgoingMessage {
-    let properties = match json {
+    let properties = match new_json_body {
         None => republished_properties(original, headers),
         Some(_) => republished_properties(original, without_headers(&headers, |name| name == COMPRESSION_HEADER))
             .with_content_type("application/json".into())
@@ -87,7 +87,7 @@ pub(crate) fn republished(
     OutgoingMessage {
         exchange,
         routing_key,
-        body: json.unwrap_or_else(|| body.to_vec()),
+        body: new_json_body.unwrap_or_else(|| body.to_vec()),
         properties,
         mandatory: true,
     }
@@ -104,8 +104,13 @@ pub(crate) fn republished_headers(original: Option<&FieldTable>) -> FieldTable {
     let mut kept = FieldTable::default();
     let Some(original) = original else { return kept };
 
-    let smaller = (size_of_table(original) > HEADER_BYTES_MAX).then(|| smallest_headers(original, HEADER_BYTES_MAX));
-    for (name, value) in smaller.as_ref().unwrap_or(original).inner() {
+    let headers = if size_of_table(original) > HEADER_BYTES_MAX {
+        &smallest_headers(original, HEADER_BYTES_MAX)
+    } else {
+        original
+    };
+
+    for (name, value) in headers.inner() {
         let name = match name.as_str() {
             "CC" => "x-overdue-original-cc".into(),
             "BCC" => "x-overdue-original-bcc".into(),
@@ -174,7 +179,7 @@ fn smallest_headers(headers: &FieldTable, bytes_max: usize) -> FieldTable {
     let mut by_size: Vec<_> = headers
         .inner()
         .iter()
-        .map(|(name, value)| (name, value, size_of(name, value)))
+        .map(|(name, value)| (name, value, size_of_entry(name, value)))
         .collect();
     by_size.sort_by_key(|(.., size)| *size);
 
@@ -192,13 +197,17 @@ fn smallest_headers(headers: &FieldTable, bytes_max: usize) -> FieldTable {
     kept
 }
 
-/// Returns the size of a table in AMQP's encoding: each name has its length before it, and each value its type and
-/// mostly its length.
+/// Estimates the size of a table in AMQP's encoding, in which a name is preceded by its length, and a value by its type
+/// and, unless it is a number, its length.
 fn size_of_table(table: &FieldTable) -> usize {
-    table.inner().iter().map(|(name, value)| size_of(name, value)).sum()
+    table
+        .inner()
+        .iter()
+        .map(|(name, value)| size_of_entry(name, value))
+        .sum()
 }
 
-fn size_of(name: &ShortString, value: &AMQPValue) -> usize {
+fn size_of_entry(name: &ShortString, value: &AMQPValue) -> usize {
     1 + name.as_str().len() + size_of_value(value)
 }
 

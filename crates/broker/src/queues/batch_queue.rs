@@ -21,7 +21,7 @@ pub struct BatchQueue<M> {
     tag: fn(&M) -> u64,
 }
 
-/// A consumer of the commands queue about timers.
+/// A consumer of the queue of timer commands.
 pub type CommandQueue = BatchQueue<CommandMessage>;
 
 /// A consumer of the parked queue.

@@ -45,7 +45,7 @@ const UNCONFIRMED_MAX: usize = 1024;
 
 /// Number of messages that share a write to the socket. If they were sent one by one, each message would wake the AMQP
 /// library's thread, and then the publishing task again.
-const WRITTEN_TOGETHER: usize = 30;
+const MESSAGES_PER_WRITE: usize = 30;
 
 /// Makes the broker confirm the messages of a new channel.
 pub(super) async fn enable_confirms(broker: &Broker, channel: &Channel) -> Result<(), BrokerError> {
@@ -63,7 +63,7 @@ pub(super) async fn publish_on(
     messages: &[OutgoingMessage],
     batch: &mut Batch,
 ) -> Result<(), BrokerError> {
-    for group in messages.chunks(WRITTEN_TOGETHER) {
+    for group in messages.chunks(MESSAGES_PER_WRITE) {
         while batch.confirms.len() + group.len() > UNCONFIRMED_MAX {
             batch.confirm_next(broker).await?;
         }
@@ -121,6 +121,7 @@ pub(super) struct Batch {
     results: Vec<Option<Result<(), PublishError>>>,
     /// Confirms that have not arrived, oldest first. The first belongs to the message at position `confirmed`.
     confirms: VecDeque<PublisherConfirm>,
+    /// Number of messages, counted from the start of the batch, whose confirm has arrived.
     confirmed: usize,
     /// Positions by message ID. A returned message arrives with whichever confirm comes next, so only its ID identifies
     /// it.

@@ -17,6 +17,7 @@ pub struct Publisher {
     broker: Broker,
     purpose: &'static str,
     confirm_timeout: Duration,
+    /// The open channel. `None` before the first call, and after a failure.
     open: Option<SharedChannel>,
 }
 

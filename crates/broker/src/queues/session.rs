@@ -90,7 +90,7 @@ impl Session {
     /// Waits for a message, then collects further ones for up to `linger`, until the batch has `orders_max` orders.
     ///
     /// If all messages include their deadlines, the worker can buffer them until they are due. The batch may then grow
-    /// to `ahead_max` orders, but only with messages that have already arrived.
+    /// to `buffered_orders_max` orders, but only with messages that have already arrived.
     ///
     /// Returns `None` if the session has ended, because the queue was deleted or the connection was lost.
     ///
@@ -98,7 +98,7 @@ impl Session {
     pub async fn receive(
         &mut self,
         orders_max: usize,
-        ahead_max: usize,
+        buffered_orders_max: usize,
         linger: Duration,
     ) -> Option<Vec<TimeoutMessage>> {
         if self.arrived.is_empty() {
@@ -110,17 +110,22 @@ impl Session {
         let mut all_have_deadlines = self.arrived.iter().all(|message| message.deadlines().is_some());
         let linger_end = Instant::now() + linger;
 
-        while orders < orders_max || (all_have_deadlines && orders < ahead_max) {
+        while orders < orders_max || (all_have_deadlines && orders < buffered_orders_max) {
             let delivery = match self.next().now_or_never() {
-                Some(delivery) => delivery,
-                None if orders >= orders_max || Instant::now() >= linger_end => break,
+                Some(Some(delivery)) => delivery,
+                // The session has ended. The next call reports that.
+                Some(None) => break,
+                // No further message has arrived yet.
                 None => {
+                    if orders >= orders_max || Instant::now() >= linger_end {
+                        break;
+                    }
+
                     // The task sleeps instead of awaiting the next message, so that it is not woken once per message.
                     sleep_until(linger_end.min(Instant::now() + POLL_INTERVAL)).await;
                     continue;
                 }
             };
-            let Some(delivery) = delivery else { break };
 
             let message = self.read(delivery);
             orders += message.order_count();
@@ -143,8 +148,12 @@ impl Session {
     /// Acknowledges messages of this session. Call it only after their effects are committed and their follow-ups are
     /// confirmed. If the session has ended meanwhile, the broker delivers the messages again.
     pub async fn ack(&mut self, tags: &[DeliveryTag]) -> Result<(), BrokerError> {
-        let received_at = tags.iter().filter_map(|tag| self.unacked.remove(tag));
-        self.last_ack_delay = received_at.map(|at| at.elapsed()).max().unwrap_or_default();
+        self.last_ack_delay = Duration::ZERO;
+        for tag in tags {
+            if let Some(received_at) = self.unacked.remove(tag) {
+                self.last_ack_delay = self.last_ack_delay.max(received_at.elapsed());
+            }
+        }
 
         // One acknowledgement covers all messages before the first that stays unacknowledged. The others need one each.
         let first_unacked = self.unacked.first_key_value().map(|(tag, _)| *tag);
@@ -161,8 +170,7 @@ impl Session {
         Ok(())
     }
 
-    /// Ends the session. The broker returns all messages that were not acknowledged to the
-    /// queue.
+    /// Ends the session. The broker returns all messages that were not acknowledged to the queue.
     pub async fn close(self) {
         self.subscription.close().await;
     }

@@ -43,7 +43,7 @@ pub const PARKED_EXCHANGE: &str = "overdue.parked";
 pub const UNROUTABLE_EXCHANGE: &str = "overdue.unroutable";
 /// Routes events to the queues of their subscribers.
 pub const EVENTS_EXCHANGE: &str = "overdue.events";
-/// Routes parked messages that the database rejects to store into `UNREADABLE_QUEUE`.
+/// Routes parked messages that the database has rejected into `UNREADABLE_QUEUE`.
 pub const UNREADABLE_EXCHANGE: &str = "overdue.unreadable";
 /// Routes commands about timers, with any key, into their queue.
 pub const COMMANDS_EXCHANGE: &str = "overdue.commands";
@@ -51,7 +51,7 @@ pub const COMMANDS_EXCHANGE: &str = "overdue.commands";
 pub const COMMANDS_QUEUE: &str = "overdue.v1.commands";
 /// Queue of parked messages. Workers consume it and store the messages in the table `parked`.
 pub const PARKED_QUEUE: &str = "overdue.v1.parked";
-/// Queue of parked messages that the database rejects to store. Nothing consumes it.
+/// Queue of parked messages that the database has rejected. Nothing consumes it.
 pub const UNREADABLE_QUEUE: &str = "overdue.v1.unreadable";
 
 /// Number of returns to its due queue after which the broker parks a message, so that a message that kills its worker

@@ -65,7 +65,7 @@ pub(crate) fn routing_key(lane: impl Display, kind: impl Display, shard: Shard) 
     format!("{lane}.{kind}{shard}")
 }
 
-/// Returns true if a pattern of a topic exchange matches a routing key: `*` matches one word, and `#` for any number
+/// Returns true if a pattern of a topic exchange matches a routing key: `*` matches one word, and `#` any number
 /// (<https://www.rabbitmq.com/tutorials/amqp-concepts#exchange-topic>).
 #[must_use]
 pub fn topic_matches(pattern: &str, key: &str) -> bool {

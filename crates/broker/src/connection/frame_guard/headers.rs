@@ -20,16 +20,17 @@ pub(super) fn without_largest_headers(properties: &[u8], bytes_max: usize) -> Op
     let mut marker = Vec::new();
     add_text(&mut marker, LEFT_OUT_HEADER, "too large");
     // The length of the table takes 4 bytes.
-    let mut room = bytes_max.checked_sub(before.len() + 4 + marker.len() + after.len())?;
+    let mut available = bytes_max.checked_sub(before.len() + 4 + marker.len() + after.len())?;
 
+    // Choose the headers by size, but write them in their original order.
     let mut by_size: Vec<usize> = (0..entries.len()).collect();
     by_size.sort_by_key(|&index| entries[index].len());
     let mut is_kept = vec![false; entries.len()];
     for index in by_size {
-        let Some(rest) = room.checked_sub(entries[index].len()) else {
+        let Some(rest) = available.checked_sub(entries[index].len()) else {
             break;
         };
-        room = rest;
+        available = rest;
         is_kept[index] = true;
     }
 
@@ -57,24 +58,24 @@ impl<'a> Headers<'a> {
         // Bits 15 and 14 are the flags of the content type and the content encoding.
         for bit in [15, 14] {
             if flags & (1 << bit) != 0 {
-                rest.short()?;
+                rest.short_string()?;
             }
         }
-        let before = &properties[..properties.len() - rest.0.len()];
+        let before = &properties[..properties.len() - rest.remaining().len()];
 
-        let mut table = Reader(rest.long()?);
+        let mut table = Reader(rest.long_string()?);
         let mut entries = Vec::new();
-        while !table.0.is_empty() {
-            let entry_start = table.0;
-            table.text()?;
-            table.value(DEPTH_MAX)?;
-            entries.push(&entry_start[..entry_start.len() - table.0.len()]);
+        while !table.is_empty() {
+            let entry_start = table.remaining();
+            table.utf8_string()?;
+            table.skip_value(DEPTH_MAX)?;
+            entries.push(&entry_start[..entry_start.len() - table.remaining().len()]);
         }
 
         Some(Self {
             before,
             entries,
-            after: rest.0,
+            after: rest.remaining(),
         })
     }
 }

@@ -6,10 +6,18 @@ pub(super) const DEPTH_MAX: u32 = 32;
 /// Flag of the property `headers`.
 pub(super) const FLAG_HEADERS: u16 = 1 << 13;
 
-/// Reads bytes from the front. Each method returns `None` if the bytes are not of its type.
+/// A cursor over the bytes that have not been read yet. Its methods return `None` for truncated or invalid input.
 pub(super) struct Reader<'a>(pub(super) &'a [u8]);
 
 impl<'a> Reader<'a> {
+    pub(super) fn remaining(&self) -> &'a [u8] {
+        self.0
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn take(&mut self, count: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.0.split_at_checked(count)?;
         self.0 = rest;
@@ -34,28 +42,28 @@ impl<'a> Reader<'a> {
     }
 
     /// Reads a short string, whose length takes one byte.
-    pub(super) fn short(&mut self) -> Option<&'a [u8]> {
+    pub(super) fn short_string(&mut self) -> Option<&'a [u8]> {
         let length = self.u8()?;
         self.take(length.into())
     }
 
     /// Reads a short string that must be UTF-8.
-    pub(super) fn text(&mut self) -> Option<&'a str> {
-        std::str::from_utf8(self.short()?).ok()
+    pub(super) fn utf8_string(&mut self) -> Option<&'a str> {
+        std::str::from_utf8(self.short_string()?).ok()
     }
 
     /// Reads a long string, whose length takes four bytes.
-    pub(super) fn long(&mut self) -> Option<&'a [u8]> {
+    pub(super) fn long_string(&mut self) -> Option<&'a [u8]> {
         let length = self.u32()?;
         self.take(usize::try_from(length).ok()?)
     }
 
     /// Skips a table, and checks that it is valid and has at most `depth` levels of tables and lists inside it.
-    pub(super) fn table(&mut self, depth: u32) -> Option<()> {
-        let mut entries = Reader(self.long()?);
-        while !entries.0.is_empty() {
-            entries.text()?;
-            entries.value(depth)?;
+    pub(super) fn skip_table(&mut self, depth: u32) -> Option<()> {
+        let mut entries = Reader(self.long_string()?);
+        while !entries.is_empty() {
+            entries.utf8_string()?;
+            entries.skip_value(depth)?;
         }
 
         Some(())
@@ -63,7 +71,7 @@ impl<'a> Reader<'a> {
 
     /// Skips a value: a letter for its type, and then its bytes. All types that RabbitMQ uses are supported
     /// (<https://www.rabbitmq.com/amqp-0-9-1-errata#section_3>).
-    pub(super) fn value(&mut self, depth: u32) -> Option<()> {
+    pub(super) fn skip_value(&mut self, depth: u32) -> Option<()> {
         match self.u8()? {
             // Void.
             b'V' => Some(()),
@@ -74,17 +82,17 @@ impl<'a> Reader<'a> {
             b'D' => self.skip(5),
             b'l' | b'L' | b'd' | b'T' => self.skip(8),
             // Long string or byte array.
-            b'S' | b'x' => self.long().map(|_| ()),
-            b'F' => self.table(depth.checked_sub(1)?),
-            b'A' => self.array(depth.checked_sub(1)?),
+            b'S' | b'x' => self.long_string().map(|_| ()),
+            b'F' => self.skip_table(depth.checked_sub(1)?),
+            b'A' => self.skip_array(depth.checked_sub(1)?),
             _ => None,
         }
     }
 
-    fn array(&mut self, depth: u32) -> Option<()> {
-        let mut values = Reader(self.long()?);
-        while !values.0.is_empty() {
-            values.value(depth)?;
+    fn skip_array(&mut self, depth: u32) -> Option<()> {
+        let mut values = Reader(self.long_string()?);
+        while !values.is_empty() {
+            values.skip_value(depth)?;
         }
 
         Some(())
