@@ -25,16 +25,14 @@ impl Resolve for CheckedResolver {
 /// Fails if a name resolves to an address to which nothing may be sent. A single one is enough, because the client may
 /// connect to any of them.
 fn check_resolved(name: &str, addresses: &[SocketAddr], allows_private: bool) -> io::Result<()> {
-    match addresses
-        .iter()
-        .find_map(|address| rejection_reason(address.ip(), allows_private))
-    {
-        Some(reason) => Err(io::Error::new(
-            io::ErrorKind::PermissionDenied,
-            format!("{name} resolves to {reason}"),
-        )),
-        None => Ok(()),
+    for address in addresses {
+        if let Some(reason) = rejection_reason(address.ip(), allows_private) {
+            let message = format!("{name} resolves to {reason}");
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, message));
+        }
     }
+
+    Ok(())
 }
 
 /// End of the error message for a private address that the settings do not allow. It follows the address.

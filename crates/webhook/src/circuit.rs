@@ -1,3 +1,5 @@
+//! The circuit breaker that pauses deliveries to a failing endpoint.
+
 use std::time::{Duration, Instant};
 
 use time::OffsetDateTime;

@@ -1,3 +1,9 @@
+//! The delivery loop of one endpoint.
+//!
+//! The loop runs in sessions, each of which is one subscription to the endpoint's queue. A session ends when the
+//! endpoint is stopped or paused, or its circuit breaker opens or closes. Events that were not sent then return to the
+//! queue, and wait there for the next session. While the circuit is open, a session sends one event, as a probe.
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,7 +45,7 @@ pub(crate) struct Dispatcher {
     /// End of the pause that the endpoint has requested.
     pub(crate) paused_until: Option<Instant>,
     /// Earliest start of the next delivery, if the endpoint has a rate limit.
-    pub(crate) next_at: Instant,
+    pub(crate) next_delivery_at: Instant,
     pub(crate) metrics: WebhookMetrics,
     pub(crate) warnings: Throttle,
     pub(crate) shutdown: CancellationToken,
@@ -138,6 +144,7 @@ impl Dispatcher {
     /// Waits until events may be sent to the endpoint. Returns false at shutdown.
     async fn wait_for_endpoint(&mut self) -> bool {
         loop {
+            // Wait until the database shows that the endpoint is not stopped.
             let active = self
                 .stored_state
                 .wait_for(|state| state.is_active_after(self.stopped_at));
@@ -146,6 +153,7 @@ impl Dispatcher {
                 () = self.shutdown.cancelled() => return false,
             }
 
+            // Then wait for the end of a requested pause, and for the next probe. An operator can cut both short.
             let now = Instant::now();
             let pause = self
                 .paused_until
@@ -215,7 +223,7 @@ impl Dispatcher {
                 }
                 () = self.shutdown.cancelled(), if end.is_none() => end = Some(SessionEnd::Shutdown),
                 () = &mut stopped, if end.is_none() => end = Some(SessionEnd::Changed),
-                received = receive_at(queue, self.next_at), if can_receive => match received {
+                received = receive_at(queue, self.next_delivery_at), if can_receive => match received {
                     Some(message) => {
                         on_event();
                         deliveries.spawn(self.delivery(message));
@@ -234,7 +242,7 @@ impl Dispatcher {
         let client = Arc::clone(&self.client);
         let per_second = self.client.endpoint().per_second;
         if per_second > 0 {
-            self.next_at = self.next_at.max(Instant::now()) + Duration::from_secs(1) / per_second;
+            self.next_delivery_at = self.next_delivery_at.max(Instant::now()) + Duration::from_secs(1) / per_second;
         }
 
         async move {

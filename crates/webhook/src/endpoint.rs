@@ -1,3 +1,5 @@
+//! Settings of a webhook endpoint, and their validation.
+
 use std::net::IpAddr;
 use std::time::Duration;
 

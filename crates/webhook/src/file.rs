@@ -85,8 +85,12 @@ fn to_endpoint(entry: Entry) -> Result<Endpoint, String> {
         let text = text::read(&path).map_err(|error| format!("cannot read the key in {}: {error}", path.display()))?;
         secrets.push(text.into());
     }
-    let key = |(number, text)| Key::parse(text).map_err(|error| format!("key {number}: {error}"));
-    let keys = (1..).zip(&secrets).map(key).collect::<Result<_, _>>()?;
+
+    let mut keys = Vec::new();
+    for (number, secret) in (1..).zip(&secrets) {
+        let key = Key::parse(secret).map_err(|error| format!("key {number}: {error}"))?;
+        keys.push(key);
+    }
 
     let url = Url::parse(&entry.url).map_err(|error| BadEndpoint::BadUrl(error.to_string()).to_string())?;
     let endpoint = Endpoint {

@@ -1,3 +1,5 @@
+//! Prometheus metrics of webhook deliveries, per endpoint.
+
 use std::time::Duration;
 
 use prometheus_client::metrics::counter::Counter;

@@ -1,4 +1,8 @@
-//! The consequences of a delivery: an event is acknowledged, delivered again later, or parked.
+//! The consequences of a delivery: an event is acknowledged, delivered again later, or parked. To retry or park an
+//! event, the dispatcher publishes a copy of it (the follow-up), and then acknowledges the original.
+//!
+//! A failure may be caused by the event or by the endpoint. An event is parked only if the endpoint has accepted other
+//! events meanwhile, so that a broken endpoint cannot park its whole queue.
 
 use std::time::{Duration, Instant};
 
@@ -34,7 +38,7 @@ impl Dispatcher {
         } = delivery;
         let endpoint = self.client.endpoint().name.clone();
         self.metrics.observe_duration(&endpoint, duration);
-        self.record(&message, &attempt, duration);
+        self.record_step(&message, &attempt, duration);
 
         let consequence = match attempt {
             Attempt::Delivered => {
@@ -52,12 +56,8 @@ impl Dispatcher {
                 }
             }
             Attempt::Gone => self.stop_endpoint(&message).await?,
-            // A rejected event is parked only if the endpoint has accepted others since its last attempt. Otherwise the
-            // endpoint may be the cause.
-            Attempt::Failed(Failure {
-                why, is_final: true, ..
-            }) if !self.circuit.is_open() && self.accepted_others(&message, Attempts::last_at) => {
-                self.park_rejected(&message, &why)
+            Attempt::Failed(failure) if self.is_rejection_of_event(&message, &failure) => {
+                self.park_rejected(&message, &failure.why)
             }
             Attempt::Failed(failure) => self.retry_or_park(&message, &failure),
         };
@@ -75,7 +75,7 @@ impl Dispatcher {
     }
 
     /// Records the delivery in the step log, for the history of the event's order.
-    fn record(&self, message: &WebhookMessage, attempt: &Attempt, duration: Duration) {
+    fn record_step(&self, message: &WebhookMessage, attempt: &Attempt, duration: Duration) {
         let Some(subject) = message.subject() else { return };
 
         let event = message.event_type().unwrap_or("event");
@@ -94,7 +94,7 @@ impl Dispatcher {
             }
         };
 
-        // The step is the start of the call, because the endpoint may change the order before it responds.
+        // The step gets the start time of the call, because the endpoint may change the order before it responds.
         let started = Instant::now().checked_sub(duration).unwrap_or_else(Instant::now);
         self.step_log.record(
             step,
@@ -145,9 +145,15 @@ impl Dispatcher {
         })
     }
 
+    /// Returns true if the endpoint rejects this event permanently, although it has accepted others since the event's
+    /// last attempt. Without such a success, the endpoint may be the cause.
+    fn is_rejection_of_event(&self, message: &WebhookMessage, failure: &Failure) -> bool {
+        failure.is_final && !self.circuit.is_open() && self.has_accepted_others(message, Attempts::last_at)
+    }
+
     /// Returns true if the endpoint has accepted another event since an earlier attempt to deliver this one. `since`
     /// selects that attempt: the first or the last.
-    fn accepted_others(&self, message: &WebhookMessage, since: fn(&Attempts) -> Option<OffsetDateTime>) -> bool {
+    fn has_accepted_others(&self, message: &WebhookMessage, since: fn(&Attempts) -> Option<OffsetDateTime>) -> bool {
         let attempts = message.attempts();
         let attempted_at = since(attempts).unwrap_or(OffsetDateTime::UNIX_EPOCH);
         attempts.made > 0 && self.circuit.has_succeeded_since(attempted_at)
@@ -180,18 +186,19 @@ impl Dispatcher {
     /// has no attempts left is parked.
     fn retry_or_park(&mut self, message: &WebhookMessage, failure: &Failure) -> Consequence {
         let Failure { why, retry_after, .. } = failure;
-        let is_last = delay_after(message.attempts().made + 1, *retry_after).is_none();
+        let is_last_attempt = delay_after(message.attempts().made + 1, *retry_after).is_none();
 
         // Failures while the circuit is open, such as those of probes, are blamed on the endpoint. The last attempt
         // counts only if the endpoint has accepted other events, so that an outage alone parks no event.
-        let is_counted = !self.circuit.is_open() && (!is_last || self.accepted_others(message, Attempts::first_at));
+        let is_counted =
+            !self.circuit.is_open() && (!is_last_attempt || self.has_accepted_others(message, Attempts::first_at));
         let flow = self.count_failure(failure);
 
         let now = OffsetDateTime::now_utc();
         if !is_counted {
             return Consequence {
                 outcome: DeliveryOutcome::Probed,
-                follow_up: Some(self.retry_uncounted(message, failure, is_last, now)),
+                follow_up: Some(self.retry_uncounted(message, failure, is_last_attempt, now)),
                 flow,
             };
         }

@@ -1,3 +1,5 @@
+//! Entry point of the role `webhooks`.
+
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,7 +34,7 @@ pub struct Webhooks {
 }
 
 /// Time between two queries for stopped endpoints.
-const STOPPED_INTERVAL: Duration = Duration::from_secs(2);
+const STOPPED_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 impl Webhooks {
     /// Creates the role for these endpoints. It does nothing before [`Webhooks::run`].
@@ -104,7 +106,7 @@ impl Webhooks {
         let watch_stopped = async {
             loop {
                 self.update_stopped(&senders).await;
-                tokio::time::sleep(STOPPED_INTERVAL).await;
+                tokio::time::sleep(STOPPED_POLL_INTERVAL).await;
             }
         };
         let dispatch = async {
@@ -144,7 +146,7 @@ impl Webhooks {
             step_log: self.step_log.clone(),
             probe_interval: self.probe_interval,
             paused_until: None,
-            next_at: Instant::now(),
+            next_delivery_at: Instant::now(),
             metrics: self.metrics.clone(),
             warnings: Throttle::default(),
             shutdown,
