@@ -1,5 +1,8 @@
 //! Simulation of Alipay's gateway 1.0, as far as Overdue uses it. Requests must be signed with the merchant's key of
 //! `keys.rs`, which Alipay calls the application's key.
+//!
+//! A request is a form whose `method` names the call, and whose `biz_content` has the arguments as JSON. The response
+//! is a JSON envelope with the result, which Alipay calls its node, and a signature of that node.
 
 mod form;
 mod notifications;
@@ -49,8 +52,6 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply
         .get("biz_content")
         .and_then(|text| serde_json::from_str(text).ok())
         .unwrap_or_default();
-    let text = |name: &str| content[name].as_str().unwrap_or_default().to_owned();
-    let trade_no = text("out_trade_no");
 
     // The ledger passes the number of the call to this constructor, because faults are planned for the nth call of a
     // kind.
@@ -59,34 +60,41 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply
         "alipay.trade.close" => Call::Close,
         "alipay.trade.refund" => Call::Refund,
         "alipay.trade.fastpay.refund.query" => Call::RefundQuery,
+        // The remaining calls are not counted, and no faults apply to them.
         "alipay.trade.precreate" | "alipay.trade.create" => {
-            return Some(reply(state, &form, &create(state, &form, &content), &[]));
+            let node = create(state, &form, &content);
+            return Some(reply(state, &form, &node, &[]));
         }
         "alipay.open.app.alipaycert.download" => {
             // Alipay does not sign this response. Clients must verify the certificate against their roots.
-            let node = download_certificate(state, &text("alipay_cert_sn"));
+            let node = download_certificate(state, content["alipay_cert_sn"].as_str().unwrap_or_default());
             return Some(reply(state, &form, &node, &[InjectedFault::Unsigned]));
         }
         _ => {
-            return Some(reply(
-                state,
-                &form,
-                &error_node(MISSING_ARGUMENTS, "isv.invalid-method"),
-                &[],
-            ));
+            let node = error_node(MISSING_ARGUMENTS, "isv.invalid-method");
+            return Some(reply(state, &form, &node, &[]));
         }
     };
 
-    let mut faults = state.ledger.record_call(&trade_no, call);
+    handle_trade_call(state, &form, &content, call)
+}
+
+/// Handles a query, close or refund, with the faults that are planned for it. `None` closes the connection.
+fn handle_trade_call(state: &Shared, form: &Form, content: &Value, call: fn(u32) -> Call) -> Option<Reply> {
+    let trade_no = content["out_trade_no"].as_str().unwrap_or_default();
+    let refund_no = content["out_request_no"].as_str().unwrap_or_default();
+
+    let mut faults = state.ledger.record_call(trade_no, call);
     faults.extend(state.settings.lock().outage.clone());
+
     for fault in &faults {
         match fault {
             InjectedFault::PayBefore => {
-                state.ledger.pay(&trade_no);
+                state.ledger.pay(trade_no);
             }
             InjectedFault::LoseRequest => return None,
             InjectedFault::Error(_, code) => {
-                return Some(reply(state, &form, &error_node(BUSINESS_FAILED, code), &faults));
+                return Some(reply(state, form, &error_node(BUSINESS_FAILED, code), &faults));
             }
             InjectedFault::Html(status) => return Some(Reply::new(*status, b"<html>Bad Gateway</html>".to_vec())),
             InjectedFault::Empty(status) => return Some(Reply::new(*status, Vec::new())),
@@ -94,30 +102,24 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply
         }
     }
 
-    let node = match method.as_str() {
-        "alipay.trade.query" => query(state, &trade_no, &faults),
-        "alipay.trade.close" => close(state, &trade_no, &faults),
-        "alipay.trade.refund" => refund(
-            state,
-            &trade_no,
-            &text("out_request_no"),
-            &content["refund_amount"],
-            &faults,
-        ),
-        _ => query_refund(state, &trade_no, &text("out_request_no")),
+    let node = match parameter(form, "method") {
+        "alipay.trade.query" => query(state, trade_no, &faults),
+        "alipay.trade.close" => close(state, trade_no, &faults),
+        "alipay.trade.refund" => refund(state, trade_no, refund_no, &content["refund_amount"], &faults),
+        _ => query_refund(state, trade_no, refund_no),
     };
 
     if faults.contains(&InjectedFault::PayAfter) {
-        state.ledger.pay(&trade_no);
+        state.ledger.pay(trade_no);
     }
     if faults.contains(&InjectedFault::LoseResponse) {
         return None;
     }
 
-    Some(reply(state, &form, &node, &faults))
+    Some(reply(state, form, &node, &faults))
 }
 
-/// Creates a trade. After `precreate` it exists at once, as if the customer had scanned the code.
+/// Creates a trade. After `precreate` it exists immediately, as if the customer had scanned the code.
 fn create(state: &Shared, form: &Form, content: &Value) -> Value {
     let Some(trade_no) = content["out_trade_no"].as_str() else {
         return error_node(BUSINESS_FAILED, "ACQ.INVALID_PARAMETER");

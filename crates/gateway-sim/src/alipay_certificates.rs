@@ -1,4 +1,5 @@
-//! Certificates of Alipay's certificate mode. Messages name a certificate by its SN, a hash of issuer and serial.
+//! Certificates of Alipay's certificate mode, in which Alipay and the merchant exchange X.509 certificates instead of
+//! bare public keys. Messages name a certificate by its SN, a hash of issuer and serial number.
 
 use anyhow::Context;
 use data_encoding::HEXLOWER;

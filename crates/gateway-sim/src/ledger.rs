@@ -133,6 +133,7 @@ impl TradeEntry {
 
     /// Adds to the amount that was refunded through Stripe's API. A negative amount reverses a failed refund.
     pub(crate) fn add_stripe_refund(&mut self, amount_minor: i64) {
+        // The total is read first, because a full manual refund sets only the state, and not `returned_minor`.
         let total_minor = self.refunded_minor() + amount_minor;
 
         self.stripe.refunded_minor += amount_minor;
@@ -349,6 +350,7 @@ impl Ledger {
             return Vec::new();
         };
 
+        // `kind(0)` only reveals the variant, which selects the counter.
         let index = match kind(0) {
             Call::Query(_) => 0,
             Call::Close(_) => 1,

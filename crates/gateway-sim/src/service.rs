@@ -18,11 +18,13 @@ const SKEW_MAX_S: u64 = 300;
 pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
     let nonce = request.header("overdue-nonce").unwrap_or_default();
     if !is_signed(request) || !state.is_new_nonce(nonce) {
-        return Some(signed(request, 401, &json!({ "code": "bad_signature" })));
+        return Some(signed_reply(request, 401, &json!({ "code": "bad_signature" })));
     }
 
     match state.settings.lock().outage.clone() {
-        Some(InjectedFault::Error(status, code)) => return Some(signed(request, status, &json!({ "code": code }))),
+        Some(InjectedFault::Error(status, code)) => {
+            return Some(signed_reply(request, status, &json!({ "code": code })));
+        }
         Some(InjectedFault::Empty(status)) => return Some(Reply::new(status, Vec::new())),
         // All other faults mean that there is no response.
         Some(_) => return None,
@@ -31,17 +33,21 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
 
     let body: Value = serde_json::from_slice(&request.body).unwrap_or_default();
     if request.method == Method::POST && !request.headers.contains_key("idempotency-key") {
-        return Some(signed(request, 400, &json!({ "code": "idempotency_key_missing" })));
+        return Some(signed_reply(
+            request,
+            400,
+            &json!({ "code": "idempotency_key_missing" }),
+        ));
     }
 
     let (status, body) = match (request.method.clone(), path) {
         (Method::GET, ["trades", trade_no]) => {
             let faults = state.ledger.record_call(trade_no, Call::Query);
-            return attempt(state, request, trade_no, &faults, || query(state, trade_no, &faults));
+            return with_faults(state, request, trade_no, &faults, || query(state, trade_no, &faults));
         }
         (Method::POST, ["trades", trade_no, "close"]) => {
             let faults = state.ledger.record_call(trade_no, Call::Close);
-            return attempt(state, request, trade_no, &faults, || close(state, trade_no, &faults));
+            return with_faults(state, request, trade_no, &faults, || close(state, trade_no, &faults));
         }
         (Method::POST, ["refunds"]) => create_refund(state, &body),
         (Method::GET, ["refunds", refund_no]) => match state.ledger.query_refund(refund_no) {
@@ -50,11 +56,11 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
         },
         _ => (404, json!({ "code": "no_such_path" })),
     };
-    Some(signed(request, status, &body))
+    Some(signed_reply(request, status, &body))
 }
 
-/// Handles a call, with the planned faults. `None` closes the connection.
-fn attempt(
+/// Runs `work`, which returns status and body, with the planned faults. `None` closes the connection.
+fn with_faults(
     state: &Shared,
     request: &SimRequest,
     trade_no: &str,
@@ -67,7 +73,9 @@ fn attempt(
                 state.ledger.pay(trade_no);
             }
             InjectedFault::LoseRequest => return None,
-            InjectedFault::Error(status, code) => return Some(signed(request, *status, &json!({ "code": code }))),
+            InjectedFault::Error(status, code) => {
+                return Some(signed_reply(request, *status, &json!({ "code": code })));
+            }
             _ => {}
         }
     }
@@ -80,7 +88,7 @@ fn attempt(
         return None;
     }
 
-    let mut reply = signed(request, status, &body);
+    let mut reply = signed_reply(request, status, &body);
     if faults.contains(&InjectedFault::Unsigned) {
         reply.headers.retain(|(name, _)| *name != "overdue-signature");
     }
@@ -171,7 +179,7 @@ pub(crate) fn notification(state: &Shared, trade_no: &str) -> (HeaderMap, Vec<u8
 }
 
 /// Returns a signed response. Its signature covers the nonce of the request.
-fn signed(request: &SimRequest, status: u16, body: &Value) -> Reply {
+fn signed_reply(request: &SimRequest, status: u16, body: &Value) -> Reply {
     let nonce = request.header("overdue-nonce").unwrap_or_default();
     let mut reply = Reply::json(status, body);
     reply

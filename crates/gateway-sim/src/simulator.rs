@@ -99,11 +99,11 @@ impl Simulator {
             ("OVERDUE_WECHAT_MCHID", MCHID.to_owned()),
             ("OVERDUE_WECHAT_APPID", APPID.to_owned()),
             ("OVERDUE_WECHAT_SERIAL_NO", MERCHANT_SERIAL.to_owned()),
-            ("OVERDUE_WECHAT_PRIVATE_KEY_FILE", file(keys.merchant_key_file())),
+            ("OVERDUE_WECHAT_PRIVATE_KEY_FILE", path_string(keys.merchant_key_file())),
             ("OVERDUE_WECHAT_API_V3_KEY", API_V3_KEY.to_owned()),
             (
                 "OVERDUE_WECHAT_CERTIFICATE_FILES",
-                file(keys.certificate_file(Signer::Certificate1)),
+                path_string(keys.certificate_file(Signer::Certificate1)),
             ),
             ("OVERDUE_WECHAT_MIN_CLOSE_AGE", "0s".to_owned()),
         ]
@@ -115,13 +115,13 @@ impl Simulator {
         let keys = self.keys();
         vec![
             ("OVERDUE_WECHAT_BASE_URL", self.tls_url()),
-            ("OVERDUE_CA_FILE", file(keys.ca_file())),
+            ("OVERDUE_CA_FILE", path_string(keys.ca_file())),
             ("OVERDUE_WECHAT_MCHID", MCHID.to_owned()),
             ("OVERDUE_WECHAT_APPID", APPID.to_owned()),
             ("OVERDUE_WECHAT_API_V2_KEY", API_V2_KEY.to_owned()),
             (
                 "OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE",
-                file(keys.merchant_p12_file()),
+                path_string(keys.merchant_p12_file()),
             ),
             ("OVERDUE_WECHAT_MIN_CLOSE_AGE", "0s".to_owned()),
         ]
@@ -133,10 +133,10 @@ impl Simulator {
         let keys = self.keys();
         vec![
             ("OVERDUE_ALIPAY_APP_ID", ALIPAY_APP_ID.to_owned()),
-            ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", file(keys.merchant_key_file())),
+            ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", path_string(keys.merchant_key_file())),
             (
                 "OVERDUE_ALIPAY_PUBLIC_KEY_FILE",
-                file(keys.public_key_file(Signer::PublicKey)),
+                path_string(keys.public_key_file(Signer::PublicKey)),
             ),
             ("OVERDUE_ALIPAY_BASE_URL", self.alipay_url()),
         ]
@@ -148,15 +148,18 @@ impl Simulator {
         let keys = self.keys();
         vec![
             ("OVERDUE_ALIPAY_APP_ID", ALIPAY_APP_ID.to_owned()),
-            ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", file(keys.merchant_key_file())),
+            ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", path_string(keys.merchant_key_file())),
             (
                 "OVERDUE_ALIPAY_APP_CERTIFICATE_FILE",
-                file(keys.alipay_app_certificate_file()),
+                path_string(keys.alipay_app_certificate_file()),
             ),
-            ("OVERDUE_ALIPAY_CERTIFICATE_FILE", file(keys.alipay_certificate_file())),
+            (
+                "OVERDUE_ALIPAY_CERTIFICATE_FILE",
+                path_string(keys.alipay_certificate_file()),
+            ),
             (
                 "OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE",
-                file(keys.alipay_root_certificate_file()),
+                path_string(keys.alipay_root_certificate_file()),
             ),
             ("OVERDUE_ALIPAY_BASE_URL", self.alipay_url()),
         ]
@@ -315,6 +318,6 @@ impl Drop for Simulator {
     }
 }
 
-fn file(path: PathBuf) -> String {
+fn path_string(path: PathBuf) -> String {
     path.display().to_string()
 }

@@ -33,6 +33,7 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
     attempt(state, request, kind, |request| route(request, path)).await
 }
 
+/// Determines which trade a call concerns, if any, and under which kind of call the ledger counts it.
 fn kind_of(request: &ApiRequest<'_>, path: &[&str]) -> Kind {
     let payment = refunds::payment_of(&request.form).unwrap_or_default();
 

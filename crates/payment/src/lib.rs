@@ -1,5 +1,5 @@
 //! Clients for payment gateways, which the worker queries before it closes an order, and through which it refunds
-//! payments. Begin with the trait [`PaymentGateway`]; [`WeChatPay`], [`Alipay`], [`Stripe`] and [`SignedHttp`]
+//! payments. Start with the trait [`PaymentGateway`]; [`WeChatPay`], [`Alipay`], [`Stripe`] and [`SignedHttp`]
 //! implement it. All failures of a call are a [`GatewayError`], so that none can be mistaken for "not paid".
 
 mod alipay;

@@ -35,7 +35,7 @@ struct Keys {
 }
 
 /// Minimum time between two attempts with changed files, however many calls fail.
-const TRY_EVERY: Duration = Duration::from_secs(1);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 impl RenewedGateway {
     /// Creates the wrapper. `build` builds the gateway from the current files, or returns `None` if they are invalid.
@@ -45,7 +45,7 @@ impl RenewedGateway {
         build: impl Fn() -> Option<Gateway> + Send + Sync + 'static,
     ) -> Self {
         let options = ReloadOptions {
-            read_interval: TRY_EVERY,
+            read_interval: RELOAD_INTERVAL,
             first_read_at: None,
             returns_first_rejection: true,
             on_change: Some(|| tracing::info!("the changed keys of a payment gateway are in use")),
@@ -280,7 +280,7 @@ mod tests {
             "changed files are tried once a second at most"
         );
 
-        tokio::time::sleep(TRY_EVERY).await;
+        tokio::time::sleep(RELOAD_INTERVAL).await;
         assert!(gateway.query("1").await.is_ok());
 
         std::fs::remove_file(&file).unwrap();

@@ -1,5 +1,8 @@
-//! The part of the close protocol for payments that take days, and for card authorizations. It runs
-//! before `order::next_step`, and does no I/O, so that the worker and the model checker share it.
+//! Decisions about payments that take days, and about card authorizations.
+//!
+//! Before the worker closes an order, it runs the close protocol: it queries the trade, closes it, and queries it
+//! again. After each query, [`TradeReport::action`] handles these special cases, and `order::next_step` all others.
+//! This file does no I/O, so that the worker and the model checker can share it.
 
 use order::Trade;
 

@@ -152,14 +152,14 @@ impl Caller {
         let secrets = Secrets::new(&self.key_id, &self.secret, None).ok_or("the secret must have 32 bytes or more")?;
         let status_and_nonce = format!("{status} {nonce}");
         let now = self.environment.clock.now();
-        let signed = secrets
+        let verification = secrets
             .verify(response.headers(), &status_and_nonce, response.body(), now)
             .map(str::to_owned)
             .map_err(|error| error.to_string());
 
         Ok(ProbeResponse {
             status,
-            verification: signed,
+            verification,
             body: response.into_body(),
         })
     }
@@ -246,25 +246,16 @@ pub async fn signature_checks(caller: &Caller, method: &Method, path: &str, body
     }
 
     let rule = "a request with a nonce that was used before is rejected with 401";
-    checks.push(Check::from_result(
-        "replayed",
-        rule,
-        probe.check_replay_is_rejected().await,
-    ));
+    let result = probe.check_replay_is_rejected().await;
+    checks.push(Check::from_result("replayed", rule, result));
 
     let rule = "the signature of a response covers its status, the nonce of the request and the body";
-    checks.push(Check::from_result(
-        "answer_signed",
-        rule,
-        probe.check_response_is_signed().await,
-    ));
+    let result = probe.check_response_is_signed().await;
+    checks.push(Check::from_result("answer_signed", rule, result));
 
     let rule = "each response has a new nonce";
-    checks.push(Check::from_result(
-        "answer_nonce",
-        rule,
-        probe.check_nonces_are_unique().await,
-    ));
+    let result = probe.check_nonces_are_unique().await;
+    checks.push(Check::from_result("answer_nonce", rule, result));
 
     checks
 }

@@ -41,7 +41,7 @@ pub(super) fn parameter<'a>(form: &'a Form, name: &str) -> &'a str {
     form.get(name).map_or("", String::as_str)
 }
 
-/// Converts yuan, as a string or number with at most two decimals, to fen.
+/// Converts yuan, as a string or number with at most two decimals, to fen (hundredths of a yuan).
 pub(super) fn parse_yuan(amount: &Value) -> Option<i64> {
     let text = amount.as_str().map_or_else(|| amount.to_string(), str::to_owned);
     let (whole, decimals) = text.split_once('.').unwrap_or((&text, ""));

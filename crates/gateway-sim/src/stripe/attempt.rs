@@ -1,4 +1,5 @@
-//! Handling of a call to Stripe with its faults and its idempotency key.
+//! Handling of a call to Stripe with its injected faults and its idempotency key. As at Stripe, the first response to
+//! a POST is stored under its key, and a repeated request receives that response without being executed.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -50,7 +51,8 @@ pub(super) async fn attempt(
                 state.ledger.authorize(trade_no);
             }
             InjectedFault::Drip(ms) => drip = Some(Duration::from_millis(*ms)),
-            // Stripe stores the errors of an endpoint. All others occur before the request reaches it.
+            // Stripe stores an error under the idempotency key only if the endpoint itself has returned it. Other
+            // errors, such as rate limits and outages, occur before the request reaches the endpoint.
             InjectedFault::Error(status @ (400 | 402 | 500), code) if planned.contains(fault) => {
                 return Some(once_per_key(state, &request, || simulated_error(*status, code)));
             }

@@ -20,7 +20,8 @@ impl Ledger {
         })
     }
 
-    /// Issues a boleto, which cannot be cancelled and waits for [`Ledger::pay`] or [`Ledger::decline`].
+    /// Issues a boleto, a Brazilian cash voucher. It cannot be cancelled, and waits for [`Ledger::pay`] or
+    /// [`Ledger::decline`].
     pub fn issue_voucher(&self, trade_no: &str) -> bool {
         self.change_if(trade_no, accepts_payment_method, |trade| {
             trade.stripe.stage = StripeStage::Voucher

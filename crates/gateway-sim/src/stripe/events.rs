@@ -16,7 +16,7 @@ use crate::{Ledger, STRIPE_WEBHOOK_SECRET, State, StripeStage, TradeEntry};
 pub(crate) fn notification(ledger: &Ledger, id: &str) -> (HeaderMap, Vec<u8>) {
     let trade_no = trade_no_of(id);
     let Some(trade) = ledger.trade(&trade_no) else {
-        return signed(
+        return signed_event(
             "payment_intent.succeeded",
             json!({ "id": id, "object": "payment_intent" }),
         );
@@ -25,16 +25,16 @@ pub(crate) fn notification(ledger: &Ledger, id: &str) -> (HeaderMap, Vec<u8>) {
     if trade.refunded_minor() > 0
         && let Some(charge) = objects::charge(&trade_no, &trade)
     {
-        return signed("charge.refunded", charge);
+        return signed_event("charge.refunded", charge);
     }
 
     if id.starts_with("cs_")
         && let Some(kind) = session_event(&trade)
     {
-        return signed(kind, objects::session(&trade_no, &trade));
+        return signed_event(kind, objects::session(&trade_no, &trade));
     }
 
-    signed(intent_event(&trade), objects::intent(&trade_no, &trade))
+    signed_event(intent_event(&trade), objects::intent(&trade_no, &trade))
 }
 
 /// Returns the event for a refund in its current state.
@@ -46,7 +46,7 @@ pub(crate) fn refund_notification(ledger: &Ledger, refund_no: &str) -> (HeaderMa
         "refund.updated"
     };
 
-    signed(kind, refund)
+    signed_event(kind, refund)
 }
 
 /// Returns the type of a session's latest event, or `None` if only its PaymentIntent has changed.
@@ -85,7 +85,7 @@ fn refund_object(ledger: &Ledger, refund_no: &str) -> Option<Value> {
     Some(objects::refund(trade, refund, details))
 }
 
-fn signed(kind: &str, mut object: Value) -> (HeaderMap, Vec<u8>) {
+fn signed_event(kind: &str, mut object: Value) -> (HeaderMap, Vec<u8>) {
     objects::collapse(&mut object, &[]);
     let now = OffsetDateTime::now_utc().unix_timestamp();
     let event = json!({

@@ -67,6 +67,7 @@ pub(super) fn confirm(request: &ApiRequest<'_>, id: &str) -> Result<Value, ApiEr
             return Err(with_intent(error, &trade_no, trade));
         }
 
+        // Cards such as `pm_card_threeDSecure2Required` need 3-D Secure.
         if card.ends_with("Required") {
             trade.stripe.stage = StripeStage::Authentication;
         } else if trade.stripe.is_manual_capture {

@@ -13,7 +13,8 @@ pub(super) fn new_id(prefix: &str) -> String {
     format!("{prefix}_{}", uuid::Uuid::now_v7().simple())
 }
 
-/// Replaces nested objects with their IDs, except along the paths of `expand[]`.
+/// Replaces nested objects with their IDs, as Stripe does unless the request lists their path in `expand[]`. For
+/// example, the path `payment_intent.latest_charge` keeps both the PaymentIntent and its charge.
 pub(super) fn collapse(object: &mut Value, expansions: &[&str]) {
     for field in ["data", "payment_intent", "latest_charge"] {
         let subpaths: Vec<&str> = expansions

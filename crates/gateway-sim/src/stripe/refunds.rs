@@ -110,30 +110,27 @@ fn accepted_amount(request: &ApiRequest<'_>, trade_no: &str, trade: &TradeEntry)
     let amount_minor = request.form.number("amount")?.unwrap_or(remaining_minor);
 
     if !trade.was_paid() {
-        Err(ApiError::new(
-            400,
-            "This PaymentIntent does not have a successful charge to refund.",
-        ))
-    } else if remaining_minor == 0 {
-        Err(ApiError::invalid(
-            "charge_already_refunded",
-            format!("Charge {charge} has already been refunded."),
-        ))
-    } else if trade.stripe.is_disputed {
-        Err(ApiError::invalid(
-            "charge_disputed",
-            format!("Charge {charge} has been charged back."),
-        ))
-    } else if amount_minor > remaining_minor {
-        Err(ApiError::new(400, "Refund amount is greater than unrefunded amount on charge.").with("param", "amount"))
-    } else if request.has_fault(&InjectedFault::NotEnough) {
-        Err(ApiError::invalid(
-            "balance_insufficient",
-            "Insufficient funds in your Stripe balance.",
-        ))
-    } else {
-        Ok(amount_minor)
+        let message = "This PaymentIntent does not have a successful charge to refund.";
+        return Err(ApiError::new(400, message));
     }
+    if remaining_minor == 0 {
+        let message = format!("Charge {charge} has already been refunded.");
+        return Err(ApiError::invalid("charge_already_refunded", message));
+    }
+    if trade.stripe.is_disputed {
+        let message = format!("Charge {charge} has been charged back.");
+        return Err(ApiError::invalid("charge_disputed", message));
+    }
+    if amount_minor > remaining_minor {
+        let message = "Refund amount is greater than unrefunded amount on charge.";
+        return Err(ApiError::new(400, message).with("param", "amount"));
+    }
+    if request.has_fault(&InjectedFault::NotEnough) {
+        let message = "Insufficient funds in your Stripe balance.";
+        return Err(ApiError::invalid("balance_insufficient", message));
+    }
+
+    Ok(amount_minor)
 }
 
 fn initial_status(request: &ApiRequest<'_>, trade: &TradeEntry) -> &'static str {

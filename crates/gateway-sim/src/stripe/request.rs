@@ -140,6 +140,7 @@ impl<'a> ApiRequest<'a> {
         Ok(object)
     }
 
+    /// Returns Stripe's 404 unless the object exists and the call uses the test key, to which all trades belong.
     fn check_visible(&self, kind: &str, id: &str, exists: bool) -> Result<(), ApiError> {
         let is_found = exists && !self.has_fault(&InjectedFault::NotExist);
         let hint = match self.key {

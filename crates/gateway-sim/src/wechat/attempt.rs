@@ -45,6 +45,7 @@ pub(super) async fn attempt<A: Api>(
     call: fn(u32) -> Call,
     work: impl Fn(&[InjectedFault]) -> Outcome,
 ) -> Option<Reply> {
+    // A trade of another API version or application is hidden: the call does not find it, and is not counted.
     let is_hidden = state
         .ledger
         .trade(trade_no)

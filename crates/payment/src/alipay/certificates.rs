@@ -1,4 +1,5 @@
-//! Certificate mode, in which requests and responses name certificates by an ID that Alipay calls their SN.
+//! Alipay's certificate mode, in which Alipay and the merchant exchange X.509 certificates instead of bare public keys.
+//! Requests and responses name a certificate by an ID that Alipay calls its SN.
 
 use std::time::Duration;
 
@@ -13,7 +14,9 @@ use crate::{BadKey, Certificate, KeyFile, PublicKey};
 /// Certificates of an Alipay application in certificate mode.
 #[derive(Clone)]
 pub struct AlipayCertificates {
+    /// SN of the merchant's application certificate.
     application_sn: String,
+    /// SNs of all RSA root certificates, joined by `_`.
     root_sn: String,
     /// Certificates with which Alipay signs.
     signers: Vec<Certificate>,

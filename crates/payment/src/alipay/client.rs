@@ -47,7 +47,9 @@ pub(super) struct Client {
     /// Alipay's keys: the configured ones, and those of downloaded certificates.
     public_keys: RwLock<Vec<PublicKey>>,
     environment: Environment,
+    /// Rate limit for downloads of a renewed certificate.
     downloads: Throttle,
+    /// Rate limit for the queries that check for a renewal after a notification has failed verification.
     probes: Throttle,
 }
 
@@ -132,7 +134,8 @@ impl Client {
             return verified;
         }
 
-        // A notification does not name its certificate, but the response to any query reveals a renewal.
+        // Alipay may have renewed its certificate. A notification does not name its certificate, but every response
+        // does, so a query for a random trade makes `verify_response` download the new one.
         if let Some(_probe) = self.probes.admit(self.environment.clock.now()).await {
             let content = json!({ "out_trade_no": self.environment.nonce.next() });
             let _ = self.call("alipay.trade.query", &content).await;

@@ -57,9 +57,9 @@ fn gateway_error(code: &str, sub_code: &str, message: &str) -> GatewayError {
         sub if sub.starts_with("isv.") || sub == "ACQ.INVALID_PARAMETER" => GatewayError::Misconfigured(detail),
         // For an unknown `sub_code`, the category decides.
         _ => match code.as_str() {
-            "20000" => GatewayError::Transient(detail),
-            "20001" | "40006" => GatewayError::Unauthenticated(detail),
-            "40001" | "40002" | "40003" => GatewayError::Misconfigured(detail),
+            "20000" => GatewayError::Transient(detail), // service unavailable
+            "20001" | "40006" => GatewayError::Unauthenticated(detail), // invalid token, missing permission
+            "40001" | "40002" | "40003" => GatewayError::Misconfigured(detail), // bad arguments or conditions
             "40005" => GatewayError::RateLimited(detail),
             _ => GatewayError::Rejected {
                 code: sub_code,

@@ -36,6 +36,7 @@ pub(super) fn parse_yuan(yuan: &str) -> Result<i64, GatewayError> {
         return Err(malformed());
     }
 
+    // The decimals are padded to two digits and appended, so `88.8` becomes `8880`.
     format!("{whole}{cents:0<2}").parse().map_err(|_| malformed())
 }
 

@@ -40,7 +40,7 @@ impl AlipayConfig {
 pub fn build_alipay(config: &AlipayConfig, environment: &Environment) -> Result<Alipay, ConfigError> {
     let app_id = required_id("Alipay", &config.app_id, "OVERDUE_ALIPAY_APP_ID")?;
 
-    let key_file = required("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", &config.private_key_file)?;
+    let key_file = read_required("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", &config.private_key_file)?;
     let private_key = key_file.private_key()?.clone();
 
     let certificates = if config.has_certificates() {
@@ -68,7 +68,7 @@ pub fn build_alipay(config: &AlipayConfig, environment: &Environment) -> Result<
     Ok(Alipay::new(&account, environment.clone()))
 }
 
-fn required(variable: &str, path: &Option<PathBuf>) -> Result<CredentialFile, ConfigError> {
+fn read_required(variable: &str, path: &Option<PathBuf>) -> Result<CredentialFile, ConfigError> {
     let path = path
         .as_ref()
         .ok_or_else(|| ConfigError::new(format!("Alipay needs {variable} as well")))?;
@@ -77,9 +77,9 @@ fn required(variable: &str, path: &Option<PathBuf>) -> Result<CredentialFile, Co
 
 /// Reads the three files of certificate mode, and checks that they are not mixed up.
 fn certificates(config: &AlipayConfig, key_file: &CredentialFile) -> Result<AlipayCertificates, ConfigError> {
-    let application_file = required("OVERDUE_ALIPAY_APP_CERTIFICATE_FILE", &config.app_certificate_file)?;
-    let alipay_file = required("OVERDUE_ALIPAY_CERTIFICATE_FILE", &config.certificate_file)?;
-    let root_file = required("OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE", &config.root_certificate_file)?;
+    let application_file = read_required("OVERDUE_ALIPAY_APP_CERTIFICATE_FILE", &config.app_certificate_file)?;
+    let alipay_file = read_required("OVERDUE_ALIPAY_CERTIFICATE_FILE", &config.certificate_file)?;
+    let root_file = read_required("OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE", &config.root_certificate_file)?;
 
     let roots = root_file.certificates()?;
     if !roots.iter().any(|certificate| certificate.is_root) {
@@ -101,7 +101,7 @@ fn certificates(config: &AlipayConfig, key_file: &CredentialFile) -> Result<Alip
     ))
 }
 
-fn public_keys(path: &Path, own: &PrivateKey) -> Result<Vec<PublicKey>, ConfigError> {
+fn public_keys(path: &Path, private_key: &PrivateKey) -> Result<Vec<PublicKey>, ConfigError> {
     let file = CredentialFile::read("OVERDUE_ALIPAY_PUBLIC_KEY_FILE", path, "")?;
     if file.public_keys().is_err() && file.certificates().is_ok() {
         return Err(file.error(format_args!(
@@ -110,7 +110,7 @@ fn public_keys(path: &Path, own: &PrivateKey) -> Result<Vec<PublicKey>, ConfigEr
     }
 
     let keys = file.public_keys()?;
-    if keys.iter().all(|key| own.matches(key)) {
+    if keys.iter().all(|key| private_key.matches(key)) {
         return Err(file.error("this is the application's own public key (应用公钥); use Alipay's (支付宝公钥)"));
     }
     Ok(keys.to_vec())

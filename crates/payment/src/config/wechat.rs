@@ -124,6 +124,7 @@ fn identity(config: &WeChatConfig, mchid: &str) -> Result<Option<Identity>, Conf
     let key = key_file.private_key()?.clone();
     let certificate = match &certificate_file {
         Some(file) => Some(file.certificate_for(key_file)?),
+        // The key file may contain the certificate too, but need not.
         None => key_file.certificate_for(key_file).ok(),
     };
 
@@ -246,7 +247,11 @@ fn api_key(key: &Option<SecretString>, variable: &str) -> Result<Option<SecretSt
 }
 
 /// Reads WeChat Pay's public key, which newer merchants have instead of platform certificates.
-fn public_key(config: &WeChatConfig, own: &PrivateKey, mchid: &str) -> Result<Option<VerificationKey>, ConfigError> {
+fn public_key(
+    config: &WeChatConfig,
+    merchant_key: &PrivateKey,
+    mchid: &str,
+) -> Result<Option<VerificationKey>, ConfigError> {
     let (path, id) = match (&config.public_key_file, &config.public_key_id) {
         (Some(path), Some(id)) => (path, text::bare(id)),
         (None, None) => return Ok(None),
@@ -258,7 +263,7 @@ fn public_key(config: &WeChatConfig, own: &PrivateKey, mchid: &str) -> Result<Op
 
     let file = CredentialFile::read("OVERDUE_WECHAT_PUBLIC_KEY_FILE", path, mchid)?;
     let key = &file.public_keys()?[0];
-    if own.matches(key) {
+    if merchant_key.matches(key) {
         return Err(file.error("this is the merchant's own public key; use WeChat Pay's (pub_key.pem)"));
     }
 
@@ -273,7 +278,7 @@ fn serial_no(config: &WeChatConfig, certificate: Option<Certificate>) -> Result<
         return required_id("WeChat Pay", &config.serial_no, "OVERDUE_WECHAT_SERIAL_NO");
     };
 
-    let digits = |serial: &str| {
+    let normalize = |serial: &str| {
         text::bare(serial)
             .replace(':', "")
             .trim_start_matches('0')
@@ -281,7 +286,7 @@ fn serial_no(config: &WeChatConfig, certificate: Option<Certificate>) -> Result<
     };
 
     match &config.serial_no {
-        Some(given) if digits(given) != digits(&serial_hex) => Err(ConfigError::new(format!(
+        Some(given) if normalize(given) != normalize(&serial_hex) => Err(ConfigError::new(format!(
             "OVERDUE_WECHAT_SERIAL_NO is {given}, but the merchant's certificate has {serial_hex}; remove the setting, \
              or use the certificate with that number"
         ))),

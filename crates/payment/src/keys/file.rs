@@ -27,6 +27,7 @@ impl KeyFile {
     /// Parses PEM, DER or PKCS#12, or the base64 of one of them. `password` opens a PKCS#12 archive. Lines of PEM
     /// that start with `#` are comments.
     pub fn parse(bytes: &[u8], password: &str) -> Result<Self, BadKey> {
+        // If the whole file is base64, its decoded content is parsed.
         let decoded = decode_base64(&String::from_utf8_lossy(bytes));
         let bytes = decoded.as_deref().unwrap_or(bytes);
         let text: String = String::from_utf8_lossy(bytes)

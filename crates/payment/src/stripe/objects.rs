@@ -158,7 +158,7 @@ impl PaymentIntent {
         });
         let mut trade = Trade {
             transaction_id: Some(self.id.clone()),
-            // Stripe has no time of success. For a debit, this is the time at which it began.
+            // Stripe reports no time of success. For a debit, this is the time at which it started.
             paid_at: charge.map(|charge| charge.created),
             discrepancy: is_disputed.then(|| "the customer disputes the payment".to_owned()),
             said: evidence.to_string().into_bytes(),

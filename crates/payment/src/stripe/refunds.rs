@@ -52,7 +52,7 @@ pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<
 /// Returns the state of the refund that has the request's number in its metadata.
 pub(super) async fn query(client: &Client, request: &RefundRequest) -> Result<Refund, GatewayError> {
     let refunds = list(client, &request.transaction_id).await?;
-    let Some(own) = refunds
+    let Some(our_refund) = refunds
         .iter()
         .find(|refund| refund.number() == Some(&request.refund_no))
     else {
@@ -61,18 +61,18 @@ pub(super) async fn query(client: &Client, request: &RefundRequest) -> Result<Re
 
     // After a failure, an operator may have refunded the payment at Stripe, and must not be prompted to pay again.
     // The list starts with the newest refund.
-    let has_failed = matches!(own.state(), RefundState::Abnormal | RefundState::Closed);
+    let has_failed = matches!(our_refund.state(), RefundState::Abnormal | RefundState::Closed);
     let refunded_later = refunds
         .iter()
-        .take_while(|refund| refund.id != own.id)
+        .take_while(|refund| refund.id != our_refund.id)
         .filter(|refund| refund.state() == RefundState::Succeeded)
         .map(|refund| refund.amount)
         .fold(0, i64::saturating_add);
-    if has_failed && refunded_later >= own.amount {
+    if has_failed && refunded_later >= our_refund.amount {
         return Ok(Refund::in_state(RefundState::Succeeded));
     }
 
-    Ok(Refund::in_state(own.state()))
+    Ok(Refund::in_state(our_refund.state()))
 }
 
 async fn list(client: &Client, intent_id: &str) -> Result<Vec<RefundObject>, GatewayError> {
@@ -105,8 +105,8 @@ async fn create(client: &Client, request: &RefundRequest, amount: i64) -> Result
         .post::<RefundObject>(&["refunds"], &form, Some(&request.refund_no))
         .await?;
 
-    // Stripe repeats a stored error for a day, even after its cause is fixed. A new key cannot refund twice, because
-    // the request is for the whole payment.
+    // Stripe replays a stored error for a day, even after its cause is fixed, so the request is repeated with a new
+    // idempotency key. That cannot refund twice, because the request is for the whole payment.
     if reply.as_ref().is_err_and(|error| error.is_replayed) {
         let key = format!("{}-{}", request.refund_no, client.environment.nonce.next());
         reply = client.post(&["refunds"], &form, Some(&key)).await?;

@@ -10,6 +10,7 @@ use crate::gateway::GatewayError;
 use crate::gateway::parse::check_number;
 use crate::report::{LastRequest, TradeReport};
 
+/// Queries an intent or a session.
 pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply<TradeReport> {
     if is_session(id) {
         return query_session(client, id).await;
@@ -17,7 +18,8 @@ pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply
 
     let report = intent(client, id).await?.map(|intent| intent.report());
 
-    // The intent of a session may keep its status although the session has ended, and it cannot be paid.
+    // The intent of an expired session may still appear payable. If an intent is unpaid after a close, the state of its
+    // session therefore decides.
     let is_unpaid = report
         .as_ref()
         .is_ok_and(|report| report.trade.state == TradeState::NotPaid);

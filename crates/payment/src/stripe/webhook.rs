@@ -34,7 +34,8 @@ struct Object {
     metadata: Option<Metadata>,
 }
 
-/// Verifies the header `Stripe-Signature`, which has several signatures while the secret is being changed.
+/// Verifies the header `Stripe-Signature: t=TIMESTAMP,v1=SIGNATURE`. While the secret is being rotated, the header has
+/// several signatures.
 pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: OffsetDateTime) -> Result<(), GatewayError> {
     let header = headers
         .get("stripe-signature")

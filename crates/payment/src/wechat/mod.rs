@@ -105,7 +105,7 @@ impl WeChatPay {
 
     /// Prepares a call on each route that can have this trade, at least one. API v3 comes first, because merchants with
     /// both versions are moving to it.
-    fn calls<'a, F>(&'a self, trade_no: &str, call: impl Fn(&'a dyn Route) -> F) -> Result<Vec<F>, GatewayError> {
+    fn route_calls<'a, F>(&'a self, trade_no: &str, call: impl Fn(&'a dyn Route) -> F) -> Result<Vec<F>, GatewayError> {
         let is_combined = TradeNumber::parse(trade_no).is_ok_and(|number| number.combined.is_some());
         if is_combined && self.v3.is_none() {
             return Err(GatewayError::MissingCredential(
@@ -113,15 +113,15 @@ impl WeChatPay {
             ));
         }
 
-        let mut calls = Vec::new();
+        let mut route_calls = Vec::new();
         if let Some(client) = &self.v3 {
-            calls.push(call(client));
+            route_calls.push(call(client));
         }
         if !is_combined {
-            calls.extend(self.v2.iter().map(|client| call(client)));
+            route_calls.extend(self.v2.iter().map(|client| call(client)));
         }
 
-        Ok(calls)
+        Ok(route_calls)
     }
 }
 
@@ -166,7 +166,7 @@ impl PaymentGateway for WeChatPay {
     async fn query(&self, trade_no: &str) -> Result<Trade, GatewayError> {
         Self::check_trade_no(trade_no).map_err(GatewayError::Protocol)?;
 
-        let queries = self.calls(trade_no, |route| route.query(trade_no))?;
+        let queries = self.route_calls(trade_no, |route| route.query(trade_no))?;
         let trade = search(queries).await?;
         Ok(trade.unwrap_or_else(|| Trade::in_state(TradeState::NotFound)))
     }
@@ -175,14 +175,14 @@ impl PaymentGateway for WeChatPay {
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
         Self::check_trade_no(trade_no).map_err(GatewayError::Protocol)?;
 
-        let closes = self.calls(trade_no, |route| route.close(trade_no))?;
+        let closes = self.route_calls(trade_no, |route| route.close(trade_no))?;
         let results = join_all(closes).await;
         Ok(first_found(results)?.unwrap_or(CloseOutcome::NotFound))
     }
 
     /// Requests a refund. Two routes cannot both pay it, because each request has the same number and the whole amount.
     async fn refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
-        let requests = self.calls(&request.trade_no, |route| route.refund(request))?;
+        let requests = self.route_calls(&request.trade_no, |route| route.refund(request))?;
         let refund = search(requests).await?;
 
         refund.ok_or_else(|| GatewayError::Rejected {
@@ -192,7 +192,7 @@ impl PaymentGateway for WeChatPay {
     }
 
     async fn query_refund(&self, request: &RefundRequest) -> Result<Refund, GatewayError> {
-        let queries = self.calls(&request.trade_no, |route| route.query_refund(request))?;
+        let queries = self.route_calls(&request.trade_no, |route| route.query_refund(request))?;
         let refund = search(queries).await?;
 
         Ok(refund.unwrap_or(Refund::in_state(RefundState::NotFound)))

@@ -1,7 +1,7 @@
 //! Routes to a merchant's trades: API v3, and API v2 under each application ID.
 //!
-//! A trade number is unique per merchant, but Overdue cannot tell which route created the trade, and WeChat Pay does
-//! not promise that the others find it. So a trade is missing only if every route confirms that.
+//! A trade number is unique per merchant, but Overdue has no record of which route created the trade, and WeChat Pay
+//! does not promise that the others find it. So a trade is missing only if every route confirms that.
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
@@ -41,7 +41,8 @@ pub(super) async fn search<T>(calls: Vec<impl Future<Output = Lookup<T>>>) -> Lo
     first_found(results)
 }
 
-/// Returns the first result that has found its trade or refund, or else the least permanent error, if there is one.
+/// Returns the first result that has found its trade or refund. If there is none, it returns the error that a retry is
+/// most likely to fix, or "not found" if no route has failed.
 pub(super) fn first_found<T>(results: Vec<Lookup<T>>) -> Lookup<T> {
     let mut errors = Vec::new();
     for result in results {
@@ -58,7 +59,7 @@ pub(super) fn first_found<T>(results: Vec<Lookup<T>>) -> Lookup<T> {
     }
 }
 
-/// Ranks errors, so that a call is retried as long as any route may still succeed.
+/// Ranks errors from temporary (0) to permanent, so that a call is retried as long as any route may still succeed.
 fn permanence(error: &GatewayError) -> u8 {
     match error {
         GatewayError::RateLimited(_) => 0,

@@ -19,23 +19,28 @@ impl<'a> Caller<'a> {
     /// Checks the common fields and the signature. The error is the gateway's `return_msg`, which is in Chinese.
     pub(super) fn authenticate(request: &'a Fields) -> Result<Self, &'static str> {
         if request.get("mch_id") != MCHID {
+            // "Malformed mch_id."
             return Err("mch_id参数格式错误");
         }
         if !(1..=32).contains(&request.get("nonce_str").len()) {
+            // "nonce_str has the wrong length."
             return Err("nonce_str参数长度有误");
         }
 
         let sign_type = match request.get("sign_type") {
             "" | "MD5" => SignType::Md5,
             "HMAC-SHA256" => SignType::HmacSha256,
+            // "Malformed sign_type."
             _ => return Err("sign_type参数格式错误"),
         };
         if request.get("sign") != request.signature(sign_type, API_V2_KEY) {
+            // "Wrong signature."
             return Err("签名错误");
         }
 
         let appid = request.get("appid");
         if ![APPID, MINI_PROGRAM_APPID].contains(&appid) {
+            // "appid and mch_id do not match."
             return Err("appid和mch_id不匹配");
         }
 
@@ -48,13 +53,13 @@ impl<'a> Caller<'a> {
             .with(&json!({ "result_code": "SUCCESS" }))
             .with(result);
 
-        let is_wrong = |fault| {
+        let breaks_signature = |fault| {
             matches!(
                 fault,
                 &InjectedFault::BadSignature | &InjectedFault::UnknownKey | &InjectedFault::Probe
             )
         };
-        let key = if faults.iter().any(is_wrong) {
+        let key = if faults.iter().any(breaks_signature) {
             "another key"
         } else {
             API_V2_KEY

@@ -85,6 +85,7 @@ impl Fields {
             if name.contains("_fee") && value.parse::<i64>().is_ok() {
                 format!("<{name}>{value}</{name}>\n")
             } else {
+                // `]]>` would end the CDATA section, so it is split across two sections.
                 format!(
                     "<{name}><![CDATA[{}]]></{name}>\n",
                     value.replace("]]>", "]]]]><![CDATA[>")
@@ -98,6 +99,7 @@ impl Fields {
 
     /// Encrypts the fields for `req_info`, with AES-256 in ECB mode and PKCS#7 padding.
     pub(super) fn encrypt(&self, key: &str) -> String {
+        // The AES key is the MD5 hash of the API key in hexadecimal digits.
         let mut aes_key = [0; 32];
         HEXLOWER.encode_mut(&Md5::digest(key), &mut aes_key);
         let cipher = Aes256::new(&aes_key.into());
