@@ -10,7 +10,7 @@ use tests::manual::{code_blocks, section};
 
 use crate::events::{assert_message, asyncapi_document, subscribe_to_events, take_events};
 use crate::own_tables::{insert_shop_order, world_with_shop_tables};
-use crate::rights::DatabaseRoles;
+use crate::privileges::DatabaseRoles;
 
 /// Returns the data of the outbox events of this type, including those inside batch rows.
 pub(crate) async fn outbox_events(world: &World, event: &str) -> Vec<Value> {

@@ -16,8 +16,8 @@ use crate::api::Server;
 use crate::event_items::outbox_events;
 use crate::helpers::{EXIT_USAGE, count_rows, run_ok, wait_for_rows};
 use crate::own_tables::{insert_shop_order, world_with_shop_tables};
+use crate::privileges::DatabaseRoles;
 use crate::remote_orders::{id, load_close_requests};
-use crate::rights::DatabaseRoles;
 
 use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};
 

@@ -10,8 +10,8 @@ use crate::event_items::outbox_events;
 use crate::helpers::{EXIT_USAGE, count_rows};
 use crate::late_payments::{payment, record_payments};
 use crate::own_tables::world_with_shop_tables;
+use crate::privileges::DatabaseRoles;
 use crate::remote_orders::{id, new_remote_store};
-use crate::rights::DatabaseRoles;
 
 /// Tables whose rows are deleted together with their order.
 const RECORD_TABLES: [&str; 5] = ["order_log", "payments", "refunds", "idempotency_keys", "order_options"];

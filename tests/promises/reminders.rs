@@ -13,8 +13,8 @@ use crate::api::Server;
 use crate::event_items::outbox_events;
 use crate::events::{assert_message, asyncapi_document, subscribe_to_events, take_events};
 use crate::own_tables::world_with_shop_tables;
+use crate::privileges::DatabaseRoles;
 use crate::remote_orders::with_service;
-use crate::rights::DatabaseRoles;
 
 /// Inserts an order for one `tea`. `age` and `due_in` are PostgreSQL intervals.
 async fn insert_order(world: &World, id: &str, age: &str, due_in: &str) {

@@ -13,7 +13,7 @@ use tests::{Roles, World, eventually, fast_gateway_settings, gateways, simulator
 use worker::{NotificationOutcome, PipelineSettings};
 
 use crate::alipay::create_alipay_order as order_at_alipay;
-use crate::beside_overdue::{add_trade, refund_request};
+use crate::external_changes::{add_trade, refund_request};
 use crate::money::{
     count_refunds_in_state, gateway_trade_state, start_with_simulator, wait_for_one_refund, wait_for_trade_state,
     world_with_simulator,

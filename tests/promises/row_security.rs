@@ -7,7 +7,7 @@ use tests::{World, eventually};
 
 use crate::database::RESPONSE_TIMEOUT;
 use crate::doctor::{doctor_command, findings};
-use crate::rights::DatabaseRoles;
+use crate::privileges::DatabaseRoles;
 
 const COUNT: &str = "select count(*) from payments join orders on id = order_id";
 

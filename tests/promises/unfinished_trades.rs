@@ -11,7 +11,7 @@ use tests::{World, alipay_environment, eventually, fast_gateway_command, fast_ga
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
 use crate::alipay::create_alipay_order as order_at_alipay;
-use crate::beside_overdue::payment_state;
+use crate::external_changes::payment_state;
 use crate::helpers::{count_rows, wait_for_rows};
 use crate::money::{start_with_simulator, wait_for_trade_state, world_with_simulator};
 

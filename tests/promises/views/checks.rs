@@ -4,7 +4,7 @@ use database::Purpose;
 use tests::{WatchReport, World};
 
 use super::{ASSIGN_ORDER, set_trigger, shop_with_views};
-use crate::rights::DatabaseRoles;
+use crate::privileges::DatabaseRoles;
 
 async fn report(world: &World) -> WatchReport {
     let mut command = world.command(&["watch"]);

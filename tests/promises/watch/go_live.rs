@@ -9,7 +9,7 @@ use super::{
     NOT_SWEEPING, SWEEPING, insert_order, report, start_overdue, start_watching, wait_for_heartbeats,
     wait_for_initial_listing, wait_for_watched_orders,
 };
-use crate::rights::DatabaseRoles;
+use crate::privileges::DatabaseRoles;
 
 /// Runs a command that must succeed, and returns its output.
 async fn run_ok(world: &World, arguments: &[&str]) -> String {

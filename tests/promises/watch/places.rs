@@ -8,8 +8,8 @@ use super::{
     SWEEPING, assert_blocker, assert_group, wait_for_count, wait_for_initial_listing, wait_for_watched_orders,
 };
 use crate::own_tables::{insert_shop_order, world_with_shop_tables};
+use crate::privileges::DatabaseRoles;
 use crate::remote_orders::with_service;
-use crate::rights::DatabaseRoles;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watching_views_needs_only_read_privileges() {

@@ -2,7 +2,7 @@
 
 use tests::{Stock, World, eventually, wait_for_zero};
 
-use crate::own_fault::{failing_trigger_sql, mark_as_bad, session_with_locks};
+use crate::failure_isolation::{failing_trigger_sql, mark_as_bad, session_with_locks};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_orders_that_a_trigger_rejects_are_parked_for_any_error_code() {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use sqlx::{Connection as _, PgConnection};
 use tests::{EndpointFile, Process, Receiver, Reply, World, endpoint, eventually, simulator};
 
-use crate::rights::DatabaseRoles;
+use crate::privileges::DatabaseRoles;
 
 /// Each process keeps running after its phase, because later phases depend on it.
 #[tokio::test(flavor = "multi_thread")]

@@ -11,7 +11,7 @@ use tests::{Proxy, Stock, World, eventually, management, wait_for_zero};
 use time::OffsetDateTime;
 use worker::PipelineSettings;
 
-use crate::holding::{BUFFER_WINDOW, arm_unknown_orders, world_with_long_buffer};
+use crate::buffering::{BUFFER_WINDOW, arm_unknown_orders, world_with_long_buffer};
 
 /// Creates orders for one unit of tea each, with deadlines 0.01 ms apart. They reserve the whole stock.
 async fn create_orders(world: &World, count: i64, due_in: &str) {

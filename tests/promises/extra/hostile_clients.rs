@@ -6,7 +6,7 @@ use tests::{World, eventually};
 use tokio::io::AsyncWriteExt;
 
 use crate::api::Server;
-use crate::under_fire::connect_from;
+use crate::hostile_clients::connect_from;
 
 /// Returns true if the kernel lists the server's side of the connection as established. Ports are in hexadecimal.
 fn is_connected(server: SocketAddr, client: SocketAddr) -> bool {
