@@ -310,7 +310,7 @@ fn every_invariant_names_tests_that_exist() {
     let text = read("tests/README.md");
     let (_, after_heading) = text.split_once("\n## Invariants").unwrap();
     let invariants = after_heading.split("\n## ").next().unwrap();
-    let test_reference = Regex::new(r"`((?:[a-z]+/)*)([a-z_]+)::([a-z0-9_*]+)`").unwrap();
+    let test_reference = Regex::new(r"`((?:[a-z_]+/)*)([a-z_]+)::([a-z0-9_*]+)`").unwrap();
 
     for invariant in Regex::new(r"(?m)^\d+\. ").unwrap().split(invariants).skip(1) {
         assert!(

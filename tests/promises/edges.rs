@@ -123,7 +123,7 @@ async fn an_ipv6_broker_address_is_used_without_fallback() {
 async fn an_empty_virtual_host_name_is_reported() {
     let world = World::new().await;
     let mut command = world.command(&["topology", "verify"]);
-    command.env("OVERDUE_AMQP_URL", "amqp://guest:guest@127.0.0.1:5672/");
+    command.env("OVERDUE_AMQP_URL", "amqp://guest:guest@127.0.0.1:9/");
 
     let text = stderr_of(&command.output().await.unwrap());
     assert!(text.contains("leave the slash out"), "{text}");

@@ -317,14 +317,12 @@ async fn an_order_that_was_cancelled_is_closed_at_the_gateway_too() {
     wait_for_rows(&fixture.world, "payments where state = 'closed'", 1).await;
 
     // A duplicate message does not close the trade again.
-    let calls = fixture.simulator.statistics().calls;
     fixture.publish_due(&unpaid).await;
     eventually("the duplicate is handled", async || {
         fixture.worker.counters().unchanged >= 2
     })
     .await;
     assert_eq!(fixture.calls(&unpaid.id), CALLS_OF_A_CLOSE);
-    assert!(fixture.simulator.statistics().calls >= calls);
     fixture.close().await;
 }
 

@@ -30,6 +30,25 @@ fn order_with_unrecorded_trade(world: &World, simulator: &Simulator, id: &str) -
     }
 }
 
+/// Creates a paid, a closed and a cancelled order at the default gateway.
+async fn create_settled_orders(world: &World, simulator: &Simulator) {
+    let paid = order_with_unrecorded_trade(world, simulator, "trade-paid");
+    let unpaid = order_with_unrecorded_trade(world, simulator, "trade-unpaid");
+    let cancelled = order_with_unrecorded_trade(world, simulator, "trade-cancelled");
+    world.create_overdue(&paid).await;
+    world.create_overdue(&unpaid).await;
+    assert!(simulator.ledger().pay(paid.id.as_str()));
+
+    let process = start_with_simulator(world, simulator, "relay,worker,sweep", &[]).await;
+    world.wait_for_status(&paid.id, "paid").await;
+    world.wait_for_status(&unpaid.id, "closed").await;
+
+    world.create(&cancelled).await.unwrap();
+    world.cancel(&cancelled.id).await.unwrap();
+    wait_for_trade_state(simulator, cancelled.id.as_str(), State::Closed).await;
+    process.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_worker_without_gateway_settings_leaves_orders_pending() {
     let (world, simulator) = setup().await;
@@ -104,7 +123,8 @@ async fn cancelling_an_order_closes_its_trade_at_the_default_gateway() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_can_change_the_default_and_forget_a_gateway() {
-    let (world, _simulator) = setup().await;
+    let (world, simulator) = setup().await;
+    create_settled_orders(&world, &simulator).await;
 
     for (arguments, exit_code) in [
         (["gateway", "default", "none"], 0),
