@@ -18,6 +18,14 @@
 //! | `registered_services`, `table_places` | detection of a copied database, so that it uses no live service |
 //! | `stopped_endpoints` | webhook endpoints that get no events |
 //! | `sql` | errors, and helpers for all statements |
+//!
+//! These idioms recur in the SQL:
+//!
+//! - `offset 0` keeps PostgreSQL from turning a subquery into a join, so that it runs per row, by index.
+//! - `(status = 'pending') is true` keeps the planner from scanning a partial index in place of a lookup by key.
+//! - `collate "C"` and `collate "default"` select the indexes of Overdue's tables and of a shop's tables, respectively.
+//! - `order_book` has a single row (`is_only`) with facts about the deployment.
+//! - `split_part(gateway, '@', 1)` is a gateway's name without the suffix of a replaced merchant account.
 
 mod check;
 mod mode;

@@ -10,7 +10,7 @@ use order::ParkReason;
 use serde::Serialize;
 use tokio_postgres::{IsolationLevel, Transaction};
 
-use self::rules::{RULES, Rule};
+use self::rules::Rule;
 use super::balance::{Balance, balances};
 use crate::StoreError;
 use crate::orders::registered_order_location;
@@ -80,8 +80,8 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
         .await?
         .try_get(0)?;
 
-    let mut checks = Vec::with_capacity(RULES.len());
-    for rule in RULES {
+    let mut checks = Vec::new();
+    for rule in rules::all() {
         checks.push(check_rule(&transaction, rule, grace).await?);
     }
 

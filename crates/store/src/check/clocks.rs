@@ -1,3 +1,5 @@
+//! The check that the clocks of the database and of this process agree.
+
 use database::Client;
 use order::{ClocksDiffer, compare_clocks};
 use time::OffsetDateTime;

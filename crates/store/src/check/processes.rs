@@ -89,10 +89,11 @@ fn missing_heartbeat(process: &ProcessRow) -> Finding {
 }
 
 /// Returns true if a process that was started later on the same machine has the same roles.
-fn is_replaced(gone: &ProcessRow, alive: &[&ProcessRow]) -> bool {
+fn is_replaced(silent: &ProcessRow, alive: &[&ProcessRow]) -> bool {
     alive.iter().any(|process| {
-        let same = process.heartbeat.host == gone.heartbeat.host && process.heartbeat.roles == gone.heartbeat.roles;
-        same && process.heartbeat.started_at > gone.heartbeat.started_at
+        let is_equivalent =
+            process.heartbeat.host == silent.heartbeat.host && process.heartbeat.roles == silent.heartbeat.roles;
+        is_equivalent && process.heartbeat.started_at > silent.heartbeat.started_at
     })
 }
 

@@ -76,6 +76,7 @@ pub async fn try_closing(client: &Client) -> Result<Evidence, StoreError> {
     })
 }
 
+/// Closes one pending order in the open transaction, and checks the result. `with_stock` also releases its stock.
 async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Error> {
     let may_write: bool = client.query_one(MAY_WRITE, &[]).await?.try_get(0)?;
     if !may_write {
@@ -122,6 +123,7 @@ async fn close_one(client: &ClientWrapper, with_stock: bool) -> Result<Trial, Er
     })
 }
 
+/// Locks the stock of an order's items, and returns the quantities that its close must result in.
 async fn lock_stock(client: &ClientWrapper, id: &str) -> Result<ExpectedStock, Error> {
     let lock = "
         select s.sku_id::text as sku, (s.available + i.quantity)::text as available,
@@ -141,6 +143,7 @@ async fn lock_stock(client: &ClientWrapper, id: &str) -> Result<ExpectedStock, E
     Ok(expected)
 }
 
+/// Returns a SKU whose stock is not as expected, if any.
 async fn differing_sku(client: &ClientWrapper, expected: &ExpectedStock) -> Result<Option<String>, Error> {
     let compare =
         "select min(e.sku_id) from unnest($1::text[], $2::text[], $3::text[]) as e (sku_id, available, reserved)

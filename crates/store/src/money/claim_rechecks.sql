@@ -1,5 +1,7 @@
--- Claims rows of `refunds` that are due for a comparison with their order. An accepted payment is retried until a
--- worker has passed it to the shop.
+-- Claims rows of `refunds` that are due for a comparison with their order, and schedules the next one. A row is either:
+--
+-- - a refund, whose order the shop may have marked as paid since, or
+-- - a payment that an operator has accepted (`is_accepted`). It is retried until a worker has passed it to the shop.
 --
 -- $1: maximum number of rows.
 -- $2: earliest and latest time that the database's clock may show, as in claim_refunds.sql.

@@ -11,6 +11,7 @@ with paid as materialized (
     limit $2
 )
 
+-- Adds the gateway that has each order's payment, and the trades that were reported as unpaid or unknown (denied).
 select paid.id, trades.*
 from paid,
 lateral (

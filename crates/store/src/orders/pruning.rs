@@ -12,7 +12,7 @@ use tokio_postgres::Row;
 use crate::StoreError;
 use crate::sql::DatabaseClock;
 
-/// Run through all tables with records of orders, one page at a time.
+/// One pass over all tables with records of orders, which deletes a page at a time.
 pub struct Pruning {
     client: Client,
     is_dry_run: bool,
@@ -49,7 +49,7 @@ const PARTS: &str = "
     where c.relkind = 'r' or p.isleaf
     order by t.place, p.relid";
 
-/// Selects true if many orders wait for the database to close them, as after a flash sale. Orders that wait for a
+/// Returns true if many orders wait for the database to close them, as after a flash sale. Orders that wait for a
 /// gateway do not count, because a large shop always has many.
 const IS_BUSY: &str = "
     select count(*) >= 500

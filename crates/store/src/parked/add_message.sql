@@ -22,6 +22,7 @@ with overlapping as materialized (
     where p.state = 'held' and p.orders && $3::text[] and p.reason = any($12::text[])
       and split_part(p.routing_key, '.', 2) = split_part($4, '.', 2)
 ),
+
 -- Reuse a row that has exactly these orders, or that has more orders and the same reason and detail.
 reused as (
     update parked p
@@ -32,6 +33,7 @@ reused as (
       and p.state = 'held'
     returning p.id
 ),
+
 -- Otherwise the orders move to a new row, because a row has one reason for all its orders. Remove them from the other
 -- rows, and drop rows that become empty. The bodies still name these orders, which is harmless if they are requeued.
 reduced as (
@@ -45,6 +47,8 @@ reduced as (
          lateral (select array(select id from unnest(h.orders) as id where id <> all ($3::text[])) as orders) rest
     where p.id = h.id and p.state = 'held' and h.fingerprint <> $10 and not exists (select from reused)
 )
+
+-- Unless a row was reused, add the message. A second delivery has the same fingerprint, and updates the first row.
 insert into parked as p (reason, detail, orders, routing_key, properties, headers, body, attempts, history,
                          fingerprint, first_at, last_at)
 select $1, $2, $3, $4, $5::text::jsonb, $6::text::jsonb, $7, $8, $9, $10, $11, clock_timestamp()

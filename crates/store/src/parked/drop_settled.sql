@@ -12,6 +12,7 @@ with checked as materialized (
     order by id
     limit $3
 ),
+
 -- Messages that name no unsettled order or timer. A missing one counts as unsettled.
 settled as (
     select c.id from checked c
@@ -30,6 +31,7 @@ settled as (
                         and p.not_found_at is null offset 0))
           and coalesce(t.state, 'armed') = 'armed')
 ),
+
 dropped as (
     update parked p
     set state = 'dropped', changed_at = clock_timestamp(), changed_by = 'overdue',
@@ -38,6 +40,7 @@ dropped as (
     where p.id = s.id and p.state = 'held'
     returning p.id
 )
+
 select (select count(*) from checked) as checked_count,
        (select max(id) from checked) as last_id,
        (select count(*) from dropped) as dropped_count

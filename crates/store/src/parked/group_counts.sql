@@ -11,6 +11,7 @@ with recursive reasons as (
     from reasons r
     where r.reason is not null
 )
+
 select r.reason, counted.messages, first.first_at, last.last_at, last.detail, last.last_id
 from reasons r
 cross join lateral (

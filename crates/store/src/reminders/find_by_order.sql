@@ -22,6 +22,7 @@ locked as materialized (
     for no key update of x skip locked
 ),
 
+-- Adds the state of each order, and its reminder times in seconds before the deadline.
 found as materialized (
     select locked.*, o.status::text = 'pending' and isfinite(o.payment_deadline) as is_pending,
            o.payment_deadline as deadline,

@@ -198,14 +198,15 @@ pub async fn compare(
         .await?;
     snapshot.batch_execute("set local statement_timeout = '10min'").await?;
 
+    let trades_query = records.query(&format!("{GROUPS} {KNOWN_TRADES}"));
+    let trades = snapshot.query(&trades_query, &[&since]).await?;
+
+    // One row has the figures and the size of each group.
     let counts = GROUP_NAMES
         .map(|name| format!("count(*) filter (where {name}) as {name}"))
         .join(", ");
-    let count = records.query(&format!("{GROUPS} select {FIGURES}, {counts} from grouped"));
-    let trades = snapshot
-        .query(&records.query(&format!("{GROUPS} {KNOWN_TRADES}")), &[&since])
-        .await?;
-    let row = snapshot.query_one(&count, &[&since]).await?;
+    let summary_query = records.query(&format!("{GROUPS} select {FIGURES}, {counts} from grouped"));
+    let row = snapshot.query_one(&summary_query, &[&since]).await?;
 
     let group = async |name: &str| -> Result<OrderGroup, StoreError> {
         let count = row.try_get(name)?;

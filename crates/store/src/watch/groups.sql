@@ -1,6 +1,9 @@
 -- Sorts the watched orders into the groups of `Comparison`, with a column per group. This file is only a `with` clause,
 -- to which comparison.rs appends a `select`.
 --
+-- `status` is what the shop did with an order, and `decision` what Overdue would have done. `transaction_id` is set if
+-- a gateway has a payment, and `was_due` if the order was seen pending after its deadline.
+--
 -- $1: time before which orders are left out, or null.
 with watched as not materialized (
     select w.*, w.status in ('closed', 'cancelled', 'deleted') as is_closed,

@@ -79,7 +79,7 @@ const LOCKED: &str = "with locked as materialized (
     select order_id from watched_orders where order_id = any($1) order by order_id for no key update)";
 
 impl WatchLog {
-    /// Returns the record of this database.
+    /// Returns the watch log of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client }

@@ -6,6 +6,8 @@
 -- $3: earliest deadline of those orders that get a timeout; null for none.
 with found as (
     select * from unnest($1::text[], $2::timestamptz[]) as found (id, deadline)
+    -- A row is up to date if the order has ended, or if all three of these are true: the row is pending; its deadline
+    -- is unchanged, or irrelevant because of a decision or problem; and it has a timeout or needs none.
     where not exists (
         select from watched_orders w
         where w.order_id = found.id
@@ -32,5 +34,6 @@ recorded as (
         next_read_at = case when w.status is null then excluded.next_read_at else clock_timestamp() end
 )
 
+-- Creates the timeouts. A deadline in the year 9000 means that the order is never due.
 insert into outbox (order_id, due_at)
 select id, deadline from found where deadline >= $3::timestamptz and deadline < '9000-01-01Z'

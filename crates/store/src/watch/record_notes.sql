@@ -17,7 +17,8 @@ with note as (
         as note (id, gateway, trade_no, finding, is_seen, is_under_way)
 ),
 
--- Locks the orders whose next query changes. `wait` is the rest of the quarter of an hour.
+-- Locks the orders whose next query changes: those with a payment that is or was under way, and those that have ended
+-- (in the shop or by a decision) with any finding but `exists`. `wait` is the rest of the quarter of an hour.
 locked as materialized (
     select order_id, coalesce(ended_at, decided_at) + interval '15 minutes' - $6::timestamptz as wait,
            order_id in (select id from note where is_under_way) as is_under_way
@@ -44,6 +45,7 @@ answered as (
     returning 1
 )
 
+-- Stores the response per trade. `not_found_at` keeps the first of successive reports that the trade does not exist.
 insert into watched_trades as t (order_id, gateway, trade_no, is_seen, not_found_at)
 select id, gateway, trade_no, is_seen, case when finding in ('not_found', 'missed', 'absent') then $6 end
 -- `answered` is read, so that orders are locked before their trades.

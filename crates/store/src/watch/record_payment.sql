@@ -1,6 +1,11 @@
--- Stores in `watched_orders` a payment that a gateway has reported. A pending order without a decision gets the
--- decision `pay`. If the payment would need an operator, `problem` gets the reason. Returns true if this call has made
--- the decision `pay`.
+-- Records a payment that a gateway has reported during a watch (a dry run), and what Overdue would have done with it.
+-- Only the order's row in `watched_orders` changes. Returns true if this call has made the decision `pay`.
+--
+-- The subquery has three steps, each of which reads the one before:
+--
+-- 1. `decided`: would Overdue mark the order as paid?
+-- 2. `facts`: how does the payment relate to the order?
+-- 3. `judged`: would the payment need an operator? If so, `problem` gets the reason, for the watch's report.
 --
 -- $1: order ID.
 -- $2: gateway.
@@ -14,34 +19,49 @@
 update watched_orders w
 set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor = $6, currency = $7,
     next_query_at = null,
+
     (decision, decided_at, problem_kind, problem, problem_at) = (
+        -- Without a problem, all three problem columns are cleared.
         select decision, decided_at, case when problem is not null then 'order' end, problem,
                case when problem is not null then clock_timestamp() end
+
+        -- 1. An earlier decision is kept. Otherwise a pending order gets the decision `pay`.
         from (select coalesce(w.decision, case when w.status = 'pending' then 'pay' end) as decision,
                      coalesce(w.decided_at,
                               case when w.status = 'pending' then $8::timestamptz end) as decided_at) decided,
 
-        -- Inputs of the decision table, as far as a watch has them. `o` is null for a remote order.
+        -- 2. Inputs of the decision table for payments (migrations/functions/payment_outcomes.sql).
         lateral (
+            -- `order_state` is `missed` if the order should be paid, but Overdue could not record that at the shop.
             select case when w.status = 'paid' then 'paid' when decision = 'pay' and not $9::boolean then 'missed'
                         when w.status = 'pending' then 'pending' else 'ended' end as order_state,
+
+                   -- `recorded` is the payment by which the shop has marked the order as paid: `none`, `this` one
+                   -- (perhaps under one of its `other_ids`), or an `unconfirmed` other one. It is another one if the
+                   -- transaction IDs differ or, without an ID, if this payment came over five minutes later.
                    case when w.status <> 'paid' and not w.was_paid then 'none'
                         when o.transaction_id::text = any(w.other_ids) then 'this'
                         when coalesce(o.transaction_id <> $4, $5::timestamptz > o.paid_at + interval '5 minutes')
                             then 'unconfirmed'
                         else 'this' end as recorded,
-                   -- In a shop's own tables (`place` is set), the shop has ended an order that was never seen pending
-                   -- after its deadline.
+
+                   -- `timing` is `unclear` if the shop may have cancelled the order after this payment. That applies to
+                   -- an order in the shop's own tables (`place` is set) that was never seen overdue (`was_due`), unless
+                   -- the payment is known to be later than its end.
                    case when w.status in ('closed', 'cancelled') and not w.was_due and b.place is not null
                        and ($5 > w.ended_at) is not true
                        then 'unclear' else 'current' end as timing,
+
+                   -- The transaction that the order names, for the message below.
                    o.transaction_id as other
+
+            -- The joins always yield one row. `o` is null for a remote order (`is_elsewhere`).
             from (select) one
             left join order_book b on b.is_only
             left join orders o on o.id = $1 and not b.is_elsewhere
             limit 1) facts,
 
-        -- Describes the reasons of the decision table that need an operator.
+        -- 3. Looks the facts up as those of a new, valid payment. Any other reason leaves `problem` null.
         lateral (
             select case reason
                 when 'missed_by_shop' then

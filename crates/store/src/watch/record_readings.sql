@@ -20,6 +20,8 @@ with reading as (
     from unnest($1::text[], $2::text[], $3::timestamptz[], $4::boolean[]) as r (id, status, deadline, has_trades)
 ),
 
+-- Inserts or updates the row of each order. `next_read_at` schedules its next reading from the shop, and
+-- `next_query_at` the next query of its gateways, which is due immediately if an order with trades has ended.
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at,
                                      pending_at, next_read_at, next_query_at)
@@ -39,21 +41,21 @@ recorded as (
     on conflict (order_id) do update
     set (status, payment_deadline, decision, decided_at, was_due, ended_at, next_query_at) = (
             select
-                -- status
+                -- status: an order that the shop had before, and does not have now, was deleted.
                 case when excluded.status = 'unknown' and w.status <> 'unknown' then 'deleted' else excluded.status end,
-                -- payment_deadline
+                -- payment_deadline: follows the shop until there is a decision.
                 case when is_new or w.decision is null then coalesce(excluded.payment_deadline, w.payment_deadline)
                      else w.payment_deadline end,
-                -- decision, decided_at
+                -- decision, decided_at: kept unless the order starts over.
                 case when not is_new then w.decision end,
                 case when not is_new then w.decided_at end,
                 -- was_due: the order was seen pending after its deadline.
                 excluded.was_due
                     or w.was_due and not is_new and (w.decision is not null or excluded.status <> 'pending'),
-                -- ended_at
+                -- ended_at: set by the first reading that shows the order as ended.
                 case when excluded.status <> 'pending'
                      then case when ends then excluded.ended_at else w.ended_at end end,
-                -- next_query_at
+                -- next_query_at: set by that same reading, and cleared if the order starts over.
                 case when excluded.status <> 'pending' and ends then excluded.next_query_at
                      when not is_new then w.next_query_at end
             from (select coalesce(excluded.status = 'pending' and w.status <> 'pending'

@@ -152,6 +152,8 @@ pub async fn lasting_gateway_conflicts(
     let rows = client.query(query, &[]).await?;
     let replaceable: Vec<String> = rows.iter().map(|row| row.try_get("name")).collect::<Result<_, _>>()?;
 
+    // Registration resolves two conflicts: it replaces an account if an operator has allowed that or the settings list
+    // it as a previous one, and it sets the default gateway if there is none.
     let mut conflicts = gateway_conflicts(client, entries, default).await?;
     conflicts.retain(|conflict| match conflict {
         GatewayConflict::Account { name, registered, .. } => {

@@ -1,3 +1,5 @@
+//! The first record of a payment that a gateway has reported, in the table `received_payments`.
+
 use std::time::Duration;
 
 use database::Client;

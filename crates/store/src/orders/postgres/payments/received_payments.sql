@@ -25,6 +25,7 @@ where not exists (select from payments p
                     and split_part(p.gateway, '@', 1) = split_part(report.gateway, '@', 1)
                     and p.transaction_id = coalesce(report.transaction_id, p.transaction_id) offset 0)
 order by 1, 2, 3
+-- A repeated report can only bring the time limit for the decision forward.
 on conflict (trade_no, gateway, transaction_id) do update
 set order_id = excluded.order_id, decide_by = excluded.decide_by
 where excluded.decide_by < m.decide_by

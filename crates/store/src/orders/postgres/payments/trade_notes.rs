@@ -65,6 +65,7 @@ fn combined_prefix(note: &TradeNote) -> Option<&str> {
         return None;
     }
 
+    // The prefix is `combined:PAYMENT:`, with both colons.
     let payment_no_len = note.trade_no.strip_prefix(COMBINED)?.find(':')?;
     Some(&note.trade_no[..COMBINED.len() + payment_no_len + 1])
 }

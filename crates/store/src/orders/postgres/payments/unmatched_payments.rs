@@ -1,3 +1,5 @@
+//! Payments that match no order, for example because of a wrong amount. `unmatched_payments.sql` has the rules.
+
 use database::Client;
 
 use super::report_columns::{report_columns, storable};

@@ -1,6 +1,6 @@
 -- Decides about payments that cannot be credited as they are, by the decision table
--- (migrations/functions/payment_outcomes.sql). No order changes and no money moves, so no lock is needed. Null means
--- what a gateway did not report. Returns true if an operator is needed.
+-- (migrations/functions/payment_outcomes.sql). No order changes and no money moves, so no lock is needed. Values that
+-- a gateway did not report are null. Returns true if an operator is needed.
 --
 -- $1: order IDs; the trade number if there is no order.
 -- $2: gateways.

@@ -1,3 +1,5 @@
+//! Orders and payments as the shop reports them, which `RemoteOrderTable::upsert` stores in Overdue's copy.
+
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
 use time::OffsetDateTime;
 

@@ -33,7 +33,7 @@ impl ReusedIds {
         Self { store }
     }
 
-    /// Returns the copies that have another time of creation than the given one.
+    /// Returns the copies whose creation time differs from the given one.
     pub async fn created_at_other_times(
         &self,
         orders: &[(&OrderId, OffsetDateTime)],
@@ -84,8 +84,8 @@ impl ReusedIds {
         Ok(())
     }
 
-    /// Moves a copy and its records out of the way of a new order with this deadline. Returns the ID that the copy has
-    /// now, or `None` if another process was first.
+    /// Renames a copy and its records, which frees the ID for a new order with this deadline. Returns the copy's new
+    /// ID, or `None` if another process has replaced it already.
     pub async fn replace(
         &self,
         id: &OrderId,

@@ -1,4 +1,11 @@
--- Stores what a shop's service has reported about its orders and their payments.
+-- Updates Overdue's copy of remote orders, and of their payment attempts, from what the shop has reported.
+--
+-- 1. `stored` writes the orders.
+-- 2. `mistaken` closes payments whose gateway name was wrong.
+-- 3. `default_payment`, `reported` and `at_replaced_account` list every payment that a gateway may have.
+-- 4. `attempts` keeps those that are new or changed, and the final insert writes them.
+--
+-- The arrays up to $6 have one element per order, and the others one per payment.
 --
 -- $1: order IDs.
 -- $2: statuses.
@@ -18,6 +25,7 @@ with setting as materialized (
     select set_config('overdue.keeps_attempt', 'on', true)
 ),
 
+-- One row per order. `due_at` is the deadline, clamped to the range of Rust's time types.
 report as materialized (
     select report.*, greatest(least(deadline, '9000-01-01Z'), '2000-01-01Z') as due_at
     from setting, unnest($1::text[], $2::text[], $3::timestamptz[], $4::bigint[], $5::text[], $6::timestamptz[])
@@ -69,6 +77,7 @@ mistaken as (
                       where paid.id = p.order_id and paid.gateway = p.gateway)
 ),
 
+-- One row per payment: those that the shop has reported, and the assumed ones at the default gateway.
 reported as (
     select id, gateway, coalesce(trade_no, id) as number, prepay, begun_at
     from unnest($7::text[], $8::text[], $9::text[], $10::text[], $11::timestamptz[])
@@ -97,9 +106,11 @@ at_replaced_account as (
 attempts as (
     select distinct on (report.id, paid.gateway, paid.number)
            report.*, paid.gateway, paid.number, paid.prepay, paid.begun_at
+    -- `step` ranks the values of `prepay`. If a payment is listed twice, the most advanced one wins.
     from (select *, array_position(array['none', 'attempted', 'created'], prepay) as step
           from (select * from reported union all select * from at_replaced_account) p) paid
     join report on report.id = paid.id
+    -- `o` and `p` are the stored order and payment, as they were before this statement.
     left join orders o on o.id = report.id
     left join payments p on p.order_id = report.id and p.gateway = paid.gateway and p.trade_no = paid.number
     where p.order_id is null
@@ -109,7 +120,8 @@ attempts as (
     order by report.id, paid.gateway, paid.number, paid.step desc
 )
 
--- A payment with the gateway `none` is stored as closed, because it cannot be paid.
+-- Writes the payments. One with the gateway `none` is stored as closed, because it cannot be paid. `ask_at` schedules
+-- the query to the gateway: at the deadline for a pending order, and immediately for one that has ended.
 insert into payments as p (order_id, gateway, trade_no, prepay, state, created_at, ask_at)
 select id, gateway, number, prepay, case gateway when 'none' then 'closed' else 'open' end,
        coalesce(begun_at, created_at, clock_timestamp()),
@@ -117,6 +129,9 @@ select id, gateway, number, prepay, case gateway when 'none' then 'closed' else 
 -- `stored` is read, so that the orders are written before their payments.
 from attempts, (select count(*) from stored) first
 order by id collate "C", gateway, number
+
+-- A stored payment takes the new `prepay`, which outdates any report that the gateway has no such trade. A closed one
+-- also starts over, with a new state and start time.
 on conflict (order_id, gateway, trade_no) do update
 set prepay = excluded.prepay, not_found_at = null,
     payable_until = case p.state when 'closed' then null else p.payable_until end,

@@ -51,6 +51,7 @@ ended as (
                   and ((select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
                        or (o.payment_deadline < o.created_at - interval '5 minutes') is not true)
               else greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z') = request.deadline end
+          -- Every trade must be closed, paid and refunded, or listed in $5 as unpayable.
           and not exists (
               select from payments p
               where p.order_id = request.id and p.gateway <> 'none' and p.state <> 'closed'
@@ -160,6 +161,7 @@ armed as (
     select id, closed_at + recheck_s * interval '1 second', $10 from closed where recheck_s is not null
 )
 
+-- The result: one row if the clocks differ, and otherwise one per closed order.
 select null as id, now, null as without_stock, null as late_s from clock where not agrees
 union all
 select c.id, c.closed_at, without_stock.skus,

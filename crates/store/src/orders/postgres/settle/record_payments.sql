@@ -3,6 +3,12 @@
 -- requests a refund, or creates an entry for an operator. Returns the result per order, or a row without an ID if the clocks differ.
 -- locks/lock_orders.sql has locked the orders in the same transaction.
 --
+-- The parts form three stages:
+--
+-- 1. Facts: `payment`, `found`, `dated`, `placed` and `facts` each add columns to one row per payment.
+-- 2. Decision: `revivals` and `judged` add `outcome` and `reason`.
+-- 3. Effects: from `settled` on, each part prepares or writes the rows of one table.
+--
 -- $1  text[]         order IDs, each once
 -- $2  text[]         transaction IDs
 -- $3  timestamptz[]  times of the payments; null if unknown
@@ -101,7 +107,8 @@ dated as materialized (
         limit 1) kept on true
 ),
 
--- `placed` and `facts` have the five inputs of the decision table.
+-- Adds `order_state`, the first input of the decision table. `missed` means that the order is still pending at the
+-- shop, and `paid_late` that the shop has marked it as paid after it had ended.
 placed as materialized (
     select dated.*,
            case
@@ -114,8 +121,10 @@ placed as materialized (
     from dated
 ),
 
+-- Adds the other four inputs of the decision table.
 facts as materialized (
     select placed.*,
+           -- `history`: the payment is `new`, was `settled` before, or was `released` by an operator.
            case
                when is_refunded or (is_counted and order_state = 'paid') then 'settled'
                -- The shop's view may be older than the copy, if another process has recorded the payment meanwhile.
@@ -125,12 +134,17 @@ facts as materialized (
                               and r.resolution in ('accepted', 'resolved') offset 0) then 'released'
                else 'new'
            end as history,
+
+           -- `report`: the transaction is `valid`, `shared` with another trade, partly `refunded`, or a `joint` one.
            case
                when other_order is not null then 'shared'
                when is_partly_returned and not is_recorded then 'refunded'
                when is_joint then 'joint'
                else 'valid'
            end as report,
+
+           -- `recorded`: the payment that has paid the order. It is `none`, `this` one, certainly an `other` one,
+           -- another one that is `unconfirmed`, or `unclear` among several.
            case
                when order_state = 'ended' then case
                    when shop_record = 'accepted' or was_paid_in_watch or (status = 'cancelled' and order_transaction_id = transaction_id)
@@ -155,6 +169,9 @@ facts as materialized (
                when is_after_marking and (paid_at < kept_at) is not true then 'other'
                else 'unclear'
            end as recorded,
+
+           -- `timing`: the payment is `current`, `older` than the order or the records, from `before_start` of Overdue,
+           -- or it is `unclear` whether it came before the order ended.
            case
                when paid_at < greatest(created_at - interval '5 seconds', (select pruned_before from order_policy where is_only)) then 'older'
                -- Gateways report whole seconds.
@@ -186,6 +203,7 @@ revivals as materialized (
     having count(*) > 0
 ),
 
+-- Adds `outcome` and `reason` from the decision table.
 judged as materialized (
     select facts.*, decision.*,
            -- A payment that is not final may still pay its order, or belongs to another trade.
@@ -334,6 +352,7 @@ entries as (
     where reason = 'unclear_surplus' and not is_kept_combined
 ),
 
+-- Stores the entries in `refunds`. An existing entry is reopened if it was matched, or updated if its cause changed.
 for_operator as (
     insert into refunds as r (refund_no, kind, cause, refund_as, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason,
                               problem, state)
@@ -381,6 +400,7 @@ matched as (
       and r.refund_no not in (select number from entries)
 ),
 
+-- Stores the outcome of each payment. An awaited payment has none yet, and gets two more minutes.
 stored as (
     insert into received_payments as m (trade_no, gateway, transaction_id, account, order_id, amount_minor, currency, paid_at, outcome, reason,
                                         decide_by)
@@ -396,6 +416,7 @@ stored as (
     where excluded.outcome is distinct from 'duplicate' or m.outcome is null
 )
 
+-- The result per order, which pay.rs converts to a `PaymentOutcome`.
 select null as id, null as outcome, now from clock where not agrees
 union all
 select j.id,
