@@ -74,6 +74,8 @@ pub(crate) async fn separate_new_orders(
     Ok(replies)
 }
 
+/// Compares a reported order with the copy that has its ID. A different creation time indicates a new order, unless
+/// the two share a trade, or the difference is a time zone offset.
 fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at: OffsetDateTime) -> Identity {
     // With an unchanged deadline, the copy's time is only a placeholder for one that the shop had not reported.
     if (created_at - copy.created_at).abs() < Duration::SECOND || order.deadline == copy.deadline {
@@ -93,6 +95,7 @@ fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at:
     let shares_trade = copy.trade_nos.iter().any(|number| trade_nos.contains(&number.as_str()));
 
     if !shares_trade && !is_zone_shift(created_at, copy.created_at) {
+        // A pending copy without trades has nothing that the new order could inherit, so it is reused.
         let is_blank = copy.status == OrderStatus::Pending && copy.trade_nos.is_empty();
         return if is_blank { Identity::Same } else { Identity::New };
     }

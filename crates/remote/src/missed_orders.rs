@@ -1,3 +1,5 @@
+//! Safety net for copies of remote orders that stay pending long after their deadline.
+
 use std::time::{Duration, Instant};
 
 use order::OrderId;

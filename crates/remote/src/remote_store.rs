@@ -199,6 +199,7 @@ impl OrderStore for RemoteStore {
             }
         }
 
+        // If the shop has reused an ID, the earlier order's copy gets another ID, which is unknown to the shop.
         let reused_ids = self.table.reused_ids();
         items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
         let deleted_ids = deleted.iter().map(|change| &change.id);

@@ -1,3 +1,5 @@
+//! Copies the orders of a shop's service ahead of their deadline, so that they can get reminders.
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

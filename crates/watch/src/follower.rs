@@ -1,3 +1,5 @@
+//! Background task that tracks the shop's pending orders during a watch, and arms them at its start and end.
+
 use std::collections::HashMap;
 use std::convert::Infallible;
 use std::time::{Duration, Instant};

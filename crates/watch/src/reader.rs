@@ -1,3 +1,5 @@
+//! Reads orders for the watch. A watch makes no copies of remote orders, so this file derives their trades in memory.
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -75,6 +77,7 @@ impl OrderReader {
         let (now, mut results) = shop.load(ids).await?;
         let time = ServerTime::from(now);
 
+        // An order without a reported payment may be paid at the default gateway, with its ID as the trade number.
         let lacks_payments =
             |id: &&OrderId| matches!(results.get(*id), Some(Ok(LoadResult::Order(order))) if order.payments.is_empty());
         let without_payments: Vec<&OrderId> = ids.iter().filter(lacks_payments).collect();
@@ -91,14 +94,16 @@ impl OrderReader {
         }
         add_up_joint_trades(&mut orders);
 
-        let item = |id: &OrderId| match orders.remove(id) {
-            Some(order) => (id.clone(), ItemReply::Done(order)),
-            None => (id.clone(), reply_to_load(results.remove(id))),
-        };
-        Ok(Reply {
-            time,
-            items: ids.iter().map(item).collect(),
-        })
+        let mut items = HashMap::with_capacity(ids.len());
+        for id in ids {
+            let item = match orders.remove(id) {
+                Some(order) => ItemReply::Done(order),
+                None => reply_to_load(results.remove(id)),
+            };
+            items.insert(id.clone(), item);
+        }
+
+        Ok(Reply { time, items })
     }
 
     /// Returns an ID as the table of orders spells it. The spelling differs only for a UUID in PostgreSQL, and is known

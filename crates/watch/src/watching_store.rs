@@ -1,3 +1,5 @@
+//! The order store that workers use during a watch (a dry run).
+
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 

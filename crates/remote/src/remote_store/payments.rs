@@ -103,6 +103,8 @@ impl RemoteStore {
             return Ok(());
         };
 
+        // The payment is recorded if the shop has accepted it, or has marked the order as paid without naming another
+        // payment while the copy has no transaction yet.
         let record = match view.record {
             ShopRecord::Accepted => ShopRecord::Accepted,
             ShopRecord::This | ShopRecord::Unknown if self.table.lacks_transaction(id).await? => ShopRecord::This,

@@ -1,3 +1,5 @@
+//! Stores the orders that any part of the search has found.
+
 use std::collections::HashMap;
 use std::sync::Arc;
 
@@ -32,8 +34,10 @@ const PART_ORDERS_MAX: usize = 2048;
 
 impl Intake {
     /// Copies new pending orders into Overdue's table with their timeouts, reloads known ones that have changed, and
-    /// stores `position`, at which the search continues. Unknown orders that were due before `old_before` are not
-    /// copied, because they wait for an operator's decision. Returns their deadlines.
+    /// stores `position`, at which the search continues.
+    ///
+    /// Unknown orders that were due before `old_before` are *old*: they wait for an operator's decision, and are not
+    /// copied. Returns the deadlines of these old orders.
     pub(super) async fn ingest(
         &self,
         found: &FoundOrders,
@@ -68,6 +72,7 @@ impl Intake {
         let mut unpaid_again = Vec::new();
 
         for order @ FoundOrder { id, terms } in waiting {
+            // `claimed` is the deadline in the shop's row, and `deadline` is corrected for a possibly wrong time zone.
             let deadline = checked.get(id).map(|checked| checked.deadline);
             let claimed = terms.as_ref().map(|terms| terms.times.deadline);
             let is_old = claimed.zip(old_before).is_some_and(|(claimed, at)| claimed.is_past(at));

@@ -26,7 +26,7 @@ const RECORD_SEEN_EVERY: Duration = Duration::from_secs(5);
 
 /// Progress of the poll in this process.
 struct Cursor {
-    orders: Box<dyn OrderFeed>,
+    feed: Box<dyn OrderFeed>,
     /// Time of the last poll that reached the newest order.
     polled_at: Option<OffsetDateTime>,
     /// Last value of `polled_at` that was stored.
@@ -65,7 +65,7 @@ impl OrderSearch {
             None => cursor.insert(self.open_cursor(state.position.as_deref()).await?),
         };
 
-        let feed = &mut current.orders;
+        let feed = &mut current.feed;
         let started = Instant::now();
         let found = self.record_if_outage(feed.poll().await).await?;
         let elapsed = started.elapsed();
@@ -95,7 +95,7 @@ impl OrderSearch {
             .ingest(&found, source, state.old_before, position.as_deref())
             .await?;
 
-        if !current.orders.has_more() {
+        if !current.feed.has_more() {
             self.note_seen_until(found.now, current).await?;
         }
         Ok(pause)
@@ -118,13 +118,13 @@ impl OrderSearch {
             deadlines.reject_future_orders(lag).await?;
         }
 
-        let orders = self.record_if_outage(connector.new_orders(position).await).await?;
+        let feed = self.record_if_outage(connector.new_orders(position).await).await?;
         if position.is_none() {
-            self.intake.search.begin(&orders.position()).await?;
+            self.intake.search.begin(&feed.position()).await?;
         }
 
         Ok(Cursor {
-            orders,
+            feed,
             polled_at: None,
             recorded_at: None,
         })

@@ -1,3 +1,5 @@
+//! Honors the `Retry-After` header of the shop's service.
+
 use std::time::{Duration, Instant};
 
 use http::HeaderMap;

@@ -1,5 +1,5 @@
-//! Single HTTP calls to the shop's service: signs the request, converts error statuses to `ServiceError`, and verifies the
-//! signature of the response. Secrets that are in files can be replaced while the process runs.
+//! Single HTTP calls to the shop's service: signs the request, converts error statuses to `ServiceError`, and verifies
+//! the signature of the response. Secrets that are in files can be replaced while the process runs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::service::pause::{Pause, retry_after};
 /// Client that signs its calls to the shop's service and verifies the responses.
 pub(crate) struct SignedClient {
     base_url: Url,
-    login: Reloadable<Login>,
+    credentials: Reloadable<Credentials>,
     /// Function that reads the secrets again. `None` means that they are not in files.
     reread: Option<Reread>,
     key_id: String,
@@ -33,9 +33,9 @@ pub(crate) struct SignedClient {
 type Reread = Box<dyn Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync>;
 
 /// Signing keys, together with the strings from which they were made.
-struct Login {
+struct Credentials {
     secrets: Secrets,
-    /// The strings are kept so that `changed_login` can detect that a file has changed.
+    /// The strings are kept so that `changed_credentials` can detect that a file has changed.
     current: SecretString,
     previous: Option<SecretString>,
 }
@@ -56,11 +56,11 @@ impl SignedClient {
             returns_first_rejection: true,
             ..ReloadOptions::default()
         };
-        let login = Reloadable::with_options(Login::new(key_id, secrets)?, options);
+        let credentials = Reloadable::with_options(Credentials::new(key_id, secrets)?, options);
 
         Some(Self {
             base_url,
-            login,
+            credentials,
             reread: None,
             key_id: key_id.to_owned(),
             call_timeout,
@@ -69,6 +69,7 @@ impl SignedClient {
         })
     }
 
+    /// Sets the function that reads the secrets from their files again.
     pub(crate) fn rereading(
         self,
         reread: impl Fn() -> Option<(SecretString, Option<SecretString>)> + Send + Sync + 'static,
@@ -103,19 +104,19 @@ impl SignedClient {
             Err(ServiceError::Misconfigured(_)) => Verdict::Rejected,
             _ => Verdict::Accepted,
         };
-        let exchange = |login| self.exchange_as(login, path, body, pause);
+        let exchange = |credentials| self.exchange_with(credentials, path, body, pause);
 
-        self.login
-            .call(exchange, verdict, |rejected| self.changed_login(rejected))
+        self.credentials
+            .call(exchange, verdict, |rejected| self.changed_credentials(rejected))
             .await
     }
 
-    /// Makes one call with the secrets of `login`. Only status 207, with a signature that covers the request's nonce,
+    /// Makes one call with these credentials. Only status 207, with a signature that covers the request's nonce,
     /// is a valid response. Error statuses need no signature, because Overdue closes or pays no order because of them.
     /// `pause` is extended if the service requests a pause by `Retry-After`.
-    async fn exchange_as<A: DeserializeOwned>(
+    async fn exchange_with<A: DeserializeOwned>(
         &self,
-        login: Arc<Login>,
+        credentials: Arc<Credentials>,
         path: &str,
         body: &Value,
         pause: &Pause,
@@ -127,7 +128,9 @@ impl SignedClient {
         let request = request
             .header("Overdue-Contract", CONTRACT)
             .header("Request-Timeout", format!("{}ms", self.call_timeout.as_millis()));
-        let (request, nonce) = login.secrets.sign(request, &method_and_path, &body, &self.environment);
+        let (request, nonce) = credentials
+            .secrets
+            .sign(request, &method_and_path, &body, &self.environment);
         let request = request.body(body).map_err(|error| misconfigured(error.to_string()))?;
 
         let response = self
@@ -147,7 +150,7 @@ impl SignedClient {
         check_status(&response, path, pause)?;
 
         let now = self.environment.clock.now();
-        let response_nonce = login
+        let response_nonce = credentials
             .secrets
             .verify(response.headers(), &format!("207 {nonce}"), response.body(), now)
             .map_err(|error| misconfigured(format!("the signature of its response is not valid: {error}")))?;
@@ -165,14 +168,14 @@ impl SignedClient {
     }
 
     /// Reads the secrets again. Returns `None` if they are the same, or invalid.
-    fn changed_login(&self, rejected: &Login) -> Option<Login> {
+    fn changed_credentials(&self, rejected: &Credentials) -> Option<Credentials> {
         let reread = self.reread.as_ref()?;
-        let login = Login::new(&self.key_id, reread()?)?;
+        let credentials = Credentials::new(&self.key_id, reread()?)?;
 
-        if login.exposed() == rejected.exposed() {
+        if credentials.exposed() == rejected.exposed() {
             None
         } else {
-            Some(login)
+            Some(credentials)
         }
     }
 }
@@ -205,7 +208,7 @@ fn check_status<B>(response: &http::Response<B>, path: &str, pause: &Pause) -> R
     }
 }
 
-impl Login {
+impl Credentials {
     /// Returns `None` if a secret is too short.
     fn new(key_id: &str, (current, previous): (SecretString, Option<SecretString>)) -> Option<Self> {
         Some(Self {

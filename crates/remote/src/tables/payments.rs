@@ -161,22 +161,27 @@ async fn record_by_service(service: &ShopService, payments: &[&Payment], by: &Ac
     let payments: Vec<Payment> = payments.iter().copied().cloned().collect();
     let settled = service.pay(&payments, &HashSet::new(), by).await;
 
-    let result = |id: &OrderId| {
-        let reason = match settled.as_ref().map(|settled| settled.verdicts.get(id)) {
-            Ok(Some(Ok(Outcome::Done(_)))) => return ShopRecord::Accepted,
-            Ok(Some(Ok(Outcome::Rejected(reason) | Outcome::RetryLater(reason) | Outcome::Locked(reason)))) => {
-                reason.clone()
-            }
-            Ok(Some(Err(NoVerdict::Malformed(reason)))) => reason.clone(),
-            Ok(_) => "it does not accept the payment".to_owned(),
-            Err(error) => error.to_string(),
-        };
-        ShopRecord::Failed(format!("the shop's service has not recorded it: {reason}"))
-    };
     payments
         .iter()
-        .map(|payment| (payment.id.clone(), result(&payment.id)))
+        .map(|payment| (payment.id.clone(), service_result(&settled, &payment.id)))
         .collect()
+}
+
+/// Returns whether the service has recorded the payment of one order, or why it has not.
+fn service_result(settled: &Result<Settled, StoreError>, id: &OrderId) -> ShopRecord {
+    let reason = match settled {
+        Ok(settled) => match settled.verdicts.get(id) {
+            Some(Ok(Outcome::Done(_))) => return ShopRecord::Accepted,
+            Some(Ok(Outcome::Rejected(reason) | Outcome::RetryLater(reason) | Outcome::Locked(reason))) => {
+                reason.clone()
+            }
+            Some(Err(NoVerdict::Malformed(reason))) => reason.clone(),
+            _ => "it does not accept the payment".to_owned(),
+        },
+        Err(error) => error.to_string(),
+    };
+
+    ShopRecord::Failed(format!("the shop's service has not recorded it: {reason}"))
 }
 
 fn has_status(orders: &Orders, id: &OrderId, status: OrderStatus) -> bool {

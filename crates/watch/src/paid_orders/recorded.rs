@@ -40,27 +40,39 @@ pub async fn recorded_payments(
         }
     }
 
-    // The current shop file decides about the others, so that a correction applies to earlier orders too.
-    if let Some(tables) = tables
-        && tables.profile().has_trades
-        && !unconfirmed.is_empty()
-    {
-        let ids: Vec<_> = unconfirmed.iter().map(|(id, _)| id.clone()).collect();
-        let (_, current) = tables
-            .load(&ids)
-            .await
-            .map_err(|error| StoreError::Unavailable(error.text))?;
-
-        for (id, recorded) in &unconfirmed {
-            if let Some(OrderLookup::Order(order)) = current.get(id)
-                && order.status == OrderStatus::Paid
-            {
-                tally.add(id.as_str(), reassess(recorded, order, tables.profile()));
-            }
-        }
+    if let Some(tables) = tables {
+        add_unconfirmed(&mut tally, tables, &unconfirmed).await?;
     }
 
     Ok(tally)
+}
+
+/// Counts orders whose payment no gateway has confirmed. They are reloaded with the current shop file, so that a
+/// correction of that file also applies to earlier orders.
+async fn add_unconfirmed(
+    tally: &mut PaymentTally,
+    tables: &dyn Connector,
+    unconfirmed: &[(OrderId, PaidOrder)],
+) -> Result<(), StoreError> {
+    if !tables.profile().has_trades || unconfirmed.is_empty() {
+        return Ok(());
+    }
+
+    let ids: Vec<_> = unconfirmed.iter().map(|(id, _)| id.clone()).collect();
+    let (_, current) = tables
+        .load(&ids)
+        .await
+        .map_err(|error| StoreError::Unavailable(error.text))?;
+
+    for (id, recorded) in unconfirmed {
+        if let Some(OrderLookup::Order(order)) = current.get(id)
+            && order.status == OrderStatus::Paid
+        {
+            tally.add(id.as_str(), reassess(recorded, order, tables.profile()));
+        }
+    }
+
+    Ok(())
 }
 
 /// Classifies an order without a recorded payment by its current trades.

@@ -89,6 +89,7 @@ impl PaymentTally {
             PaymentLookup::Exempt => self.exempt += 1,
             PaymentLookup::Unanswered => self.unanswered += 1,
             PaymentLookup::NoTrade => self.without_trade.add_missing(format!("order {id}")),
+            // An order with a trade only adds to the total of `without_trade`, not to its missing orders.
             PaymentLookup::Found(gateway) => {
                 self.without_trade.orders += 1;
                 self.gateways.entry(gateway).or_default().orders += 1;

@@ -1,3 +1,5 @@
+//! Part of the watch's report that counts the pending orders, and predicts what a switch to closing would do with them.
+
 use std::collections::HashMap;
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Checks of `overdue shop verify` with many orders, or with many calls at the same time. The table in `checks.rs`
-//! states the rule that each function tests.
+//! Checks of `overdue shop verify` with many orders, or with concurrent calls. The table in `checks.rs` lists them.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,6 +11,7 @@ use signed::conformance::expect_one_of;
 use super::probes::{Probes, close, expect_released, pay, with_other_key};
 use crate::service::requests::rfc3339;
 
+/// A batch of the maximum size can be loaded and closed.
 pub(super) async fn batch(probes: &Probes) -> Result<(), String> {
     let orders = probes.create_overdue("batch", 512).await?;
     orders
@@ -26,6 +26,7 @@ pub(super) async fn batch(probes: &Probes) -> Result<(), String> {
         .try_for_each(|outcome| expect_one_of("outcome", outcome, &["done"]))
 }
 
+/// Invalid items do not affect the rest of their batch.
 pub(super) async fn one_bad(probes: &Probes) -> Result<(), String> {
     let orders = probes.create_overdue("one-bad", 100).await?;
     let before = probes.stock().await?;
@@ -49,6 +50,7 @@ pub(super) async fn one_bad(probes: &Probes) -> Result<(), String> {
     expect_released(before, probes.stock().await?, 98)
 }
 
+/// An order that occurs twice in a batch releases its stock once.
 pub(super) async fn duplicate(probes: &Probes) -> Result<(), String> {
     let probe = probes.create_one("duplicate").await?;
     let before = probes.stock().await?;
@@ -60,6 +62,7 @@ pub(super) async fn duplicate(probes: &Probes) -> Result<(), String> {
     expect_released(before, probes.stock().await?, 1)
 }
 
+/// Of many concurrent closes with different idempotency keys, exactly one succeeds.
 pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
     let probe = probes.create_one("at-once").await?;
     let before = probes.stock().await?;
@@ -84,6 +87,7 @@ pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
     }
 }
 
+/// Concurrent closes with the same idempotency key count as one.
 pub(super) async fn same_close_at_once(probes: &Probes) -> Result<(), String> {
     let probe = probes.create_one("same-at-once").await?;
     let before = probes.stock().await?;
@@ -117,6 +121,7 @@ async fn retry_until_done(probes: &Probes, items: &[Value]) -> Result<(), String
     }
 }
 
+/// If a close races with a payment, at most one succeeds, and the order's status matches it.
 pub(super) async fn close_and_pay_at_once(probes: &Probes) -> Result<(), String> {
     for probe in probes.create_overdue("race", 20).await? {
         let to_close = [close(&probe)];
@@ -142,6 +147,7 @@ pub(super) async fn close_and_pay_at_once(probes: &Probes) -> Result<(), String>
     Ok(())
 }
 
+/// Interrupted calls leave orders and stock consistent, and can be repeated.
 pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
     let orders = probes.create_overdue("cut-off", 60).await?;
     let before = probes.stock().await?;
@@ -179,6 +185,7 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
     expect_released(before, probes.stock().await?, 60)
 }
 
+/// The pages of `/orders/overdue` are sorted by deadline, and list each overdue order once.
 pub(super) async fn overdue(probes: &Probes) -> Result<(), String> {
     let limit = probes.items_max.min(50);
     let orders = probes.create_overdue("sweep", 120).await?;
@@ -236,6 +243,7 @@ pub(super) async fn overdue(probes: &Probes) -> Result<(), String> {
         .map(drop)
 }
 
+/// The service accepts a report about an unpaid trade.
 pub(super) async fn note(probes: &Probes) -> Result<(), String> {
     let item = json!({ "id": probes.id("note"), "gateway": "probe", "trade_no": "1", "finding": "gone" });
     probes.post("/orders/note", &json!({ "items": [item] })).await.map(drop)

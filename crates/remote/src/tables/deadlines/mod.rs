@@ -192,6 +192,7 @@ impl Deadlines {
             return Ok(());
         }
 
+        // If the shop backdates orders on purpose, a backdated row is no evidence of a wrong clock.
         let is_intended = |evidence: &Evidence| self.connector.profile().backdates && evidence.is_backdated();
         let samples = rows
             .iter()

@@ -15,7 +15,7 @@ use crate::zone_shift::{ZONE_SPAN, ZONE_STEP, is_zone_shift};
 /// Time by which a row may be older than its appearance: it is stamped before the commit, by another clock.
 const TOLERANCE: Duration = Duration::seconds(30);
 
-/// Longest time between two queries of the table for which a new row measures the shop's clock.
+/// Longest gap between two queries at which a new row's appearance is precise enough to measure the shop's clock.
 pub(super) const PRECISION: Duration = Duration::minutes(5);
 
 /// Greatest error that is assumed for a zone which no order has confirmed or contradicted.
@@ -60,6 +60,9 @@ impl Evidence {
         now: OffsetDateTime,
     ) -> Self {
         let created_at = times.created_at;
+
+        // The row was absent at the last query that would have returned it. For a long overdue row in the first reading
+        // no such query is known, because an earlier shop file may have excluded the row.
         let is_long_overdue = context
             .old_before
             .is_some_and(|at| times.deadline.is_past(at.min(now - ZONE_SPAN)));
@@ -68,6 +71,7 @@ impl Evidence {
             Source::FirstReading if is_long_overdue => None,
             Source::FirstReading | Source::Other => context.seen_until,
         };
+
         let fresh = Sighting {
             created_at,
             absent_at,
@@ -146,14 +150,19 @@ impl Evidence {
             age < ZONE_STEP - PRECISION || self.times.deadline.is_past(seen_at - UNCONFIRMED_ERROR_MAX);
 
         let start = if self.is_backdated() {
+            // The claim is disproved.
             seen_at
         } else if age <= TOLERANCE || is_on_hold {
+            // The claim matches the sighting, or must not move.
             claimed
         } else if context.clock.is_behind() {
+            // The latest new rows were all dated too early, so this one probably is, too.
             seen_at
         } else if context.clock.is_confirmed() || is_zone_irrelevant || self.sighting.is_inherited {
+            // There is no reason to doubt the claim.
             claimed
         } else {
+            // The zone is unconfirmed, so the latest plausible start applies.
             seen_at.min(claimed + UNCONFIRMED_ERROR_MAX)
         };
 
@@ -188,6 +197,7 @@ impl Evidence {
         repeated_at.unwrap_or(self.times.created_at)
     }
 
+    /// Returns the deadline that gives the order its full time to pay from `start`.
     fn deadline_from(&self, start: OffsetDateTime) -> Deadline {
         let shift = start - self.times.created_at;
         Deadline::at(self.times.deadline.instant().saturating_add(shift))
