@@ -1,3 +1,18 @@
+//! Publishes events while one subscriber's queue does not accept them, so that the other queues still receive them.
+//!
+//! A full queue rejects a message immediately. But a queue without a leader is *unresponsive*: it keeps RabbitMQ from
+//! handling anything else on the same channel for over a minute, and some healthy queues get the message only
+//! afterwards. A batch is therefore divided into groups, each with a separate channel:
+//!
+//! | Event                                               | Channel       | Route                         |
+//! | --------------------------------------------------- | ------------- | ----------------------------- |
+//! | a retry                                             | one per type  | the exchange                  |
+//! | new, and all its queues respond                     | one per type  | the exchange                  |
+//! | new, and a queue is unresponsive                    | one per queue | a copy directly to each queue |
+//! | the same, but direct publishing is not available    | one per event | the exchange, possibly late   |
+//!
+//! Direct publishing needs the management API, which lists the queues, and the permission to publish to queues.
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -7,16 +22,7 @@ use broker::{BrokerError, EventRoutes, Management, OutgoingMessage, PublishError
 use crate::publication::SentMessage;
 use crate::rejected::RejectedEvents;
 
-/// Publishes events of types that one subscriber's queue does not accept, so that the other queues still receive them.
-///
-/// A full queue rejects a message immediately. But a queue without a leader is unresponsive: it keeps RabbitMQ from
-/// handling anything else on the same channel for over a minute, and some healthy queues get the message only
-/// afterwards. Messages are therefore divided into groups ([`Group`]), each with a separate channel:
-///
-/// - Normally, the new events of one type form a group.
-/// - If a queue of the type is unresponsive, each queue of the type gets a copy directly, bypassing the exchange. That
-///   needs the management API, which lists the queues, and the permission to publish to queues.
-/// - Without these two, each event has a separate channel, and may be a minute late.
+/// Publisher for the event types that a queue currently rejects.
 pub(crate) struct EventSender {
     pub(crate) publisher: SeparatePublisher,
     pub(crate) management: Option<Arc<Management>>,
@@ -34,14 +40,14 @@ const UNRESPONSIVE_QUEUE_PAUSE: Duration = Duration::from_mins(5);
 /// Messages that share a channel.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Group {
-    /// New events of a type.
-    Type(String),
-    /// Events of a type that were sent before.
+    /// New events of this type.
+    NewEvents(String),
+    /// Events of this type that were sent before.
     Retries(String),
     /// Copies of events that are sent directly to the queue with this name.
     Queue(String),
     /// The single event with this index in the batch.
-    Event(usize),
+    SingleEvent(usize),
 }
 
 /// Messages of one group.
@@ -54,7 +60,7 @@ struct Members {
     is_skipped: bool,
 }
 
-/// Maximum number of [`Group::Event`] channels per batch. These channels stay open for a minute.
+/// Maximum number of [`Group::SingleEvent`] channels per batch. These channels stay open for a minute.
 const SINGLE_EVENT_CHANNELS_MAX: usize = 32;
 
 impl EventSender {
@@ -68,6 +74,7 @@ impl EventSender {
         retried: usize,
     ) -> Vec<SentMessage> {
         let mut groups = self.plan_groups(messages, retried).await;
+        self.skip_unresponsive_queues(&mut groups);
 
         let outgoing: Vec<Vec<OutgoingMessage>> = groups
             .values_mut()
@@ -75,24 +82,10 @@ impl EventSender {
             .collect();
         let group_results = self.publisher.publish(limit, &outgoing).await;
 
-        // A message without a group was not sent. It stays unconfirmed, so that its row is claimed again. The others
-        // count as confirmed unless one of their copies has failed.
-        let unconfirmed = PublishError::Unconfirmed(limit.as_millis());
-        let not_sent = SentMessage {
-            result: Err(unconfirmed.clone()),
-            is_routed: false,
-        };
-        let mut sent = vec![not_sent; messages.len()];
-        for index in groups.values().flat_map(|members| &members.indexes) {
-            sent[*index] = SentMessage {
-                result: Ok(()),
-                is_routed: true,
-            };
-        }
-
+        let mut sent = initial_results(&groups, messages.len(), limit);
         for ((group, members), mut results) in groups.into_iter().zip(group_results) {
             if members.is_skipped {
-                results = vec![Err(unconfirmed.clone()); members.indexes.len()];
+                results = vec![Err(unconfirmed(limit)); members.indexes.len()];
             }
 
             for (index, result) in members.indexes.into_iter().zip(results) {
@@ -105,7 +98,7 @@ impl EventSender {
         sent
     }
 
-    /// Divides the messages into groups, and empties the groups of the queues that were unresponsive recently.
+    /// Divides the messages into groups. Queries the management API only if a new event has an unresponsive queue.
     async fn plan_groups(&mut self, messages: &[OutgoingMessage], retried: usize) -> BTreeMap<Group, Members> {
         let mut unresponsive_types: BTreeSet<&str> =
             messages[retried..].iter().map(OutgoingMessage::routing_key).collect();
@@ -117,11 +110,16 @@ impl EventSender {
         } else {
             self.routes().await
         };
-        let mut groups = into_groups(messages, retried, &unresponsive_types, routes.as_ref());
 
+        into_groups(messages, retried, &unresponsive_types, routes.as_ref())
+    }
+
+    /// Empties the groups of the queues that were unresponsive recently.
+    fn skip_unresponsive_queues(&mut self, groups: &mut BTreeMap<Group, Members>) {
         self.unresponsive_queues
             .retain(|_, since| since.elapsed() < UNRESPONSIVE_QUEUE_PAUSE);
-        for (group, members) in &mut groups {
+
+        for (group, members) in groups {
             if let Group::Queue(queue) = group
                 && self.unresponsive_queues.contains_key(queue)
             {
@@ -129,20 +127,23 @@ impl EventSender {
                 members.is_skipped = true;
             }
         }
-
-        groups
     }
 
     /// Updates the result of a message whose copy in `group` has failed. Also remembers a missing permission or an
     /// unresponsive queue for the next batches.
+    ///
+    /// `is_routed` stays true if the healthy queues receive the event despite the failure. Otherwise an unconfirmed
+    /// event is sent again immediately, instead of waiting for the failing queue to recover.
     fn record_failure(&mut self, message: &mut SentMessage, group: &Group, error: PublishError, limit: Duration) {
         if message.is_routed {
             match (group, &error) {
-                (Group::Type(_), _) => message.is_routed = false,
+                // The event may be stuck behind another one on the same channel.
+                (Group::NewEvents(_), _) => message.is_routed = false,
                 (Group::Queue(_), PublishError::Broker(BrokerError::AccessRefused(_))) => {
                     self.may_send_directly = false;
                     message.is_routed = false;
                 }
+                // Only this queue is affected, because the others have separate copies.
                 (Group::Queue(queue), PublishError::Unconfirmed(_)) => {
                     self.unresponsive_queues
                         .entry(queue.clone())
@@ -156,7 +157,7 @@ impl EventSender {
         // through the exchange.
         let lacks_permission = matches!(group, Group::Queue(_)) && !self.may_send_directly;
         message.result = if lacks_permission {
-            Err(PublishError::Unconfirmed(limit.as_millis()))
+            Err(unconfirmed(limit))
         } else {
             Err(error)
         };
@@ -195,16 +196,39 @@ fn into_groups(
         if index < retried {
             add(Group::Retries(event_type.to_owned()), message.clone());
         } else if !unresponsive_types.contains(event_type) {
-            add(Group::Type(event_type.to_owned()), message.clone());
+            add(Group::NewEvents(event_type.to_owned()), message.clone());
         } else if !queues.is_empty() {
             for queue in queues {
                 add(Group::Queue(queue.to_owned()), message.clone().directly_to(queue));
             }
         } else if single_event_channels < SINGLE_EVENT_CHANNELS_MAX {
             single_event_channels += 1;
-            add(Group::Event(index), message.clone());
+            add(Group::SingleEvent(index), message.clone());
         }
     }
 
     groups
+}
+
+/// Returns the result of each message before failures are recorded: confirmed if it is in a group. The others were not
+/// sent, and count as unconfirmed, so that their rows are claimed again.
+fn initial_results(groups: &BTreeMap<Group, Members>, count: usize, limit: Duration) -> Vec<SentMessage> {
+    let not_sent = SentMessage {
+        result: Err(unconfirmed(limit)),
+        is_routed: false,
+    };
+    let mut results = vec![not_sent; count];
+
+    for &index in groups.values().flat_map(|members| &members.indexes) {
+        results[index] = SentMessage {
+            result: Ok(()),
+            is_routed: true,
+        };
+    }
+
+    results
+}
+
+fn unconfirmed(limit: Duration) -> PublishError {
+    PublishError::Unconfirmed(limit.as_millis())
 }
