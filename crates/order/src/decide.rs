@@ -1,5 +1,5 @@
-//! The decision about a due order (step 5 of its path), from its status, its deadline and the reports of its gateways.
-//! The worker carries it out. Start with `decide`.
+//! Decides what happens to a due order, from its status, its deadline and the reports of its gateways. The worker
+//! executes the decision. Start with `decide`.
 
 use time::OffsetDateTime;
 

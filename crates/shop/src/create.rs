@@ -137,6 +137,7 @@ async fn check_currency(transaction: &mut PgConnection, new: &NewOrder) -> Resul
     Err(OrderError::BadCurrency(problem))
 }
 
+/// Inserts the order, and returns its deadline as stored, which is read back if `orders` is a view.
 async fn insert_order(transaction: &mut PgConnection, new: &NewOrder) -> Result<Deadline, OrderError> {
     let inserted: Option<(OffsetDateTime, bool)> = sqlx::query_as(
         "insert into orders (id, amount_minor, currency, payment_deadline)

@@ -175,6 +175,7 @@ pub async fn keep_payment(
     payment.accept(&mut transaction, &note).await?;
 
     if status.as_deref() == Some(OrderStatus::Pending.as_str()) {
+        // `recheck_at` makes a worker pick up the row and pass the payment to the shop.
         let request = "update refunds set recheck_at = clock_timestamp(), amount_minor = coalesce($2, amount_minor)
                        where refund_no = $1";
         sqlx::query(request)

@@ -51,12 +51,13 @@ async fn add_to_existing(
     let mut transaction = connection.begin().await?;
 
     let lock = "select from inventory where sku_id = $1 for no key update";
-    let rows = sqlx::query(lock)
+    let locked_rows = sqlx::query(lock)
         .bind(sku)
         .execute(&mut *transaction)
         .await?
         .rows_affected();
-    if rows > 1 {
+    // Only a view can show a SKU twice. The SQL function raises the error for that.
+    if locked_rows > 1 {
         sqlx::query("select overdue_refuse_copy('inventory', $1)")
             .bind(sku)
             .execute(&mut *transaction)
@@ -71,7 +72,7 @@ async fn add_to_existing(
     .bind(quantity)
     .fetch_optional(&mut *transaction)
     .await?;
-    if rows == 1 && stock.is_none() {
+    if locked_rows == 1 && stock.is_none() {
         require_written(&mut transaction, &[sku], &[]).await?;
     }
 

@@ -1,4 +1,8 @@
 //! Batch calls to the order store in which one bad order or timer does not make the others fail.
+//!
+//! A batch that fails is split into parts, and these again, down to single items. A single item that fails is to blame
+//! if others of its batch have succeeded. Otherwise it is only a *suspect*, because the order store may be failing for
+//! every item. Suspects are tried again after the first success; without one, the [`FailureHistory`] decides.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::fmt::Display;
@@ -23,6 +27,23 @@ pub(crate) struct FailureIsolator<'a, I> {
     retry_until: &'a RetryUntil,
     /// Log message while no call can be made.
     problem: &'static str,
+}
+
+/// State of the breadth-first search for the failing items of one batch.
+struct Search<'a, T> {
+    /// Parts of the batch that wait for their call.
+    parts: VecDeque<&'a [T]>,
+    suspects: Vec<Suspect<'a, T>>,
+    failed_calls: usize,
+    /// True once any item of the batch has succeeded.
+    has_successes: bool,
+}
+
+enum SearchResult {
+    /// Every item has a reply.
+    Complete,
+    /// The order store is not ready, or is too slow or busy for every item. The whole batch must be repeated.
+    Outage(StoreError),
 }
 
 /// Item that has failed in a single-item call before any other item of its batch succeeded.
@@ -84,18 +105,22 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         };
         let mut delays = Policy::RECONNECT.delays();
 
-        while !batch.is_empty()
-            && let Some(outage) = self.call_parts(batch, id_of, &mut replies, &mut delays, &call).await?
-        {
-            self.pause(&mut delays, &outage).await?;
+        if batch.is_empty() {
+            return Ok(replies);
+        }
+
+        loop {
+            match self.call_parts(batch, id_of, &mut replies, &mut delays, &call).await? {
+                SearchResult::Complete => break,
+                SearchResult::Outage(error) => self.pause(&mut delays, &error).await?,
+            }
         }
 
         self.log_locked(&replies);
         Ok(replies)
     }
 
-    /// Makes calls until each item has a reply. Returns an error instead if the order store is not ready, or is too
-    /// slow or too busy for every order: then nothing has succeeded, and the whole batch is to be repeated.
+    /// Makes calls for ever smaller parts of the batch, until each item has a reply or an outage is detected.
     async fn call_parts<'b, T, R>(
         &self,
         batch: &'b [T],
@@ -103,67 +128,74 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         replies: &mut Reply<R, I>,
         delays: &mut Delays,
         call: &impl Fn(&'b [T]) -> BoxFuture<'b, CallResult<R, I>>,
-    ) -> Result<Option<StoreError>, Interrupted> {
-        let mut parts = VecDeque::from([batch]);
-        let mut suspects: Vec<Suspect<'b, T>> = Vec::new();
-        let mut failed_calls = 0;
-        let mut has_successes = false;
+    ) -> Result<SearchResult, Interrupted> {
+        let mut search = Search::new(batch);
 
-        while let Some(part) = parts.pop_front() {
+        while let Some(part) = search.parts.pop_front() {
             let start = CallStart {
-                after_successes: has_successes,
+                after_successes: search.has_successes,
                 ..self.history.start_call()
             };
-            let busy_retries = if failed_calls == 0 { BUSY_RETRIES } else { 0 };
-            let result = self.call_part(part, busy_retries, delays, call).await?;
-            if result.is_err() {
-                failed_calls += 1;
-            }
+            let is_whole_batch = search.failed_calls == 0;
+            let busy_retries = if is_whole_batch { BUSY_RETRIES } else { 0 };
 
-            match (result, part) {
-                (Ok(reply), _) => {
+            match self.call_part(part, busy_retries, delays, call).await? {
+                Ok(reply) => {
                     if self.record_successes(&reply) {
-                        has_successes = true;
-                        // The suspects are tried again, because a short outage that has now ended may have caused their
-                        // failures.
-                        parts.extend(suspects.drain(..).map(|suspect| std::slice::from_ref(suspect.item)));
+                        search.has_successes = true;
+                        search.retry_suspects();
                     }
                     add_reply(replies, reply, part.iter().map(id_of));
                 }
-                (Err(error), [item]) if has_successes => {
-                    let reply = self.reply_to_failure(id_of(item), start, &error);
-                    replies.items.insert(id_of(item).clone(), reply);
-                }
-                (Err(error), [item]) => suspects.push(Suspect { item, start, error }),
-                (Err(_), _) if self.retry_until.has_expired() => return Err(Interrupted),
-                (Err(_), _) => {
-                    parts.extend(part.chunks(part.len().div_ceil(SPLIT)));
-                    if failed_calls == SAMPLE_AFTER_FAILURES && !has_successes {
-                        parts = sample_each_part(parts);
+                Err(error) => {
+                    search.failed_calls += 1;
+                    match part {
+                        [item] if search.has_successes => {
+                            let reply = self.reply_to_failure(id_of(item), start, &error);
+                            replies.items.insert(id_of(item).clone(), reply);
+                        }
+                        [item] => search.suspects.push(Suspect { item, start, error }),
+                        _ if self.retry_until.has_expired() => return Err(Interrupted),
+                        _ => search.split(part),
                     }
                 }
             }
 
-            // Decide about the suspects when there are enough to show an outage, or when nothing else is left to try.
-            if suspects.len() >= OUTAGE_ORDERS_MIN || (parts.is_empty() && !suspects.is_empty()) {
-                if let Err(outage) = self.server.ready().await {
-                    return Ok(Some(outage));
-                }
-                match self.resolve_suspects(std::mem::take(&mut suspects), id_of, replies) {
-                    Some(error @ StoreError::Rejected(_)) => {
-                        self.defer_all(parts.drain(..).flatten().map(id_of), replies, &error);
-                    }
-                    Some(outage) => return Ok(Some(outage)),
-                    None => {}
-                }
+            if search.must_resolve_suspects()
+                && let Err(outage) = self.resolve_suspects(&mut search, id_of, replies).await
+            {
+                return Ok(SearchResult::Outage(outage));
             }
         }
-        Ok(None)
+
+        Ok(SearchResult::Complete)
+    }
+
+    /// Decides whether the suspects or the order store are to blame. Fails if the whole batch must be repeated.
+    async fn resolve_suspects<T, R>(
+        &self,
+        search: &mut Search<'_, T>,
+        id_of: fn(&T) -> &I,
+        replies: &mut Reply<R, I>,
+    ) -> Result<(), StoreError> {
+        self.server.ready().await?;
+
+        let suspects = std::mem::take(&mut search.suspects);
+        match self.reply_to_suspects(suspects, id_of, replies) {
+            // The order store rejects every item, so calls for the remaining parts would be wasted.
+            Some(error @ StoreError::Rejected(_)) => {
+                let remaining_ids = search.parts.drain(..).flatten().map(id_of);
+                self.defer_all(remaining_ids, replies, &error);
+                Ok(())
+            }
+            Some(outage) => Err(outage),
+            None => Ok(()),
+        }
     }
 
     /// Adds the replies for suspects. If the history shows that every order fails, returns the error of one suspect,
     /// preferably a rejection: the caller defers the batch after a rejection, and repeats it after other errors.
-    fn resolve_suspects<T, R>(
+    fn reply_to_suspects<T, R>(
         &self,
         suspects: Vec<Suspect<'_, T>>,
         id_of: fn(&T) -> &I,
@@ -175,9 +207,12 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         let mut outage = None;
         for Suspect { item, start, error } in suspects {
             let reply = self.reply_to_failure(id_of(item), start, &error);
-            if matches!(reply, ItemReply::Later(_)) && !matches!(outage, Some(StoreError::Rejected(_))) {
+            let is_store_to_blame = matches!(reply, ItemReply::Later(_));
+            let has_rejection = matches!(outage, Some(StoreError::Rejected(_)));
+            if is_store_to_blame && !has_rejection {
                 outage = Some(error);
             }
+
             replies.items.insert(id_of(item).clone(), reply);
         }
 
@@ -285,6 +320,38 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                 "orders or timers cannot be settled now; they are retried later"
             );
         }
+    }
+}
+
+impl<'a, T> Search<'a, T> {
+    fn new(batch: &'a [T]) -> Self {
+        Self {
+            parts: VecDeque::from([batch]),
+            suspects: Vec::new(),
+            failed_calls: 0,
+            has_successes: false,
+        }
+    }
+
+    /// Queues the suspects for another call, because a short outage that has ended may have caused their failures.
+    fn retry_suspects(&mut self) {
+        for suspect in self.suspects.drain(..) {
+            self.parts.push_back(std::slice::from_ref(suspect.item));
+        }
+    }
+
+    /// Queues the pieces of a part that has failed.
+    fn split(&mut self, part: &'a [T]) {
+        self.parts.extend(part.chunks(part.len().div_ceil(SPLIT)));
+
+        if self.failed_calls == SAMPLE_AFTER_FAILURES && !self.has_successes {
+            self.parts = sample_each_part(std::mem::take(&mut self.parts));
+        }
+    }
+
+    /// Returns true if there are enough suspects to show an outage, or if only suspects are left.
+    fn must_resolve_suspects(&self) -> bool {
+        self.suspects.len() >= OUTAGE_ORDERS_MIN || (self.parts.is_empty() && !self.suspects.is_empty())
     }
 }
 

@@ -1,5 +1,8 @@
 //! One payment can appear under several trades of an order if the gateway issues the trade numbers, as Stripe does:
 //! once per merchant account, or as both a checkout and its transaction. This file keeps one of them.
+//!
+//! The input is the responses for all trades of one order. A duplicate gets the verdict `Unpaid`, so that it is
+//! recorded as closed. No gateway is called.
 
 use order::Verdict;
 use store::gateway_of;
@@ -10,26 +13,29 @@ use super::trade_response::{Observations, TradeResponse};
 pub(crate) fn close_duplicates(responses: &mut [TradeResponse]) {
     for index in 0..responses.len() {
         if responses[index].observed.is_number_unique && responses[index].exists {
-            close_at_other_accounts(responses, index);
+            dismiss_at_other_accounts(responses, index);
             keep_one_number(responses, index);
         }
     }
 }
 
-/// After a change of the account, a recent trade has a row for each account, and exists at one of them.
-fn close_at_other_accounts(responses: &mut [TradeResponse], index: usize) {
+/// Dismisses the copies of the trade at `index` that other merchant accounts did not find. After a change of account, a
+/// recent trade has a row for each account, but exists at only one.
+fn dismiss_at_other_accounts(responses: &mut [TradeResponse], index: usize) {
     let found = responses[index].query.payment.clone();
 
     for response in responses.iter_mut().filter(|response| !response.exists) {
         let trade = &response.query.payment;
         if trade.trade_no == found.trade_no && gateway_of(&trade.gateway) == gateway_of(&found.gateway) {
-            close(response);
+            dismiss(response);
         }
     }
 }
 
-/// A shop may record both a checkout and its transaction. The payment stays with the trade under which it was received
-/// before, and otherwise goes to the transaction. All workers thus choose the same, whichever of their queries fail.
+/// Chooses one trade for the payment at `index`, because a shop may record both a checkout and its transaction.
+///
+/// The payment stays with the trade under which it was received before, and otherwise goes to the transaction. All
+/// workers thus choose the same trade, whichever of their queries fail.
 fn keep_one_number(responses: &mut [TradeResponse], index: usize) {
     let response = responses[index].clone();
     let trade = &response.query.payment;
@@ -40,6 +46,7 @@ fn keep_one_number(responses: &mut [TradeResponse], index: usize) {
         return;
     };
 
+    // If the payment was received under several trades, the smallest number wins.
     let first_received = response
         .query
         .received
@@ -49,7 +56,7 @@ fn keep_one_number(responses: &mut [TradeResponse], index: usize) {
         .min();
     if let Some(first) = first_received {
         if *first != trade.trade_no {
-            close(&mut responses[index]);
+            dismiss(&mut responses[index]);
         }
         return;
     }
@@ -60,19 +67,20 @@ fn keep_one_number(responses: &mut [TradeResponse], index: usize) {
     };
     match responses.iter_mut().find(is_transaction) {
         // The checkout is shared with orders that have not recorded the transaction.
-        Some(transaction) if transaction.query.payment.amount != trade.amount => close(transaction),
+        Some(transaction) if transaction.query.payment.amount != trade.amount => dismiss(transaction),
+        // Move the payment from the checkout to the transaction.
         Some(transaction) => {
             *transaction = TradeResponse {
                 query: transaction.query.clone(),
                 ..response
             };
-            close(&mut responses[index]);
+            dismiss(&mut responses[index]);
         }
         None => {}
     }
 }
 
-fn close(response: &mut TradeResponse) {
+fn dismiss(response: &mut TradeResponse) {
     response.verdict = Verdict::Unpaid;
     response.observed = Observations::default();
 }

@@ -1,3 +1,6 @@
+//! The limits around every call to a payment gateway. A call passes, in this order: the limit on simultaneous calls,
+//! the circuit breaker, the pause after a "rate limited" response, and the rate limiter. It then runs with a timeout.
+
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -141,7 +144,7 @@ impl GatewayClient {
         self.update_pause(result.as_ref().err());
 
         let is_refund_call = matches!(kind, CallKind::Refund | CallKind::RefundQuery);
-        let is_isolated = match &result {
+        let affects_only_this_call = match &result {
             // Gateways also return `Misconfigured` for a refund that is impossible, for example because the money was
             // refunded by hand. That error therefore must not open the circuit breaker.
             Err(GatewayError::Misconfigured(_)) if is_refund_call => true,
@@ -150,7 +153,7 @@ impl GatewayClient {
         };
 
         result.map_err(|error| {
-            if is_isolated {
+            if affects_only_this_call {
                 CallError::Failed(error)
             } else {
                 CallError::Unavailable(error.to_string())

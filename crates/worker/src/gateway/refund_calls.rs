@@ -1,7 +1,9 @@
-//! Calls to a gateway about refunds. A gateway identifies a refund by a number that Overdue chooses. The refund's own
-//! number (`refund_no`) is derived from order, gateway and transaction. Refunds from before schema 25 may have the
-//! earlier number (`legacy_refund_no`), which is derived from the order alone. Both numbers are queried, because a
-//! database that was restored from a backup may lack a refund that the gateway has made under either.
+//! Calls to a gateway about refunds. A gateway identifies a refund by a number that Overdue chooses, in two formats:
+//!
+//! - The *current* number (`refund_no`) is derived from order, gateway and transaction.
+//! - The *legacy* number (`legacy_refund_no`), of refunds from before schema 25, is derived from the order alone.
+//!
+//! Both are queried, because a database that was restored from a backup may lack a refund that the gateway has made.
 
 use order::{OrderId, Trade, TradeState};
 use payment::{GatewayError, Refund, RefundRequest, RefundState, legacy_refund_no, refund_no};
@@ -9,19 +11,18 @@ use store::gateway_of;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 
-/// Requests a refund. If it exists already, also under the earlier number, the gateway returns the existing one.
+/// Requests a refund. If it already exists under either number, returns the existing one.
 pub(crate) async fn request_refund(
     client: &GatewayClient,
     request: &RefundRequest,
     order: &OrderId,
 ) -> Result<Refund, CallError> {
-    let earlier = RefundRequest {
+    let legacy = RefundRequest {
         refund_no: legacy_refund_no(order),
         ..request.clone()
     };
-    let is_from_before_schema_25 = request.refund_no == earlier.refund_no;
-    if is_from_before_schema_25 {
-        return request_earlier(client, request, order).await;
+    if request.refund_no == legacy.refund_no {
+        return request_legacy(client, request, order).await;
     }
 
     let trade = client
@@ -38,7 +39,7 @@ pub(crate) async fn request_refund(
     let is_unknown_amount_refunded = trade.refunded_minor == 0 && trade.state == TradeState::Refunded;
     if is_whole_refunded || is_unknown_amount_refunded {
         // `query_refund` tries both numbers.
-        let refund = query_refund(client, &earlier, order).await?;
+        let refund = query_refund(client, &legacy, order).await?;
         if exists_at_gateway(&refund) {
             return Ok(refund);
         }
@@ -55,35 +56,31 @@ pub(crate) async fn request_refund(
     request_one(client, request).await
 }
 
-/// Requests a refund under its earlier number. If another shop has used this number at the same account, the gateway
-/// rejects it, and the refund gets its own number. The customer cannot be refunded twice, because each request is
-/// for the whole payment. `Misconfigured` counts as a rejection, because it includes the gateways' codes for an invalid
-/// parameter.
-async fn request_earlier(
-    client: &GatewayClient,
-    request: &RefundRequest,
-    order: &OrderId,
-) -> Result<Refund, CallError> {
+/// Requests a refund under its legacy number. If another shop has used this number at the same account, the gateway
+/// rejects it, and the current number is tried. The customer cannot be refunded twice, because each request is for the
+/// whole payment. `Misconfigured` counts as a rejection, because it includes the codes for an invalid parameter.
+async fn request_legacy(client: &GatewayClient, request: &RefundRequest, order: &OrderId) -> Result<Refund, CallError> {
     match request_one(client, request).await {
         Err(CallError::Failed(GatewayError::Rejected { .. } | GatewayError::Misconfigured(_))) => {
-            request_one(client, &with_own_number(client, request, order)).await
+            request_one(client, &with_current_number(client, request, order)).await
         }
         response => response,
     }
 }
 
-/// Queries a refund under its own number, and then under the number in `request`, because `request_earlier` may have
-/// used either. The own number comes first, because the earlier one may name the refund of another payment, and the
+/// Queries a refund under its current number, and then under the number in `request`, because `request_legacy` may have
+/// used either. The current number comes first, because the legacy one may name the refund of another payment, and the
 /// response of a shop's payment service does not show that.
 pub(crate) async fn query_refund(
     client: &GatewayClient,
     request: &RefundRequest,
     order: &OrderId,
 ) -> Result<Refund, CallError> {
-    let own = with_own_number(client, request, order);
-    let refund = query(client, &own).await?;
+    let current = with_current_number(client, request, order);
+    let refund = query(client, &current).await?;
+
     match refund.state {
-        RefundState::NotFound if own.refund_no != request.refund_no => query(client, request).await,
+        RefundState::NotFound if current.refund_no != request.refund_no => query(client, request).await,
         _ => Ok(refund),
     }
 }
@@ -101,14 +98,14 @@ pub(crate) async fn is_refunded_by_overdue(
         return Ok(false);
     };
 
-    let earlier = RefundRequest {
+    let legacy = RefundRequest {
         trade_no: trade_no.to_owned(),
         transaction_id: transaction_id.clone(),
         refund_no: legacy_refund_no(order),
         amount: amount.clone(),
         reason: String::new(),
     };
-    Ok(exists_at_gateway(&query_refund(client, &earlier, order).await?))
+    Ok(exists_at_gateway(&query_refund(client, &legacy, order).await?))
 }
 
 fn exists_at_gateway(refund: &Refund) -> bool {
@@ -134,8 +131,8 @@ async fn query(client: &GatewayClient, request: &RefundRequest) -> Result<Refund
         .await
 }
 
-/// Returns the request with the number that follows from order and transaction.
-fn with_own_number(client: &GatewayClient, request: &RefundRequest, order: &OrderId) -> RefundRequest {
+/// Returns a copy of the request with the current number.
+fn with_current_number(client: &GatewayClient, request: &RefundRequest, order: &OrderId) -> RefundRequest {
     let refund_no = refund_no(order, gateway_of(&client.name), &request.transaction_id);
     RefundRequest {
         refund_no,

@@ -283,6 +283,7 @@ pub(crate) fn mismatch_of(reason: ParkReason, money: &ReportedPayment, expected:
     if reason == ParkReason::RefundedAtGateway {
         Mismatch::Refunded
     } else if expected.amount.currency.is_empty() {
+        // The expected amount has no currency if the order was deleted.
         Mismatch::UnknownOrder
     } else if money.amount.as_ref().is_some_and(|amount| *amount != expected.amount) {
         Mismatch::WrongAmount

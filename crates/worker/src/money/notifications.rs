@@ -385,6 +385,7 @@ impl Notifications {
             return Ok(NotificationOutcome::Nothing);
         }
 
+        // The close protocol validates the notified trade as if it were the response to a query.
         let response = GatewayAnswer::Trade {
             trade,
             after_close: false,
@@ -396,20 +397,8 @@ impl Notifications {
                 return self.reject(client, Some(id), notified, mismatch, &detail).await;
             }
             step => {
-                // The trade is not paid, but it exists or has expired, which the shop may not know.
                 if expected.state == PaymentState::Open && facts.payments.contains(&expected) {
-                    let finding = match step {
-                        Step::Conclude(Verdict::Unpaid) => TradeFinding::Gone,
-                        _ => TradeFinding::Exists,
-                    };
-                    let note = TradeNote {
-                        id,
-                        gateway: gateway.clone(),
-                        trade_no: trade_no.clone(),
-                        finding,
-                        exists: true,
-                        next_query: None,
-                    };
+                    let note = unpaid_trade_note(id, gateway, trade_no, &step);
                     self.store.inner.record_trade_notes(&[note]).await?;
                 }
                 return Ok(NotificationOutcome::Nothing);
@@ -458,5 +447,22 @@ impl Notifications {
                 "another transaction has it locked".to_owned(),
             )),
         }
+    }
+}
+
+/// Returns the note that an unpaid trade exists or has expired, which the shop may not have recorded.
+fn unpaid_trade_note(id: OrderId, gateway: &str, trade_no: &str, step: &Step) -> TradeNote {
+    let finding = match step {
+        Step::Conclude(Verdict::Unpaid) => TradeFinding::Gone,
+        _ => TradeFinding::Exists,
+    };
+
+    TradeNote {
+        id,
+        gateway: gateway.to_owned(),
+        trade_no: trade_no.to_owned(),
+        finding,
+        exists: true,
+        next_query: None,
     }
 }

@@ -62,6 +62,8 @@ impl PaymentFollower {
         result
     }
 
+    /// Loads the orders of payments that are due for another check. A payment that an operator has accepted is passed
+    /// to the shop. A refunded one is reported if the shop has marked its order as paid nevertheless.
     async fn recheck(&self) -> Result<(), StoreError> {
         let due = self.follow_ups.claim_rechecks(BATCH_MAX).await?;
         let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();

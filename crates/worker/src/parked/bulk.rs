@@ -1,5 +1,8 @@
-//! Actions of an operator on many parked messages. Each action works in chunks by ascending message number, and skips
-//! messages that were parked after it started.
+//! Bulk actions on parked messages, for the command line and the console: [`requeue`] publishes them again, and
+//! [`move_parked`] changes their state, for example to drop them.
+//!
+//! Both page through the table by ascending ID, and update a [`BulkProgress`] after each chunk. An action that fails or
+//! is stopped does not undo the chunks that it has finished.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -13,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 pub struct ParkedSelection {
     /// The filter that the messages match.
     pub filter: ParkedFilter,
-    /// The highest number of a message, so that later ones are not handled.
+    /// The highest ID to include, which keeps out messages that are parked while the action runs.
     pub until: i64,
 }
 
@@ -29,7 +32,7 @@ pub struct BulkProgress {
 pub struct RequeueResult {
     /// Number of requeued messages.
     pub count: u64,
-    /// A kind that this version does not support. Messages of such kinds stay parked.
+    /// An example of a timeout kind that this version does not support. Messages of such kinds stay parked.
     pub unknown: Option<UnknownKind>,
     /// `Ok` if all other messages were requeued.
     pub status: Result<(), BulkError>,
@@ -49,8 +52,21 @@ pub enum BulkError {
     Stopped,
 }
 
+/// Running totals for a [`RequeueResult`], which reports them even after an error.
+#[derive(Default)]
+struct RequeueTotals {
+    count: u64,
+    unknown_kind: Option<UnknownKind>,
+}
+
+/// The broker's response to one chunk.
+struct PublishedChunk {
+    confirmed_ids: Vec<i64>,
+    first_error: Option<PublishError>,
+}
+
 /// Number of messages that are handled at a time.
-const CHUNK: i64 = 100;
+const CHUNK_SIZE: i64 = 100;
 
 impl BulkProgress {
     /// Creates the progress of an action that has not started. `stop` stops the action.
@@ -68,9 +84,12 @@ impl BulkProgress {
         self.handled.load(Ordering::Relaxed)
     }
 
-    /// Counts handled items, and fails if the action is to stop.
-    fn add(&self, handled: u64) -> Result<(), BulkError> {
+    /// Counts the messages of a finished chunk.
+    fn add(&self, handled: u64) {
         self.handled.fetch_add(handled, Ordering::Relaxed);
+    }
+
+    fn ensure_not_stopped(&self) -> Result<(), BulkError> {
         if self.stop.is_cancelled() {
             Err(BulkError::Stopped)
         } else {
@@ -91,51 +110,54 @@ pub async fn requeue(
     by: &str,
     progress: &BulkProgress,
 ) -> RequeueResult {
-    let mut result = RequeueResult {
-        count: 0,
-        unknown: None,
-        status: Ok(()),
-    };
+    let mut totals = RequeueTotals::default();
+    let status = requeue_chunks(table, publisher, selection, by, progress, &mut totals).await;
 
-    let mut after = 0;
-    loop {
-        let mut failure = None;
-        let publish_chunk = async |rows| {
-            let (published, error) = publish(publisher, rows, &mut result.unknown).await;
-            failure = error;
-            result.count += published.len() as u64;
-            published
-        };
-
-        let range = IdRange {
-            after,
-            until: selection.until,
-        };
-        let chunk = table.requeue(&selection.filter, range, CHUNK, by, publish_chunk).await;
-
-        result.status = match (chunk, failure) {
-            (Err(error), _) => Err(error.into()),
-            (_, Some(error)) => Err(error.into()),
-            (Ok(None), None) => return result,
-            (Ok(Some(sent)), None) => {
-                after = sent.last;
-                progress.add(sent.seen)
-            }
-        };
-
-        if result.status.is_err() {
-            return result;
-        }
+    RequeueResult {
+        count: totals.count,
+        unknown: totals.unknown_kind,
+        status,
     }
 }
 
-/// Publishes the messages of these rows. Returns the numbers of those that the broker has confirmed, and the first
-/// error.
-async fn publish(
+/// Requeues one chunk after another, until none is left or an error occurs.
+async fn requeue_chunks(
+    table: &ParkedTable,
     publisher: &mut Publisher,
-    rows: Vec<ParkedRow>,
-    unknown: &mut Option<UnknownKind>,
-) -> (Vec<i64>, Option<PublishError>) {
+    selection: &ParkedSelection,
+    by: &str,
+    progress: &BulkProgress,
+    totals: &mut RequeueTotals,
+) -> Result<(), BulkError> {
+    let mut range = IdRange {
+        after: 0,
+        until: selection.until,
+    };
+
+    loop {
+        // The table locks a chunk, calls `publish`, and marks the returned IDs as requeued. A broker error is raised
+        // only afterwards, so that the messages that were confirmed are still marked.
+        let mut broker_error = None;
+        let publish = async |rows| {
+            let published = publish_chunk(publisher, rows, totals).await;
+            broker_error = published.first_error;
+            published.confirmed_ids
+        };
+        let chunk = table.requeue(&selection.filter, range, CHUNK_SIZE, by, publish).await?;
+
+        if let Some(error) = broker_error {
+            return Err(error.into());
+        }
+        let Some(chunk) = chunk else { return Ok(()) };
+
+        range.after = chunk.last;
+        progress.add(chunk.seen);
+        progress.ensure_not_stopped()?;
+    }
+}
+
+/// Publishes the messages of these rows, except those of unknown kinds, and updates `totals`.
+async fn publish_chunk(publisher: &mut Publisher, rows: Vec<ParkedRow>, totals: &mut RequeueTotals) -> PublishedChunk {
     let mut ids = Vec::new();
     let mut messages = Vec::new();
     for ParkedRow { id, record, .. } in rows {
@@ -144,18 +166,23 @@ async fn publish(
                 ids.push(id);
                 messages.push(message);
             }
-            Err(kind) => *unknown = Some(kind),
+            Err(kind) => totals.unknown_kind = Some(kind),
         }
     }
 
     let results = publisher.publish(&messages).await;
-    let published = ids
+    let confirmed_ids: Vec<i64> = ids
         .into_iter()
         .zip(&results)
         .filter(|(_, result)| result.is_ok())
         .map(|(id, _)| id)
         .collect();
-    (published, results.into_iter().find_map(Result::err))
+    totals.count += confirmed_ids.len() as u64;
+
+    PublishedChunk {
+        confirmed_ids,
+        first_error: results.into_iter().find_map(Result::err),
+    }
 }
 
 /// Changes the state of parked messages, for example to drop them, and returns their number. After an error,
@@ -167,19 +194,20 @@ pub async fn move_parked(
     by: &str,
     progress: &BulkProgress,
 ) -> Result<u64, BulkError> {
-    let mut after = 0;
+    let mut range = IdRange {
+        after: 0,
+        until: selection.until,
+    };
     let mut count = 0;
 
     loop {
-        let range = IdRange {
-            after,
-            until: selection.until,
-        };
-        let ids = table.ids(&selection.filter, transition.from, range, CHUNK).await?;
-        let Some(last) = ids.last() else { return Ok(count) };
-        after = *last;
+        let ids = table.ids(&selection.filter, transition.from, range, CHUNK_SIZE).await?;
+        let Some(&last_id) = ids.last() else { return Ok(count) };
 
         count += table.change(&ids, transition, by).await?;
-        progress.add(ids.len() as u64)?;
+
+        range.after = last_id;
+        progress.add(ids.len() as u64);
+        progress.ensure_not_stopped()?;
     }
 }

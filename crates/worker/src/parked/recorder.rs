@@ -24,7 +24,7 @@ pub struct ParkedRecorder {
     deleted_at: Option<Instant>,
     /// Time at which messages with settled orders were last dropped.
     dropped_at: Instant,
-    /// Number of the message after which the next search for settled orders starts.
+    /// ID of the message after which the next search for settled orders starts.
     drop_after: i64,
 }
 

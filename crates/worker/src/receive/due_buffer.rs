@@ -1,3 +1,8 @@
+//! The in-memory buffer for orders that arrive a few seconds before their deadline.
+//!
+//! Orders are filed in time slots of 10 ms, and point to the message that brought them. One message may have orders in
+//! many slots, so it counts those that are still open.
+
 #[cfg(test)]
 mod tests;
 

@@ -1,5 +1,8 @@
 //! Follow-up messages carry the orders of a batch that need more work: a further wait, a query to a gateway, a retry,
 //! or an operator. `follow_ups` composes them; this file chooses their lanes and publishes them.
+//!
+//! A lane is a delay queue, so the lane determines when the orders come back. It is chosen again for each attempt to
+//! publish, from the time that then remains, so that an outage of the broker does not add to the delay.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -10,7 +13,6 @@ use store::{OrderStep, ServerTime, StepLog};
 use support::retry;
 use support::retry::Policy;
 use time::OffsetDateTime;
-use trace::TraceParent;
 
 use super::follow_ups::{FollowUp, ParkedPart};
 use crate::call::retry_until::Interrupted;
@@ -20,27 +22,36 @@ use crate::resolve::handler::Context;
 /// Publishes the follow-up messages of batches through the lanes of one shard.
 pub(crate) struct FollowUpPublisher {
     publisher: Publisher,
-    route: Route,
+    builder: MessageBuilder,
     step_log: StepLog,
 }
 
 /// Creates messages for the lanes of one shard.
-struct Route {
+struct MessageBuilder {
     lanes: Lanes,
     shard: Shard,
 }
 
+/// Follow-up that the broker has not confirmed yet.
+struct Unconfirmed<'a> {
+    follow_up: &'a FollowUp<'a>,
+    /// Earliest time at which a retry may come back. Other follow-ups do not use it.
+    not_before: OffsetDateTime,
+}
+
 /// Randomises back-offs. Equal back-offs of a batch get the same random time, so their orders can still share messages.
 struct Jitter {
-    from: OffsetDateTime,
-    varied: HashMap<Duration, Duration>,
+    /// Time from which the back-offs count.
+    start: OffsetDateTime,
+    /// The random delay that was drawn for each nominal back-off.
+    delays: HashMap<Duration, Duration>,
 }
 
 impl FollowUpPublisher {
     pub(crate) fn new(publisher: Publisher, lanes: Lanes, shard: Shard, step_log: StepLog) -> Self {
         Self {
             publisher,
-            route: Route { lanes, shard },
+            builder: MessageBuilder { lanes, shard },
             step_log,
         }
     }
@@ -54,84 +65,46 @@ impl FollowUpPublisher {
         margin: Duration,
         context: &Context,
     ) -> Result<(), Interrupted> {
-        let mut jitter = Jitter {
-            from: time.now(),
-            varied: HashMap::new(),
-        };
-        let mut unconfirmed: Vec<(&FollowUp<'_>, OffsetDateTime)> = follow_ups
+        let mut jitter = Jitter::starting_at(time.now());
+        let mut unconfirmed: Vec<_> = follow_ups
             .iter()
-            .map(|follow_up| (follow_up, jitter.not_before(follow_up)))
+            .map(|follow_up| Unconfirmed {
+                follow_up,
+                not_before: jitter.not_before(follow_up),
+            })
             .collect();
+
+        let trace = context.trace.as_ref();
         let mut delays = Policy::RECONNECT.delays();
         let started_at = Instant::now();
 
         loop {
             let now = time.now();
-            let message = |(follow_up, not_before): &(&FollowUp<'_>, OffsetDateTime)| {
-                self.route
-                    .message(follow_up, *not_before - now, now, margin, context.trace.as_ref())
-            };
-            let Err(error) = self.publisher.publish_remaining(&mut unconfirmed, message).await else {
-                break;
-            };
+            let build = |item: &Unconfirmed<'_>| self.builder.build(item, now, margin).with_trace(trace);
 
-            let failure = "cannot publish the follow-up messages of a batch";
-            context.retry_until.pause(&mut delays, failure, &error).await?;
+            // The call removes the confirmed items from the list.
+            match self.publisher.publish_remaining(&mut unconfirmed, build).await {
+                Ok(()) => break,
+                Err(error) => {
+                    let problem = "cannot publish the follow-up messages of a batch";
+                    context.retry_until.pause(&mut delays, problem, &error).await?;
+                }
+            }
         }
 
         for follow_up in follow_ups {
-            self.record(follow_up, started_at);
+            self.log_step(follow_up, started_at);
         }
         Ok(())
     }
 
     /// Records in the step log, which operators read per order, where these orders have gone.
-    fn record(&self, follow_up: &FollowUp<'_>, at: Instant) {
-        let record = |orders: &[&TimeoutId], detail: &str| {
-            self.step_log.record(
-                OrderStep::Forwarded,
-                at,
-                "worker",
-                orders.iter().map(|id| id.as_str()),
-                detail,
-            );
-        };
+    fn log_step(&self, follow_up: &FollowUp<'_>, at: Instant) {
+        let Some(ids) = order_ids(follow_up) else { return };
 
-        match follow_up {
-            FollowUp::Wait(orders) => {
-                let detail = orders
-                    .first()
-                    .map(|(_, due)| format!("waits until {due}"))
-                    .unwrap_or_default();
-                record(&ids(orders), &detail);
-            }
-            FollowUp::HandOver(orders) => record(&ids(orders), "handed over to query the gateway"),
-            FollowUp::Recheck { orders, attempts, when } => {
-                record(
-                    &ids(orders),
-                    &format!("gateway queried again {}", retry_detail(when, attempts)),
-                );
-            }
-            FollowUp::ReloadLater {
-                orders, attempts, when, ..
-            } => {
-                let detail = format!("loaded again {}", retry_detail(when, attempts));
-                record(&orders.iter().collect::<Vec<_>>(), &detail);
-            }
-            FollowUp::Park {
-                message,
-                part,
-                reason,
-                detail,
-            } => {
-                let detail = format!("parked ({reason}): {detail}");
-                match (part, &message.content) {
-                    (ParkedPart::Orders(orders), _) => record(orders, &detail),
-                    (ParkedPart::Whole, Ok(content)) => record(&content.ids.iter().collect::<Vec<_>>(), &detail),
-                    _ => {}
-                }
-            }
-        }
+        let ids = ids.into_iter().map(TimeoutId::as_str);
+        self.step_log
+            .record(OrderStep::Forwarded, at, "worker", ids, &describe(follow_up));
     }
 
     pub(crate) async fn close(self) {
@@ -139,29 +112,24 @@ impl FollowUpPublisher {
     }
 }
 
-impl Route {
-    /// Builds the message of a follow-up. `wait` is the minimum delay of a retry, and `margin` is how early a waiting
-    /// order may arrive.
-    fn message(
-        &self,
-        follow_up: &FollowUp<'_>,
-        wait: time::Duration,
-        now: OffsetDateTime,
-        margin: Duration,
-        trace: Option<&TraceParent>,
-    ) -> OutgoingMessage {
-        let message = match follow_up {
+impl MessageBuilder {
+    /// Builds the message of a follow-up, addressed to its next lane (its hop). `margin` is how early a waiting order
+    /// may arrive.
+    fn build(&self, item: &Unconfirmed<'_>, now: OffsetDateTime, margin: Duration) -> OutgoingMessage {
+        match item.follow_up {
             FollowUp::Wait(orders) => {
+                // The orders are sorted by deadline, so the first one determines the lane.
                 let remaining = orders
                     .first()
                     .map_or(Duration::ZERO, |(_, earliest)| earliest.remaining(now));
                 let hop = self.lanes.choose_within(remaining, margin);
                 let kind = orders.first().map_or(TimeoutKind::Payment, |(id, _)| id.due_kind());
+
                 OutgoingMessage::timeout(kind, orders, hop, self.shard).leaving_lane_at(now + hop.wait())
             }
             FollowUp::HandOver(orders) => OutgoingMessage::timeout(TimeoutKind::Gateway, orders, Hop::Now, self.shard),
             FollowUp::Recheck { orders, attempts, .. } => {
-                let hop = self.hop(wait);
+                let hop = self.retry_hop(item.not_before, now);
                 let message = OutgoingMessage::timeout(TimeoutKind::Gateway, orders, hop, self.shard);
                 message.leaving_lane_at(now + hop.wait()).with_attempts(attempts)
             }
@@ -171,7 +139,7 @@ impl Route {
                 attempts,
                 ..
             } => {
-                let hop = self.hop(wait);
+                let hop = self.retry_hop(item.not_before, now);
                 message.delayed(orders, hop, attempts).leaving_lane_at(now + hop.wait())
             }
             FollowUp::Park {
@@ -184,32 +152,64 @@ impl Route {
                 ParkedPart::Entries(entries) => message.parked_entries(entries, *reason, detail),
                 ParkedPart::Orders(orders) => message.parked_ids(orders, *reason, detail),
             },
-        };
-
-        message.with_trace(trace)
+        }
     }
 
-    fn hop(&self, wait: time::Duration) -> Hop {
-        self.lanes.at_least(Duration::try_from(wait).unwrap_or_default())
+    /// Chooses a lane that delays a retry until `not_before`.
+    fn retry_hop(&self, not_before: OffsetDateTime, now: OffsetDateTime) -> Hop {
+        let wait = Duration::try_from(not_before - now).unwrap_or_default();
+        self.lanes.at_least(wait)
     }
 }
 
 impl Jitter {
+    fn starting_at(start: OffsetDateTime) -> Self {
+        Self {
+            start,
+            delays: HashMap::new(),
+        }
+    }
+
     /// Returns the earliest time at which the message of a follow-up may arrive.
     fn not_before(&mut self, follow_up: &FollowUp<'_>) -> OffsetDateTime {
         match follow_up {
             FollowUp::Recheck { when, .. } | FollowUp::ReloadLater { when, .. } => {
                 let RetryTime { not_before, back_off } = *when;
-                let varied = self.varied.entry(back_off).or_insert_with(|| retry::jittered(back_off));
-                not_before.max(self.from + *varied)
+                let delay = self.delays.entry(back_off).or_insert_with(|| retry::jittered(back_off));
+                not_before.max(self.start + *delay)
             }
-            _ => self.from,
+            _ => self.start,
         }
     }
 }
 
-fn ids(orders: &[(TimeoutId, Deadline)]) -> Vec<&TimeoutId> {
-    orders.iter().map(|(id, _)| id).collect()
+/// Returns the orders of a follow-up, or `None` if it parks unreadable content.
+fn order_ids<'a>(follow_up: &'a FollowUp<'_>) -> Option<Vec<&'a TimeoutId>> {
+    match follow_up {
+        FollowUp::Wait(orders) | FollowUp::HandOver(orders) | FollowUp::Recheck { orders, .. } => {
+            Some(orders.iter().map(|(id, _)| id).collect())
+        }
+        FollowUp::ReloadLater { orders, .. } => Some(orders.iter().collect()),
+        FollowUp::Park { message, part, .. } => match (part, &message.content) {
+            (ParkedPart::Orders(orders), _) => Some(orders.clone()),
+            (ParkedPart::Whole, Ok(content)) => Some(content.ids.iter().collect()),
+            _ => None,
+        },
+    }
+}
+
+/// Describes a follow-up for the step log.
+fn describe(follow_up: &FollowUp<'_>) -> String {
+    match follow_up {
+        FollowUp::Wait(orders) => match orders.first() {
+            Some((_, due)) => format!("waits until {due}"),
+            None => String::new(),
+        },
+        FollowUp::HandOver(_) => "handed over to query the gateway".to_owned(),
+        FollowUp::Recheck { attempts, when, .. } => format!("gateway queried again {}", retry_detail(when, attempts)),
+        FollowUp::ReloadLater { attempts, when, .. } => format!("loaded again {}", retry_detail(when, attempts)),
+        FollowUp::Park { reason, detail, .. } => format!("parked ({reason}): {detail}"),
+    }
 }
 
 fn retry_detail(when: &RetryTime, attempts: &Attempts) -> String {

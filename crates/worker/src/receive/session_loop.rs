@@ -156,11 +156,14 @@ impl<'a> SessionLoop<'a> {
             enough_orders
         };
 
+        // Subscribe before reading the buffer, so that an order that is added in between still wakes this loop.
         let earlier_due = buffer.earlier_due();
         let now = clock.map(ServerTime::now);
         let has_enough = buffer.is_over_full() || now.is_some_and(|now| buffer.due_orders(now) >= enough_orders);
         let due_in = now.and_then(|now| buffer.next_due_in(now));
-        let wake_in = due_in.into_iter().chain(self.forward.ready_in()).min();
+
+        // Wake up for the next buffered order or for the batch to forward, whichever comes first.
+        let wake_in = [due_in, self.forward.ready_in()].into_iter().flatten().min();
         let idle_max = limits.renew_idle_after;
 
         let received = tokio::select! {
@@ -205,16 +208,9 @@ impl<'a> SessionLoop<'a> {
     ///
     /// A batch that outlasts this timeout would be redelivered until the broker parks its messages. Batches are limited
     /// to a third of it, because a message may also have waited for the previous batch.
-    fn broken(
-        &mut self,
-        SessionEnd {
-            reason: why,
-            consumer_timeout,
-        }: SessionEnd,
-    ) -> SessionResult {
-        let batch_time_max = consumer_timeout.map(|timeout| timeout / 3);
-        if let Some(batch_time_max) =
-            batch_time_max.filter(|batch_time_max| *batch_time_max < self.processor.limits.batch_time_max)
+    fn broken(&mut self, end: SessionEnd) -> SessionResult {
+        if let Some(batch_time_max) = end.consumer_timeout.map(|timeout| timeout / 3)
+            && batch_time_max < self.processor.limits.batch_time_max
         {
             tracing::warn!(
                 hold_max_s = batch_time_max.as_secs_f64(),
@@ -224,7 +220,7 @@ impl<'a> SessionLoop<'a> {
             self.processor.shorten_batches(batch_time_max);
         }
 
-        SessionResult::Broken(why)
+        SessionResult::Broken(end.reason)
     }
 }
 

@@ -1,3 +1,6 @@
+//! Sends reminders in batches: claims those that are due, loads their orders, queries the gateway if the customer has
+//! started to pay, and records for each reminder whether it is sent, skipped or retried.
+
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, StreamExt as _, stream};

@@ -1,4 +1,5 @@
-//! The path of a batch of due timers: load, decide, fire.
+//! Fires a batch of due timers, in rounds of three steps: load, decide, fire. Timers are not locked between the steps,
+//! so one that is moved or cancelled meanwhile is loaded again in the next round.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -118,17 +119,7 @@ impl SharedTimers {
             batch.set_outcome(id, outcome);
         }
 
-        for (reason, timers) in batch.parked() {
-            let (example, detail) = timers[0];
-            tracing::error!(
-                timers = timers.len(),
-                %example,
-                %reason,
-                detail,
-                "timers are parked; an operator must review them"
-            );
-        }
-
+        log_parked(&batch);
         self.metrics.count_timers(batch.result.outcomes.values());
         Ok(batch.result)
     }
@@ -172,6 +163,20 @@ impl SharedTimers {
 
         requests.sort_unstable_by(|a, b| a.id.cmp(&b.id));
         requests
+    }
+}
+
+/// Logs one line per reason for which timers were parked.
+fn log_parked(batch: &BatchProgress<'_, TimerId>) {
+    for (reason, timers) in batch.parked() {
+        let (example, detail) = timers[0];
+        tracing::error!(
+            timers = timers.len(),
+            %example,
+            %reason,
+            detail,
+            "timers are parked; an operator must review them"
+        );
     }
 }
 

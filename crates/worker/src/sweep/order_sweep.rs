@@ -1,3 +1,8 @@
+//! The sweep for orders, which is the safety net for lost timeout messages.
+//!
+//! A round pages through all overdue orders and settles each page. Orders that need a gateway query go to a background
+//! task, whose outcomes a later round collects. Orders that cannot be settled are skipped for a while (`back_off`).
+
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
@@ -107,8 +112,9 @@ impl OrderSweep {
             }
         };
 
-        if !matches!(paging_result, Err(IncompleteRound::Interrupted)) {
-            self.back_off.remove_others();
+        let was_interrupted = matches!(paging_result, Err(IncompleteRound::Interrupted));
+        if !was_interrupted {
+            self.back_off.forget_settled();
         } else if !self.can_continue().await {
             // Loading ended orders postpones their next check, so they are not loaded while the order store is
             // unavailable.

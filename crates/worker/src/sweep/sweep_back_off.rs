@@ -7,7 +7,7 @@ use support::retry::Policy;
 
 /// `SweepBackOff` delays orders and timers that the sweep could not settle. Without it, a gateway that is down would be
 /// queried about all of them in each round. A round calls `start_round`, then `found_overdue` for each page, and
-/// finally `remove_others`, which forgets the orders that were settled in another way.
+/// finally `forget_settled`, which forgets the orders that were settled in another way.
 #[derive(Debug)]
 pub(crate) struct SweepBackOff<I = OrderId> {
     delayed: HashMap<I, Delayed>,
@@ -83,7 +83,7 @@ impl<I: Clone + Eq + Hash> SweepBackOff<I> {
     }
 
     /// Removes all orders that the round has not found overdue. The round must be complete.
-    pub(crate) fn remove_others(&mut self) {
+    pub(crate) fn forget_settled(&mut self) {
         self.delayed.retain(|_, delayed| delayed.is_overdue);
     }
 
@@ -162,7 +162,7 @@ mod tests {
         back_off.start_round();
         back_off.found_overdue(&[id(2), id(4)]);
         back_off.found_overdue(&[id(3)]);
-        back_off.remove_others();
+        back_off.forget_settled();
 
         assert_eq!(
             [1, 2, 3, 4].map(|number| back_off.is_due(&id(number), now)),

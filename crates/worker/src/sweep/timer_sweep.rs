@@ -71,7 +71,7 @@ impl TimerSweep {
             }
         }
 
-        self.back_off.remove_others();
+        self.back_off.forget_settled();
         self.report_delayed();
         self.delete_ended(check_lock).await
     }

@@ -8,7 +8,7 @@ use order::{Attempts, Deadline, OrderFacts, OrderId, ParkReason, Prepay, Verdict
 use store::{TradeFinding, TradeNote};
 use time::OffsetDateTime;
 
-use crate::gateway::trade_response::{TradeQuery, TradeResponse};
+use crate::gateway::trade_response::TradeResponse;
 use crate::outcome::{Recheck, RetryTime};
 use crate::resolve::order_source::OrderSource;
 
@@ -28,6 +28,16 @@ pub(crate) struct AfterClose {
     pub(crate) id: OrderId,
     pub(crate) notes: Vec<TradeNote>,
     pub(crate) recheck: Option<Recheck>,
+}
+
+/// Status of a trade of an ended order, according to its gateway's response.
+enum TradeStatus {
+    /// The gateway has no such trade, but it may appear until this time.
+    Missing { payable_until: OffsetDateTime },
+    /// The gateway has issued the number, so the trade exists. It stays open until the right account reports it.
+    AtOtherAccount,
+    /// The response is conclusive, and this finding is recorded.
+    Final(TradeFinding),
 }
 
 impl TradeRules {
@@ -87,30 +97,13 @@ impl TradeRules {
         let mut recheck_at: Option<OffsetDateTime> = None;
 
         for response in responses {
-            let TradeQuery {
-                payment: queried,
-                queried_at,
-                ..
-            } = &response.query;
-            let payable_until = match &response.verdict {
-                Verdict::Absent { payable_until } => *payable_until,
-                // The trade exists, so it stays open until the right account reports it.
-                Verdict::Person {
-                    reason: ParkReason::TradeMissing,
-                    ..
-                } if response.observed.is_number_unique => {
-                    continue;
-                }
-                // The trade needs an operator, but no money has arrived, so it is treated as absent.
-                Verdict::Person { money: None, .. } => {
-                    queried.payable_until.unwrap_or(queried.created_at + self.payable_for)
-                }
-                Verdict::Person { .. } => {
-                    notes.push(response.note_finding(TradeFinding::Misplaced));
-                    continue;
-                }
-                _ => {
-                    notes.push(response.note_finding(TradeFinding::Gone));
+            let queried = &response.query.payment;
+            let queried_at = response.query.queried_at;
+            let payable_until = match self.status_of(response) {
+                TradeStatus::Missing { payable_until } => payable_until,
+                TradeStatus::AtOtherAccount => continue,
+                TradeStatus::Final(finding) => {
+                    notes.push(response.note_finding(finding));
                     continue;
                 }
             };
@@ -119,20 +112,10 @@ impl TradeRules {
             let first_missed_at = recorded.and_then(|payment| payment.not_found_at).unwrap_or(now);
             let recheck_due_at = first_missed_at + self.recheck_after;
             // The time of the query counts, because the trade may have appeared between query and response.
-            let is_rechecked = recheck_due_at <= *queried_at;
+            let is_rechecked = recheck_due_at <= queried_at;
 
-            if is_rechecked && payable_until <= *queried_at {
-                // The order store ignores the finding `Absent` for a trade that is on record as created. Such a trade
-                // is noted as `Gone`, so that its queries end: the gateway denies it, or no customer has scanned its QR
-                // code.
-                let is_created =
-                    matches!(response.verdict, Verdict::Person { .. }) || queried.prepay == Prepay::Created;
-                let finding = if is_created {
-                    TradeFinding::Gone
-                } else {
-                    TradeFinding::Absent
-                };
-                notes.push(response.note_finding(finding));
+            if is_rechecked && payable_until <= queried_at {
+                notes.push(response.note_finding(final_finding_of_missing(response)));
                 continue;
             }
 
@@ -146,6 +129,38 @@ impl TradeRules {
             .zip(responses.first())
             .map(|(at, response)| recheck(&response.query.id, response.query.deadline, at));
         (notes, by_message)
+    }
+
+    fn status_of(&self, response: &TradeResponse) -> TradeStatus {
+        let trade = &response.query.payment;
+
+        match response.verdict {
+            Verdict::Absent { payable_until } => TradeStatus::Missing { payable_until },
+            Verdict::Person {
+                reason: ParkReason::TradeMissing,
+                ..
+            } if response.observed.is_number_unique => TradeStatus::AtOtherAccount,
+            // The trade needs an operator, but no money has arrived, so it is treated as missing.
+            Verdict::Person { money: None, .. } => TradeStatus::Missing {
+                payable_until: trade.payable_until.unwrap_or(trade.created_at + self.payable_for),
+            },
+            Verdict::Person { .. } => TradeStatus::Final(TradeFinding::Misplaced),
+            _ => TradeStatus::Final(TradeFinding::Gone),
+        }
+    }
+}
+
+/// Returns the finding that ends the queries for a missing trade whose time to appear is over.
+///
+/// The order store ignores `Absent` for a trade that is on record as created, so such a trade is noted as `Gone`: the
+/// gateway denies it, or no customer has scanned its QR code.
+fn final_finding_of_missing(response: &TradeResponse) -> TradeFinding {
+    let needs_operator = matches!(response.verdict, Verdict::Person { .. });
+
+    if needs_operator || response.query.payment.prepay == Prepay::Created {
+        TradeFinding::Gone
+    } else {
+        TradeFinding::Absent
     }
 }
 
