@@ -1,8 +1,8 @@
 //! Before an order with a trade closes, a worker queries the trade, closes it at the gateway, and confirms the close
 //! with a second query. A paid order never closes.
 //!
-//! Tests force each interleaving with a plan: `(Query(1), InjectedFault::PayBefore)` makes the customer pay just before the
-//! trade's first query.
+//! Tests force each interleaving with a plan: `(Query(1), InjectedFault::PayBefore)` makes the customer pay just before
+//! the trade's first query.
 
 mod responses;
 

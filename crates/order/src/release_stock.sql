@@ -9,7 +9,8 @@ lines as materialized (
 ),
 reserved as materialized (
     select sku_id, coalesce(sum(quantity) filter (where status <> 'revived'), 0) as quantity,
-           coalesce(sum(case status when 'revived' then -quantity else quantity end) filter (where status <> 'paid'), 0) as returned
+           coalesce(sum(case status when 'revived' then -quantity else quantity end) filter (where status <> 'paid'),
+                    0) as returned
     from lines
     where quantity > 0
     group by sku_id
@@ -34,7 +35,8 @@ moved as (
           end
     returning stock.sku_id
 ),
--- Fails if a trigger has skipped a row, and is empty otherwise. The statement must read this part, or PostgreSQL does not run it.
+-- Fails if a trigger has skipped a row, and is empty otherwise. The statement must read this part, or PostgreSQL does
+-- not run it.
 unwritten as materialized (
     select overdue_require_stock_written(array(select sku_id::text from stock), array(select sku_id::text from moved))
     where (select count(*) from moved) < (select count(*) from stock)

@@ -119,7 +119,7 @@ fn classify(error: &tokio_postgres::Error) -> Failure {
         // tables that have it (`database/src/row_security.rs`).
         _ if is_rejected_by_row_security(error) => Failure::Unavailable(text),
         code if *code == SqlState::INSUFFICIENT_PRIVILEGE => Failure::Rejected(format!(
-            "{text}; docs/database-roles.sql lists the rights that each role needs"
+            "{text}; docs/database-roles.sql lists the privileges that each role needs"
         )),
         code if code.code() == WATCH_GUARD => Failure::Watching(db.message().to_owned()),
         code if *code == SqlState::LOCK_NOT_AVAILABLE => Failure::Locked(text),

@@ -1,11 +1,13 @@
--- Closes orders, with stock, idempotency keys, log, events and the next query of their trades. Returns the closed orders, or a row without
--- an ID if the clocks differ. locks/lock_orders.sql has locked the orders in the same transaction.
+-- Closes orders, with stock, idempotency keys, log, events and the next query of their trades. Returns the closed
+-- orders, or a row without an ID if the clocks differ. locks/lock_orders.sql has locked the orders in the same
+-- transaction.
 --
 -- $1  text[]         order IDs, each once
 -- $2  timestamptz[]  deadline of each order as it was loaded; null if it was not loaded, so that it closes if it is due
 -- $3  text[]         idempotency keys; null for orders that were not loaded
 -- $4  text           actor
--- $5  text[]         payments that can no longer be made, as `payment_keys` in close.rs writes them; null if the order had none
+-- $5  text[]         payments that can no longer be made, as `payment_keys` in close.rs writes them; null if the order
+--                    had none
 -- $6  text           reason
 -- $7  text           type of the operator who requested the close, or null
 -- $8  text           name of that operator, or null
@@ -13,11 +15,13 @@
 -- $10 text           trace, or null
 -- $11 boolean        true if the shop has closed the orders already, so that the close only has to be recorded
 --
--- `offset 0` keeps PostgreSQL from turning a subquery into a join, so that it runs per row, by index. The `relkind` values `r` and `p`
--- stand for tables, as opposed to views. `chr(31)` and `chr(30)` separate the fields and the payments of $5.
+-- `offset 0` keeps PostgreSQL from turning a subquery into a join, so that it runs per row, by index. The `relkind`
+-- values `r` and `p` stand for tables, as opposed to views. `chr(31)` and `chr(30)` separate the fields and the
+-- payments of $5.
 
--- The database's clock is read once, because it may be set at any moment. Nothing is changed unless it agrees with the clock of the
--- process, which pipelined_transaction.rs has set. Without that setting, as in psql, it counts as agreeing.
+-- The database's clock is read once, because it may be set at any moment. Nothing is changed unless it agrees with the
+-- clock of the process, which pipelined_transaction.rs has set. Without that setting, as in psql, it counts as
+-- agreeing.
 with clock as materialized (
     select now, coalesce(now between times[1] and times[2], true) as agrees
     from (select nullif(current_setting('overdue.agreeing_times', true), '')::timestamptz[] as times,
@@ -31,8 +35,8 @@ request as (
 ),
 
 -- The guard: an order closes only if it is pending under its lock, has the deadline with which it was loaded or is due,
--- and has no payment that could still be made. If the shop has closed the order already ($11), only the status is checked, because the
--- shop's clock has decided about the deadline.
+-- and has no payment that could still be made. If the shop has closed the order already ($11), only the status is
+-- checked, because the shop's clock has decided about the deadline.
 ended as (
     update orders o
     set status = 'closed', closed_at = greatest(clock_timestamp(), case when $11::boolean then request.deadline end)
@@ -42,8 +46,8 @@ ended as (
       -- flash sale for each ID.
       and (o.status::text || '') = 'pending'
       and ($11::boolean or (
-          -- Deadlines are cut as in load.sql. An order that was not loaded does not close if it was due before the `held_before` of a
-          -- switch, because only load.sql finds out whether it is on hold.
+          -- Deadlines are cut as in load.sql. An order that was not loaded does not close if it was due before the
+          -- `held_before` of a switch, because only load.sql finds out whether it is on hold.
           case when request.deadline is null then o.payment_deadline between
                   coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
                   and (select now from clock)
@@ -63,8 +67,8 @@ ended as (
                 and p.gateway || chr(31) || p.trade_no || chr(31) || p.prepay
                     <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
               offset 0)
-          -- An order without a row in `payments` may be paid at the default gateway, if its ID matches that gateway's pattern for trade
-          -- numbers. It then closes only if $5 lists that trade.
+          -- An order without a row in `payments` may be paid at the default gateway, if its ID matches that gateway's
+          -- pattern for trade numbers. It then closes only if $5 lists that trade.
           and (not (select exists (select from gateways where is_default))
                or exists (select from payments p where p.order_id = request.id offset 0)
                or not exists (
@@ -79,14 +83,16 @@ ended as (
           else (select case when count(*) > 1 then overdue_refuse_copy('orders', request.id) else true end
                 from orders same where same.id = request.id)
           end
-    returning o.id, o.status, o.closed_at, o.amount_minor, o.currency, request.key as given_key, request.recheck_s, request.position,
+    returning o.id, o.status, o.closed_at, o.amount_minor, o.currency,
+        request.key as given_key, request.recheck_s, request.position,
         coalesce(request.deadline, greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z')) as deadline
 ),
 
--- An order that was not loaded gets its key here, in the format of `CloseRequest::idempotency_key`. The session's time zone is UTC, so a
--- deadline in JSON ends with `+00:00"`. `substr` removes that and the opening quote.
+-- An order that was not loaded gets its key here, in the format of `CloseRequest::idempotency_key`. The session's time
+-- zone is UTC, so a deadline in JSON ends with `+00:00"`. `substr` removes that and the opening quote.
 keyed as (
-    select e.*, coalesce(given_key, 'payment-timeout:' || id || ':' || substr(json_deadline, 2, length(json_deadline) - 8) || 'Z') as key
+    select e.*, coalesce(given_key, 'payment-timeout:' || id || ':'
+                         || substr(json_deadline, 2, length(json_deadline) - 8) || 'Z') as key
     from (select ended.*, to_json(deadline)::text as json_deadline from ended offset 0) e
     offset 0
 ),
@@ -97,8 +103,9 @@ closed as materialized (
     select keyed.*, not exists (select from idempotency_keys k where k.key = keyed.key offset 0) as is_first from keyed
 ),
 
--- These are the orders whose stock is released. If `orders` is a view, only the first close of an order releases stock. If it is a table,
--- every close does, and the part `lines` leaves out the orders that `unreserved_orders` lists as having no reserved stock.
+-- These are the orders whose stock is released. If `orders` is a view, only the first close of an order releases stock.
+-- If it is a table, every close does, and the part `lines` leaves out the orders that `unreserved_orders` lists as
+-- having no reserved stock.
 settled as (
     select * from closed
     where is_first or (select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
@@ -125,7 +132,8 @@ without_stock as (
 ),
 
 logged as (
-    insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, operator_type, operator, at)
+    insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key,
+                           operator_type, operator, at)
     select c.id, 'pending', 'closed',
            $6 || coalesce('; no stock came back of: ' || without_stock.skus, '') || case when c.is_first
                then '' else '; it had ended before' end,
@@ -134,16 +142,18 @@ logged as (
     left join without_stock on without_stock.id = c.id
 ),
 
--- The events have the form of `overdue_event`. Their text is put together here, because PostgreSQL's functions for JSON objects take four
--- times as long, a fifth of the whole close. A row of the outbox takes up to 256 events, and fewer if a long reason could make it larger
--- than half a MiB: an ID has at most 128 bytes, which are three times in the text, and escaping doubles them at most. Items add about a
--- quarter of a MiB at most.
+-- The events have the form of `overdue_event`. Their text is put together here, because PostgreSQL's functions for JSON
+-- objects take four times as long, a fifth of the whole close. A row of the outbox takes up to 256 events, and fewer if
+-- a long reason could make it larger than half a MiB: an ID has at most 128 bytes, which are three times in the text,
+-- and escaping doubles them at most. Items add about a quarter of a MiB at most.
 announced as (
     insert into outbox (order_id, due_at, traceparent, event, event_id, data, events)
     select min(id), min(closed_at), $10, 'batch', min(key),
            ('[' || string_agg(
-               '{"event":"order.closed","id":' || to_json(key) || ',"order_id":' || json_id || ',"time":' || json_closed_at
-               || ',"data":{"order_id":' || json_id || ',"payment_deadline":' || json_deadline || ',"closed_at":' || json_closed_at
+               '{"event":"order.closed","id":' || to_json(key) || ',"order_id":' || json_id
+               || ',"time":' || json_closed_at
+               || ',"data":{"order_id":' || json_id || ',"payment_deadline":' || json_deadline
+               || ',"closed_at":' || json_closed_at
                || (select ',"reason":' || to_json($6::text) || ',"actor":' || to_json($4::text) || ',"amount_minor":')
                || coalesce(amount_minor::text, 'null') || ',"currency":' || coalesce(to_json(currency)::text, 'null')
                || ',"items":' || items || '}}', ',') || ']')::json,
@@ -166,7 +176,8 @@ select null as id, now, null as without_stock, null as late_s from clock where n
 union all
 select c.id, c.closed_at, without_stock.skus,
        -- Orders that were due before Overdue first ran here do not count as late.
-       case when c.is_first and c.deadline >= coalesce((select registered_at from order_book where is_only), '-infinity')
+       case when c.is_first
+           and c.deadline >= coalesce((select registered_at from order_book where is_only), '-infinity')
            then date_part('epoch', c.closed_at - c.deadline) else 0 end
 from closed c
 left join without_stock on without_stock.id = c.id

@@ -1,7 +1,7 @@
--- Decides about payments that gateways have confirmed. The statement gathers the facts, looks them up in the decision table
--- (migrations/functions/payment_outcomes.sql), and carries out the result: it pays or revives the order, with stock, log and events,
--- requests a refund, or creates an entry for an operator. Returns the result per order, or a row without an ID if the clocks differ.
--- locks/lock_orders.sql has locked the orders in the same transaction.
+-- Decides about payments that gateways have confirmed. The statement gathers the facts, looks them up in the decision
+-- table (migrations/functions/payment_outcomes.sql), and carries out the result: it pays or revives the order, with
+-- stock, log and events, requests a refund, or creates an entry for an operator. Returns the result per order, or a row
+-- without an ID if the clocks differ. locks/lock_orders.sql has locked the orders in the same transaction.
 --
 -- The parts form three stages:
 --
@@ -23,10 +23,12 @@
 -- $12 boolean[]      true if the transaction pays several trades
 -- $13 text[]         statuses of remote orders at the shop; null for other orders, as are the next two
 -- $14 text[]         payment that the shop has recorded, as `ShopRecord` names it
--- $15 text[]         trade number or transaction of that payment; for a pending order, the reason why the shop has recorded none
+-- $15 text[]         trade number or transaction of that payment; for a pending order, the reason why the shop has
+--                    recorded none
 
--- The database's clock is read once, because it may be set at any moment. Nothing is changed unless it agrees with the clock of the
--- process, which pipelined_transaction.rs has set. Without that setting, as in psql, it counts as agreeing.
+-- The database's clock is read once, because it may be set at any moment. Nothing is changed unless it agrees with the
+-- clock of the process, which pipelined_transaction.rs has set. Without that setting, as in psql, it counts as
+-- agreeing.
 with clock as materialized (
     select now, coalesce(now between times[1] and times[2], true) as agrees
     from (select nullif(current_setting('overdue.agreeing_times', true), '')::timestamptz[] as times,
@@ -37,17 +39,20 @@ with clock as materialized (
 payment as (
     select payment.*, case when named = transaction_id then 'this' else reported_record end as shop_record,
            coalesce(named, reported_detail) as shop_detail
-    from unnest($1::text[], $2::text[], $3::timestamptz[], $4::text[], $5::text[], $6::text[], $7::bigint[], $8::text[], $9::text[],
+    from unnest($1::text[], $2::text[], $3::timestamptz[], $4::text[], $5::text[], $6::text[], $7::bigint[], $8::text[],
+                $9::text[],
                 $12::boolean[], $13::text[], $14::text[], $15::text[])
         as payment (id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, currency, refund_no, is_combined,
                     shop_status, reported_record, reported_detail),
-        lateral (select case reported_record when 'other' then overdue_transaction_named(id, reported_detail) end as named offset 0) shop
+        lateral (select case reported_record when 'other'
+                 then overdue_transaction_named(id, reported_detail) end as named offset 0) shop
     where (select agrees from clock)
 ),
 
 -- Each payment with its order, and with the other uses of its transaction, which `overdue_transaction_use` describes.
 found as materialized (
-    select payment.*, uses.*, joint.is_joint, payment.is_combined or joint.is_joint as combined, shop_status is not null as is_remote,
+    select payment.*, uses.*, joint.is_joint, payment.is_combined or joint.is_joint as combined,
+           shop_status is not null as is_remote,
            o.status::text as status, o.paid_at as order_paid_at,
            overdue_transaction_named(o.id, o.transaction_id::text collate "default") as order_transaction_id,
            o.created_at, o.payment_deadline, o.closed_at as order_closed_at,
@@ -59,23 +64,27 @@ found as materialized (
            exists (select from payments p
                    where p.order_id = payment.id and p.gateway = payment.gateway and p.trade_no = payment.trade_no
                      and p.transaction_id = payment.transaction_id offset 0) as is_recorded,
-           -- Only a view can show an order twice. The check runs although nothing reads its result, because this part is materialized.
+           -- Only a view can show an order twice. The check runs although nothing reads its result, because this part
+           -- is materialized.
            case when count(*) over (partition by payment.id collate "C") > 1
                then overdue_refuse_copy('orders', payment.id) else true end as is_unique
     from payment
     join orders o on o.id = payment.id
     cross join lateral (select (o.amount_minor + others_minor = payment.amount_minor) is true as is_joint
-                        from overdue_joint_amount(payment.id, payment.gateway, payment.trade_no, payment.currency)) joint
+                        from overdue_joint_amount(payment.id, payment.gateway, payment.trade_no,
+                            payment.currency)) joint
     cross join overdue_transaction_use(payment.id, payment.gateway, payment.trade_no, payment.transaction_id,
                                        payment.is_combined or joint.is_joint) uses
 ),
 
--- The order's past: another payment that it keeps, and whether this payment certainly came after the order was paid or cancelled. A payment
--- that is dated later than Overdue received it proves no sequence, because the gateway's clock is ahead.
+-- The order's past: another payment that it keeps, and whether this payment certainly came after the order was paid or
+-- cancelled. A payment that is dated later than Overdue received it proves no sequence, because the gateway's clock is
+-- ahead.
 dated as materialized (
     select found.*, kept.*, log.marked_at is not null as was_paid, log.has_ending,
            (case when is_remote
-                then paid_at > coalesce(log.marked_at, case when order_transaction_id is null then order_paid_at end) and paid_at <= received_at
+                then paid_at > coalesce(log.marked_at, case when order_transaction_id is null then order_paid_at end)
+                    and paid_at <= received_at
                 else paid_at > order_paid_at + interval '5 seconds' end) is true as is_after_marking,
            (paid_at <= received_at and paid_at > case
                when log.cancelled_at > coalesce(log.opened_at, '-infinity') then log.cancelled_at
@@ -89,7 +98,8 @@ dated as materialized (
             where w.order_id = found.id and w.transaction_id = found.transaction_id) as was_paid_in_watch
     from found
     cross join lateral (
-        select max(l.at) filter (where l.to_status = 'paid') as marked_at, max(l.at) filter (where l.to_status = 'pending') as opened_at,
+        select max(l.at) filter (where l.to_status = 'paid') as marked_at,
+               max(l.at) filter (where l.to_status = 'pending') as opened_at,
                max(l.at) filter (where l.to_status = 'cancelled') as cancelled_at,
                bool_or(l.to_status in ('closed', 'cancelled')) is true as has_ending
         from order_log l where l.order_id = found.id) log
@@ -99,10 +109,12 @@ dated as materialized (
         from payments p
         where p.order_id = found.id and p.state = 'paid' and (p.gateway, p.trade_no) <> (found.gateway, found.trade_no)
           and case
-              when shop_record = 'other' then coalesce(shop_detail, order_transaction_id) in (p.trade_no, p.transaction_id)
+              when shop_record = 'other'
+                  then coalesce(shop_detail, order_transaction_id) in (p.trade_no, p.transaction_id)
               else is_remote or p.transaction_id = coalesce(order_transaction_id, p.transaction_id) end
           and not exists (select from refunds r
-                          where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
+                          where r.order_id = p.order_id and r.gateway = p.gateway
+                              and r.transaction_id = p.transaction_id
                             and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
         limit 1) kept on true
 ),
@@ -147,23 +159,27 @@ facts as materialized (
            -- another one that is `unconfirmed`, or `unclear` among several.
            case
                when order_state = 'ended' then case
-                   when shop_record = 'accepted' or was_paid_in_watch or (status = 'cancelled' and order_transaction_id = transaction_id)
+                   when shop_record = 'accepted' or was_paid_in_watch
+                       or (status = 'cancelled' and order_transaction_id = transaction_id)
                        then 'this'
                    else 'none' end
                when order_state <> 'paid' then 'none'
                when shop_record in ('accepted', 'this') then case when kept is null then 'this' else 'unclear' end
                when shop_record = 'internal' and not combined then 'other'
-               -- The shop names its payment. Until a gateway confirms that one, it may be this payment under a number of the shop's own.
+               -- The shop names its payment. Until a gateway confirms that one, it may be this payment under a number
+               -- of the shop's own.
                when shop_record <> 'unknown' or (not is_remote and order_transaction_id is not null) then case
                    when kept is not null and not combined then 'other'
                    when order_transaction_id = transaction_id then 'this'
                    else 'unconfirmed' end
                -- The shop names none, so only the sequence can decide.
                when exists (select from refunds r
-                            where r.order_id = placed.id and (r.cause = 'unclear_surplus' and r.state = 'needs_person') is true offset 0)
+                            where r.order_id = placed.id
+                                and (r.cause = 'unclear_surplus' and r.state = 'needs_person') is true offset 0)
                    then 'unclear'
                when kept is null then case
-                   when is_after_marking and (is_remote or paid_at > order_paid_at + interval '5 minutes') then 'unconfirmed'
+                   when is_after_marking and (is_remote or paid_at > order_paid_at + interval '5 minutes')
+                       then 'unconfirmed'
                    else 'this' end
                when combined then 'unconfirmed'
                when is_after_marking and (paid_at < kept_at) is not true then 'other'
@@ -173,18 +189,22 @@ facts as materialized (
            -- `timing`: the payment is `current`, `older` than the order or the records, from `before_start` of Overdue,
            -- or it is `unclear` whether it came before the order ended.
            case
-               when paid_at < greatest(created_at - interval '5 seconds', (select pruned_before from order_policy where is_only)) then 'older'
+               when paid_at < greatest(created_at - interval '5 seconds',
+                                       (select pruned_before from order_policy where is_only)) then 'older'
                -- Gateways report whole seconds.
                when was_paid_in_watch is not null or coalesce(paid_at, created_at) < (
-                   select greatest(date_trunc('second', switched_at), registered_at - interval '5 minutes') from order_book where is_only)
+                   select greatest(date_trunc('second', switched_at), registered_at - interval '5 minutes')
+                          from order_book where is_only)
                    then 'before_start'
-               -- A view that computes `paid_at` may lack it, so an order that the shop has ended may have been paid before.
+               -- A view that computes `paid_at` may lack it, so an order that the shop has ended may have been paid
+               -- before.
                when order_state = 'ended' and not has_ending and (paid_at > order_closed_at) is not true
                    and (select not pg_column_is_updatable(attrelid, attnum, false)
                         from pg_attribute where attrelid = 'orders'::regclass and attname = 'paid_at')
                    then 'unclear'
                when order_state <> 'ended' or status = 'closed' or shop_record = 'none' then 'current'
-               when is_remote and paid_at < (select date_trunc('second', payments_stored_since) from order_book where is_only)
+               when is_remote
+                   and paid_at < (select date_trunc('second', payments_stored_since) from order_book where is_only)
                    then 'before_start'
                when is_after_cancellation then 'current'
                -- The payment may have paid the order before the shop cancelled it.
@@ -194,10 +214,11 @@ facts as materialized (
     from placed
 ),
 
--- `overdue_lock_revivals` returns the closed orders that their late payments revive, and locks their stock. The earliest payment gets the
--- stock first.
+-- `overdue_lock_revivals` returns the closed orders that their late payments revive, and locks their stock. The
+-- earliest payment gets the stock first.
 revivals as materialized (
-    select overdue_lock_revivals($1::text[], array_agg(id order by paid_at, id), array_agg(paid_at order by paid_at, id)) as ids
+    select overdue_lock_revivals($1::text[], array_agg(id order by paid_at, id),
+                                 array_agg(paid_at order by paid_at, id)) as ids
     from facts, overdue_decide_payment(history, report, 'revivable', recorded, timing) decision
     where order_state = 'ended' and decision.reason = 'revived' and not is_counted
     having count(*) > 0
@@ -207,20 +228,26 @@ revivals as materialized (
 judged as materialized (
     select facts.*, decision.*,
            -- A payment that is not final may still pay its order, or belongs to another trade.
-           history = 'settled' or outcome = 'applied' or (report in ('valid', 'joint') and order_state <> 'missed') as is_final,
-           -- The shop's own notification gets a minute to arrive. A payment that was under way may be dated to its beginning.
+           history = 'settled' or outcome = 'applied'
+               or (report in ('valid', 'joint') and order_state <> 'missed') as is_final,
+           -- The shop's own notification gets a minute to arrive. A payment that was under way may be dated to its
+           -- beginning.
            reason = 'missed_by_shop' and case
-               when exists (select from payments p where p.order_id = facts.id and p.under_way_at is not null offset 0) then received_at
+               when exists (select from payments p where p.order_id = facts.id and p.under_way_at is not null offset 0)
+                   then received_at
                else least(paid_at, received_at) end > (select now from clock) - interval '1 minute' as is_awaited,
            -- `overdue.writes_log` keeps the trigger on `orders` from logging the change as one made by hand.
-           case when reason in ('revived', 'recorded_by_shop') then set_config('overdue.writes_log', 'on', true) end as setting
+           case when reason in ('revived', 'recorded_by_shop')
+               then set_config('overdue.writes_log', 'on', true) end as setting
     from facts,
-         lateral (select case when id = any((select ids from revivals)::text[]) then 'revivable' else order_state end as state offset 0) final,
+         lateral (select case when id = any((select ids from revivals)::text[]) then 'revivable'
+                  else order_state end as state offset 0) final,
          overdue_decide_payment(history, report, final.state, recorded, timing) decision
 ),
 
--- The guard: an order becomes paid only if it is pending under its lock, or closed and revived. The copy of a remote order follows the shop,
--- and may be paid already, without a transaction. If it was due before `pruned_before`, an earlier copy has announced its payment.
+-- The guard: an order becomes paid only if it is pending under its lock, or closed and revived. The copy of a remote
+-- order follows the shop, and may be paid already, without a transaction. If it was due before `pruned_before`, an
+-- earlier copy has announced its payment.
 settled as (
     update orders o
     set status = 'paid', paid_at = coalesce(j.paid_at, clock_timestamp()), transaction_id = j.transaction_id,
@@ -229,9 +256,11 @@ settled as (
     where o.id = j.id
       and ((j.status, j.reason) in (('pending', 'on_time'), ('closed', 'revived'))
            or (j.is_remote and j.outcome = 'applied' and j.order_transaction_id is distinct from j.transaction_id
-               and (j.status = 'paid' and j.payment_deadline < (select pruned_before from order_policy where is_only)) is not true))
+               and (j.status = 'paid'
+                    and j.payment_deadline < (select pruned_before from order_policy where is_only)) is not true))
     returning o.id, case j.reason when 'revived' then 'revived' else 'paid' end as status, j.status as status_before,
-        clock_timestamp() as now, o.paid_at, j.share_minor as amount_minor, j.currency, j.key, j.gateway, j.transaction_id,
+        clock_timestamp() as now, o.paid_at, j.share_minor as amount_minor, j.currency, j.key, j.gateway,
+        j.transaction_id,
         -- The copy of an order that the shop has revived may be paid already, so only its log shows the close.
         j.reason = 'revived' or (select is_elsewhere from order_book where is_only) is true and exists (
             select from order_log l where l.order_id = o.id collate "C" and l.to_status = 'closed'
@@ -244,7 +273,8 @@ settled as (
 logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key, at)
     select id, status_before, 'paid',
-           case status_before when 'closed' then 'revived by a late payment at the gateway' else 'paid at the gateway' end, $10, key, now
+           case status_before when 'closed' then 'revived by a late payment at the gateway'
+               else 'paid at the gateway' end, $10, key, now
     from settled
     where status_before <> 'paid'
 ),
@@ -255,9 +285,11 @@ keyed as (
     on conflict (key) do nothing
 ),
 
--- A transaction of an order has one refund number, so it is refunded once. Older programs depend on the texts of the reasons.
+-- A transaction of an order has one refund number, so it is refunded once. Older programs depend on the texts of the
+-- reasons.
 refunded as (
-    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, recheck_at)
+    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+                         reason, recheck_at)
     select refund_no, 'refund', reason, id, gateway, trade_no, transaction_id, amount_minor, currency,
            case reason when 'late' then 'the order was ' || status || ' before the payment arrived'
                 else 'the order was paid before by ' || coalesce(kept, shop_detail) end,
@@ -268,10 +300,12 @@ refunded as (
     returning order_id, refund_no, gateway, transaction_id, amount_minor, currency, reason, created_at
 ),
 
--- If this call confirms the payment that the shop has recorded, the payments that waited for that confirmation are decided again.
+-- If this call confirms the payment that the shop has recorded, the payments that waited for that confirmation are
+-- decided again.
 decided as (
     update refunds r
-    set refund_no = r.refund_as, kind = 'refund', cause = decision.reason, state = 'requested', next_attempt_at = clock_timestamp(),
+    set refund_no = r.refund_as, kind = 'refund', cause = decision.reason, state = 'requested',
+        next_attempt_at = clock_timestamp(),
         updated_at = clock_timestamp(), reason = 'the order was paid before by ' || j.transaction_id, problem = null
     from judged j, overdue_decide_payment('new', j.report, j.order_state, 'other', 'current') decision
     where j.recorded = 'this' and not j.is_refunded and decision.outcome = 'refunded'
@@ -280,8 +314,10 @@ decided as (
       -- Without a name from the shop, only a payment that was made later is surplus.
       and not exists (select from payments p
                       where p.order_id = r.order_id and p.gateway = r.gateway and p.trade_no = r.trade_no
-                        and (p.combined or (j.shop_record = 'unknown' and (p.paid_at > j.paid_at) is not true)) offset 0)
-    returning r.order_id, r.refund_no, r.gateway, r.transaction_id, r.amount_minor, r.currency, r.reason, r.updated_at as created_at
+                        and (p.combined
+                             or (j.shop_record = 'unknown' and (p.paid_at > j.paid_at) is not true)) offset 0)
+    returning r.order_id, r.refund_no, r.gateway, r.transaction_id, r.amount_minor, r.currency, r.reason,
+        r.updated_at as created_at
 ),
 
 -- Events name the gateway without the suffix `@account`, which its rows get when the merchant account is replaced.
@@ -290,28 +326,32 @@ events as (
            case when p.is_revived then (e.data::jsonb || '{"revived": true}')::json else e.data end as data
     from settled p,
          overdue_event('order.paid', p.id, p.key, p.now, $11::text, p.amount_minor, p.currency,
-             fact_at => p.paid_at, transaction_id => p.transaction_id, gateway => split_part(p.gateway, '@', 1), actor => $10::text) e
+             fact_at => p.paid_at, transaction_id => p.transaction_id, gateway => split_part(p.gateway, '@', 1),
+             actor => $10::text) e
     union all
     select e.*
     from (select * from refunded union all select * from decided) l,
-         overdue_event('payment.late', l.order_id, 'payment-late:' || l.refund_no, l.created_at, $11::text, l.amount_minor, l.currency,
-             transaction_id => l.transaction_id, gateway => split_part(l.gateway, '@', 1), refund_no => l.refund_no, reason => l.reason) e
+         overdue_event('payment.late', l.order_id, 'payment-late:' || l.refund_no, l.created_at, $11::text,
+                       l.amount_minor, l.currency,
+             transaction_id => l.transaction_id, gateway => split_part(l.gateway, '@', 1), refund_no => l.refund_no,
+             reason => l.reason) e
 ),
 
--- Events are written by the statement of their change, so that no crash can lose them. A row of the outbox takes up to 256 events and about
--- half a MiB of data, because the relay sends no row of more than a MiB.
+-- Events are written by the statement of their change, so that no crash can lose them. A row of the outbox takes up to
+-- 256 events and about half a MiB of data, because the relay sends no row of more than a MiB.
 announced as (
     insert into outbox (order_id, due_at, traceparent, event, event_id, data, events)
     select min(order_id), min(due_at), min(traceparent), 'batch', min(event_id),
-           json_agg(json_build_object('event', event, 'id', event_id, 'order_id', order_id, 'time', due_at, 'data', data)), count(*)
+           json_agg(json_build_object('event', event, 'id', event_id, 'order_id', order_id, 'time', due_at, 'data',
+                                      data)), count(*)
     from (select events.*, (row_number() over () - 1) / 256 as part,
                  sum(octet_length(data::text)) over (rows unbounded preceding) / 524288 as bytes_part
           from events) numbered
     group by part, bytes_part
 ),
 
--- Entries for an operator. A partly refunded payment has one already. Older programs recognise the kind by the prefix of the number, and
--- may refund a payment whose number begins with `disputed-overdue-`.
+-- Entries for an operator. A partly refunded payment has one already. Older programs recognise the kind by the prefix
+-- of the number, and may refund a payment whose number begins with `disputed-overdue-`.
 entries as (
     select case reason
                when 'shared_transaction' then 'shared-' || md5(id || ' ' || gateway || ' ' || transaction_id)
@@ -319,13 +359,16 @@ entries as (
                when 'other_payment' then 'disputed-' || refund_no
                else 'disputed-' || md5(gateway || ' ' || trade_no || ' ' || transaction_id)
            end as number,
-           case reason when 'shared_transaction' then 'shared' when 'missed_by_shop' then 'unmatched' else 'disputed' end as kind,
-           reason as cause, nullif(refund_no, '') as refund_as, id, gateway, trade_no, transaction_id, amount_minor, currency,
+           case reason when 'shared_transaction' then 'shared' when 'missed_by_shop' then 'unmatched'
+               else 'disputed' end as kind,
+           reason as cause, nullif(refund_no, '') as refund_as, id, gateway, trade_no, transaction_id, amount_minor,
+           currency,
            case
                when reason = 'shared_transaction' then 'the transaction pays another trade'
                when order_state = 'missed' then 'the shop has not recorded the payment'
                when order_state = 'paid_late' then 'the shop has marked the order as paid after it had ended'
-               when order_state = 'ended' or reason = 'older_than_order' then 'the order was ' || status || ' before the payment was found'
+               when order_state = 'ended' or reason = 'older_than_order'
+                   then 'the order was ' || status || ' before the payment was found'
                when coalesce(shop_detail, order_transaction_id, kept) is null then 'the order was marked as paid before'
                else 'there is another payment of the order'
            end as summary,
@@ -333,9 +376,10 @@ entries as (
                when 'shared_transaction' then 'it is on record for the order ' || other_order
                when 'missed_by_shop' then shop_detail
                when 'older_than_order' then case when paid_at < created_at - interval '5 seconds'
-                   then 'it was made before the order was created, so it may pay an order of the same number in another system'
-                   else 'it was made before the time of the oldest records that are kept, so it may be settled already' end
-               when 'other_payment' then coalesce('the other payment is ' || coalesce(shop_detail, order_transaction_id, kept),
+            then 'it was made before the order was created, so it may pay an order of the same number in another system'
+                else 'it was made before the time of the oldest records that are kept, so it may be settled already' end
+               when 'other_payment'
+                   then coalesce('the other payment is ' || coalesce(shop_detail, order_transaction_id, kept),
                    'the order was marked as paid without a transaction ID, so this may be its only payment')
                when 'unclear_surplus' then 'the other payment is ' || kept
            end as problem
@@ -343,28 +387,32 @@ entries as (
     where outcome = 'operator' and report <> 'refunded' and not is_awaited
     union all
     -- If either payment may be the surplus one, the operator must be able to return either.
-    select 'disputed-' || md5(kept_gateway || ' ' || kept_trade_no || ' ' || kept), 'disputed', reason, null, id, kept_gateway, kept_trade_no,
+    select 'disputed-' || md5(kept_gateway || ' ' || kept_trade_no || ' ' || kept), 'disputed', reason, null, id,
+           kept_gateway, kept_trade_no,
            kept, coalesce(m.kept_minor, amount_minor), currency, 'there is another payment of the order',
            'the other payment is ' || transaction_id
     from judged
     left join lateral (select m.amount_minor as kept_minor from received_payments m
-                       where (m.trade_no, m.gateway, m.transaction_id) = (kept_trade_no, split_part(kept_gateway, '@', 1), kept)) m on true
+                       where (m.trade_no, m.gateway, m.transaction_id) = (kept_trade_no,
+                           split_part(kept_gateway, '@', 1), kept)) m on true
     where reason = 'unclear_surplus' and not is_kept_combined
 ),
 
 -- Stores the entries in `refunds`. An existing entry is reopened if it was matched, or updated if its cause changed.
 for_operator as (
-    insert into refunds as r (refund_no, kind, cause, refund_as, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason,
+    insert into refunds as r (refund_no, kind, cause, refund_as, order_id, gateway, trade_no, transaction_id,
+                              amount_minor, currency, reason,
                               problem, state)
     select distinct on (number) *, 'needs_person' from entries order by number, id
     on conflict (refund_no) do update
-    set cause = excluded.cause, order_id = excluded.order_id, reason = excluded.reason, problem = excluded.problem, state = excluded.state,
+    set cause = excluded.cause, order_id = excluded.order_id, reason = excluded.reason, problem = excluded.problem,
+        state = excluded.state,
         resolution = null, succeeded_at = null, updated_at = clock_timestamp()
     where r.resolution = 'matched' or (r.state = 'needs_person' and r.cause <> excluded.cause)
 ),
 
--- A payment that should have paid its order, but whose update changed no row, is not decided. Its trade stays open, so that the payment is
--- found again.
+-- A payment that should have paid its order, but whose update changed no row, is not decided. Its trade stays open, so
+-- that the payment is found again.
 effective as materialized (
     select * from judged where reason not in ('on_time', 'revived') or id in (select id from settled)
 ),
@@ -375,7 +423,8 @@ noted as (
     select id, gateway, trade_no, 'paid', transaction_id, paid_at, combined from effective
     where is_final and not is_counted and other_order is null and not (is_joint and is_refunded)
     on conflict (order_id, gateway, trade_no) do update
-    set state = 'paid', transaction_id = excluded.transaction_id, paid_at = excluded.paid_at, combined = excluded.combined
+    set state = 'paid', transaction_id = excluded.transaction_id, paid_at = excluded.paid_at,
+        combined = excluded.combined
     where payments.state <> 'paid'
 ),
 
@@ -388,13 +437,15 @@ spent as (
       and (not j.is_final or j.is_counted or j.other_order is not null) and j.order_state not in ('pending', 'missed')
 ),
 
--- The decision replaces an earlier entry about a payment that could not be matched, unless another of its orders still needs that.
+-- The decision replaces an earlier entry about a payment that could not be matched, unless another of its orders still
+-- needs that.
 matched as (
     update refunds r
     set state = 'succeeded', resolution = 'matched', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
         problem = concat_ws('; ', r.problem, 'resolved: the payment ' || j.transaction_id || ' is on record')
     from effective j
-    where r.trade_no = j.trade_no and r.gateway = j.gateway and (r.state = 'needs_person') is true and r.kind = 'unmatched' and j.is_final
+    where r.trade_no = j.trade_no and r.gateway = j.gateway and (r.state = 'needs_person') is true
+        and r.kind = 'unmatched' and j.is_final
       -- Money without a known order has the trade number in place of the order ID.
       and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
       and r.refund_no not in (select number from entries)
@@ -402,9 +453,11 @@ matched as (
 
 -- Stores the outcome of each payment. An awaited payment has none yet, and gets two more minutes.
 stored as (
-    insert into received_payments as m (trade_no, gateway, transaction_id, account, order_id, amount_minor, currency, paid_at, outcome, reason,
+    insert into received_payments as m (trade_no, gateway, transaction_id, account, order_id, amount_minor, currency,
+                                        paid_at, outcome, reason,
                                         decide_by)
-    select distinct on (1, 2, 3) trade_no collate "C", split_part(gateway, '@', 1), transaction_id, gateway, id, amount_minor, currency,
+    select distinct on (1, 2, 3) trade_no collate "C", split_part(gateway, '@', 1), transaction_id, gateway, id,
+           amount_minor, currency,
            paid_at, case when is_counted then 'duplicate' when not is_awaited then outcome end, reason,
            case when is_awaited then clock_timestamp() + interval '2 minutes' end
     from effective
@@ -412,7 +465,8 @@ stored as (
     order by 1, 2, 3, outcome = 'applied', id
     on conflict (trade_no, gateway, transaction_id) do update
     set (order_id, amount_minor, currency, outcome, reason, decide_by)
-        = (excluded.order_id, excluded.amount_minor, excluded.currency, excluded.outcome, excluded.reason, excluded.decide_by)
+        = (excluded.order_id, excluded.amount_minor, excluded.currency, excluded.outcome, excluded.reason,
+           excluded.decide_by)
     where excluded.outcome is distinct from 'duplicate' or m.outcome is null
 )
 
