@@ -1,10 +1,11 @@
 //! `accounts.sql`: registering, replacing, giving up and forgetting gateway accounts, and the effect on their trades.
 //!
 //! A gateway's current account has the plain name, such as `wechat`. A replaced account `a` is kept as `wechat@a`.
+//! A trade's `prepay` is the progress of its creation at the gateway: `none`, `attempted` or `created`.
 
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, insert_orders, query_strings};
+use crate::rows::{arrange, assert_rows, assert_table, insert_orders, query_strings};
 
 /// Inserts one refund per state at a gateway. Its refund number and order ID are both `gateway/state`.
 async fn insert_refund_per_state(world: &World, gateway: &str) {
@@ -33,21 +34,22 @@ async fn new_account_replaces_the_registered_one_only_with_permission() {
     // Registers the account `new` at every gateway. Only `previous` lists `old` as a previous account.
     let register = "
         select overdue_register_account(
-            name, '{new}', array[case name when 'previous' then 'old' else 'other' end], 'db', null, null, null)
+            name, accounts => '{new}', previous => array[case name when 'previous' then 'old' else 'other' end],
+            owned_by => 'db', numbers => null, words => null, accepted => null)
         from gateways";
     world.execute(register).await;
 
-    let query = "select name || ' ' || account from gateways";
+    let query = "select name, account from gateways";
     let expected = [
-        "allowed new",
-        "allowed@old old",
-        "expired old",
-        "not-allowed old",
-        "previous new",
-        "previous@old old",
-        "same new",
+        ["allowed", "new"],
+        ["allowed@old", "old"],
+        ["expired", "old"],
+        ["not-allowed", "old"],
+        ["previous", "new"],
+        ["previous@old", "old"],
+        ["same", "new"],
     ];
-    assert_rows(&world, query, &expected).await;
+    assert_table(&world, query, &expected).await;
 
     let query = "select name from gateways where may_change_until > now()";
     assert_rows(&world, query, &["same"]).await;
@@ -60,8 +62,10 @@ async fn registering_an_account_again_writes_only_if_its_settings_have_changed()
 
     // Returns the row version, which changes with every write.
     let register = async |currencies: &str| {
-        let call =
-            format!("select overdue_register_account('wechat', '{{a}}', '{{}}', 'db', '.', 'any', '{currencies}')");
+        let call = format!(
+            "select overdue_register_account('wechat', accounts => '{{a}}', previous => '{{}}', owned_by => 'db',
+                                             numbers => '.', words => 'any', accepted => '{currencies}')"
+        );
         world.execute(&call).await;
         query_strings(&world, "select xmin from gateways").await
     };
@@ -91,7 +95,8 @@ async fn trades_return_to_the_plain_name_only_for_the_same_account_and_database(
     arrange(&world, rows).await;
 
     let register = "
-        select overdue_register_account(name, '{a}', '{}', 'db', null, null, null)
+        select overdue_register_account(name, accounts => '{a}', previous => '{}', owned_by => 'db',
+                                        numbers => null, words => null, accepted => null)
         from gateways where name not like '%@%'";
     world.execute(register).await;
 
@@ -124,21 +129,21 @@ async fn replaced_account_keeps_open_trades_and_shares_recent_ones_with_its_succ
 
     assert_rows(&world, "select overdue_replace_account('wechat')", &["wechat@a"]).await;
 
-    let query = "select concat_ws(' ', order_id, trade_no, gateway, prepay, state) from payments";
+    let query = "select order_id, trade_no, gateway, prepay, state from payments";
     let expected = [
-        "cancelled first wechat none open",
-        "cancelled first wechat@a none open",
-        "ended first wechat created closed",
-        "ended first wechat@a created open",
-        "not-begun first wechat@a none closed",
-        "not-begun second wechat none open",
-        "old first wechat@a attempted open",
-        "young first wechat@a created open",
-        "young second alipay created open",
-        "young second wechat attempted open",
-        "young second wechat@a attempted open",
+        ["cancelled", "first", "wechat", "none", "open"],
+        ["cancelled", "first", "wechat@a", "none", "open"],
+        ["ended", "first", "wechat", "created", "closed"],
+        ["ended", "first", "wechat@a", "created", "open"],
+        ["not-begun", "first", "wechat@a", "none", "closed"],
+        ["not-begun", "second", "wechat", "none", "open"],
+        ["old", "first", "wechat@a", "attempted", "open"],
+        ["young", "first", "wechat@a", "created", "open"],
+        ["young", "second", "alipay", "created", "open"],
+        ["young", "second", "wechat", "attempted", "open"],
+        ["young", "second", "wechat@a", "attempted", "open"],
     ];
-    assert_rows(&world, query, &expected).await;
+    assert_table(&world, query, &expected).await;
 
     let query = "select state from refunds where gateway <> 'wechat@a'";
     assert_rows(&world, query, &["succeeded"]).await;
@@ -163,14 +168,14 @@ async fn moving_trades_merges_duplicates_without_losing_a_payment_or_a_query() {
 
     world.execute("select overdue_move_trades('wechat@a', 'wechat')").await;
 
-    let query = "select concat_ws(' ', order_id, gateway, prepay, state) from payments";
+    let query = "select order_id, gateway, prepay, state from payments";
     let expected = [
-        "closed wechat attempted open",
-        "created-before wechat created open",
-        "created-since wechat created open",
-        "paid wechat created paid",
+        ["closed", "wechat", "attempted", "open"],
+        ["created-before", "wechat", "created", "open"],
+        ["created-since", "wechat", "created", "open"],
+        ["paid", "wechat", "created", "paid"],
     ];
-    assert_rows(&world, query, &expected).await;
+    assert_table(&world, query, &expected).await;
     assert_rows(&world, "select distinct gateway from refunds", &["wechat"]).await;
     world.close().await;
 }
@@ -213,8 +218,9 @@ async fn a_default_trade_is_recorded_at_each_gateway_that_accepts_its_number() {
         3
     );
 
-    let query = "select order_id || ' ' || gateway from payments where order_id like 'bare%'";
-    assert_rows(&world, query, &["bare alipay", "bare wechat", "bare-and-long wechat"]).await;
+    let query = "select order_id, gateway from payments where order_id like 'bare%'";
+    let expected = [["bare", "alipay"], ["bare", "wechat"], ["bare-and-long", "wechat"]];
+    assert_table(&world, query, &expected).await;
     world.close().await;
 }
 
@@ -243,16 +249,17 @@ async fn an_account_with_open_trades_is_forgotten_only_during_a_first_watch() {
     arrange(&world, rows).await;
 
     let forgotten = "select name from unnest(array['busy', 'idle', 'idle@c']) name where overdue_forget_account(name)";
-    let accounts = "select concat_ws(' ', name, account) from gateways";
+    let accounts = "select name, account from gateways";
     assert_rows(&world, forgotten, &["idle", "idle@c"]).await;
-    assert_rows(&world, accounts, &["busy a", "idle"]).await;
+    assert_table(&world, accounts, &[["busy", "a"], ["idle", "null"]]).await;
 
     arrange(&world, "update watch_mode set is_first = true").await;
     assert_rows(&world, "select overdue_forget_account('busy')", &["true"]).await;
-    assert_rows(&world, accounts, &["busy", "idle"]).await;
+    assert_table(&world, accounts, &[["busy", "null"], ["idle", "null"]]).await;
     world.close().await;
 }
 
+/// A copy of a database disowns the copied trades, because they belong to the customers of the original.
 #[tokio::test]
 async fn disowning_trades_affects_only_the_accounts_of_the_given_gateway() {
     let world = World::without_broker().await;

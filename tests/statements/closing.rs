@@ -125,6 +125,7 @@ async fn an_order_that_may_have_a_trade_closes_only_if_that_trade_was_queried() 
     let ids = "queried unqueried elsewhere no-trade-number begun beguntwice";
     insert_orders(&world, ids, "pending", "-1 minute").await;
 
+    // An order without a payment may have a trade at the default gateway, if its ID matches the pattern `trade_nos`.
     let rows = "
         insert into gateways (name, trade_nos, is_default, default_since) values ('wechat', '^[a-z]+$', true, now());
         insert into payments (order_id, gateway, trade_no) values

@@ -8,7 +8,7 @@ use sqlx::postgres::PgRow;
 use store::OperatorReason;
 use tests::{World, read};
 
-use crate::rows::{assert_rows, query_strings};
+use crate::rows::{assert_table, query_strings};
 
 const ALL_DECISIONS: &str = "
     select history, report, state, recorded, timing, outcome, reason
@@ -87,8 +87,13 @@ async fn every_combination_of_inputs_has_the_expected_outcome() {
         assert_eq!(has_operator_reason, decision.outcome == "operator", "{decision:?}");
     }
 
-    let refund_reasons = format!("select state || ' ' || reason from ({ALL_DECISIONS}) d where outcome = 'refunded'");
-    assert_rows(&world, &refund_reasons, &["ended late", "paid second_payment"]).await;
+    let refund_reasons = format!("select state, reason from ({ALL_DECISIONS}) d where outcome = 'refunded'");
+    assert_table(
+        &world,
+        &refund_reasons,
+        &[["ended", "late"], ["paid", "second_payment"]],
+    )
+    .await;
     world.close().await;
 }
 

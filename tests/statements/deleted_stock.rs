@@ -6,7 +6,7 @@
 use sqlx::{AssertSqlSafe, raw_sql};
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, insert_orders};
+use crate::rows::{arrange, assert_table, insert_orders};
 
 /// Inserts pending orders, each with two reserved pieces of a SKU that has the order's ID. As in a shop's own table,
 /// further lines may repeat a SKU and have a negative quantity.
@@ -33,7 +33,10 @@ async fn query_before_commit(world: &World, statements: &str, query: &'static st
     number
 }
 
-const FREED: &str = "select sku_id || ' ' || quantity from freed_stock";
+/// Asserts the rows of `freed_stock`, as `[SKU, quantity]`.
+async fn assert_freed(world: &World, expected: &[[&str; 2]]) {
+    assert_table(world, "select sku_id, quantity from freed_stock", expected).await;
+}
 
 #[tokio::test]
 async fn deleted_items_free_only_the_stock_that_was_reserved_for_them() {
@@ -47,7 +50,7 @@ async fn deleted_items_free_only_the_stock_that_was_reserved_for_them() {
 
     world.execute("delete from order_items").await;
 
-    assert_rows(&world, FREED, &["negative-line 2", "reserved 2"]).await;
+    assert_freed(&world, &[["negative-line", "2"], ["reserved", "2"]]).await;
     world.close().await;
 }
 
@@ -67,7 +70,7 @@ async fn items_that_are_inserted_again_keep_their_stock_while_the_order_is_pendi
         commit";
     world.execute(statements).await;
 
-    assert_rows(&world, FREED, &["cancelled 2", "fewer 1", "other-sku 2"]).await;
+    assert_freed(&world, &[["cancelled", "2"], ["fewer", "1"], ["other-sku", "2"]]).await;
     world.close().await;
 }
 
@@ -82,7 +85,7 @@ async fn freed_stock_is_updated_only_if_the_shop_returned_part_of_it() {
         update inventory set available = 2, reserved = 0 where sku_id = 'returned'";
     let rewritten = "select pg_stat_get_xact_tuples_updated('freed_stock'::regclass)";
     assert_eq!(query_before_commit(&world, delete, rewritten).await, 1);
-    assert_rows(&world, FREED, &["kept 2", "partly 1"]).await;
+    assert_freed(&world, &[["kept", "2"], ["partly", "1"]]).await;
     world.close().await;
 }
 
@@ -117,9 +120,8 @@ async fn needed_stock_counts_only_pending_orders_with_a_reservation() {
         update orders set status = 'cancelled' where id = 'cancelled'";
     arrange(&world, rows).await;
 
-    let needed =
-        "select sku_id || ' ' || quantity from overdue_needed('{reserved, negative-line, unreserved, cancelled}')";
-    assert_rows(&world, needed, &["negative-line 2", "reserved 2"]).await;
+    let needed = "select sku_id, quantity from overdue_needed('{reserved, negative-line, unreserved, cancelled}')";
+    assert_table(&world, needed, &[["negative-line", "2"], ["reserved", "2"]]).await;
     world.close().await;
 }
 

@@ -102,7 +102,10 @@ async fn closing_old_orders_without_stock_affects_only_orders_on_hold() {
             ('logged-while-watching', 'pending', 'created', 'shop', now() - interval '4 hours')";
     arrange(&world, rows).await;
 
-    assert_eq!(world.query_i64("select overdue_close_held(false)").await, 2);
+    assert_eq!(
+        world.query_i64("select overdue_close_held(with_stock => false)").await,
+        2
+    );
 
     let query = "select order_id from unreserved_orders";
     assert_rows(&world, query, &["held", "logged-while-watching"]).await;

@@ -33,6 +33,7 @@ async fn a_closed_order_accepts_a_late_payment_only_if_its_timeout_closed_it_rec
     arrange(&world, update).await;
     arrange(&world, TIMED_OUT).await;
 
+    // Every order starts as closed by its timeout. These statements make each case differ as its ID describes.
     let rows = "
         insert into order_log (order_id, from_status, to_status, reason, actor)
         values ('noted-afterwards', 'pending', 'pending', 'deadline moved', 'shop');

@@ -1,7 +1,15 @@
 //! Tests of SQL statements and functions on a real PostgreSQL. Each test has its own database and no broker.
 //!
 //! Most tests insert one row that the statement must affect, and others that each differ from it in one condition.
-//! The ID of a row names its case.
+//! The ID of a row names its case. `rows` has the shared helpers.
+//!
+//! Tables and values that many tests use:
+//!
+//! - `payments` has one row per trade, which is a payment attempt at a gateway. `ask_at` is the time of its next query.
+//! - `refunds` has refunds (numbered `overdue-…`), and payments that wait for an operator (other prefixes).
+//! - `order_book` has one row, with the location of the orders (`is_elsewhere` if they are remote), the time of the
+//!   first start (`registered_at`) and the end of the watch (`switched_at`).
+//! - `outbox` has events, and timeouts (rows without an `event`).
 
 mod accounts;
 mod closing;

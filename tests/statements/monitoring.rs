@@ -58,11 +58,12 @@ async fn the_overview_counts_refunds_that_their_gateway_has_not_accepted_for_an_
         insert into refunds (refund_no, state, created_at, retried_at, order_id, trade_no,
                              transaction_id, gateway, amount_minor,
                              currency, reason)
-        select *, column1, column1, column1, 'wechat', 1999, 'CNY', 'late' from (values
+        select *, refund_no, refund_no, refund_no, 'wechat', 1999, 'CNY', 'late' from (values
             ('waiting', 'requested', now() - interval '2 hours', null),
             ('accepted', 'processing', now() - interval '2 hours', null),
             ('new', 'requested', now(), null),
-            ('retried', 'requested', now() - interval '2 hours', now())) cases";
+            ('retried', 'requested', now() - interval '2 hours', now())
+        ) cases (refund_no, state, created_at, retried_at)";
     arrange(&world, rows).await;
 
     assert_eq!(overview(&world).await.refunds_waiting.count.number, 1);
@@ -81,6 +82,7 @@ async fn minute_is_totalled_only_when_no_heartbeat_can_add_to_it() {
 
     store::record_minute(&world.client(1, Purpose::Shop)).await.unwrap();
 
+    // The outbox is sampled for the current minute, while the totals of paid orders are two minutes behind.
     let lag_of_totals = "
         select max(minute) filter (where outbox_rows is not null) - max(minute) filter (where paid > 0)
         from minute_totals";

@@ -1,8 +1,11 @@
 //! `orders.sql`: the triggers that run when a shop's own SQL moves a deadline, or reopens, ends or deletes an order.
+//!
+//! `unreserved_orders` lists orders without reserved stock. `is_due` means that the sweep has yet to correct their
+//! stock, and `was_sold` that their items were sold.
 
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, insert_orders, query_strings};
+use crate::rows::{arrange, assert_rows, assert_table, insert_orders, query_strings};
 
 const ARMED: &str = "select order_id from outbox where event is null";
 const AVAILABLE: &str = "select sku_id from inventory where available > 0";
@@ -68,6 +71,7 @@ async fn reopening_leaves_sold_items_to_the_sweep_unless_the_session_moves_the_s
     let rows = "insert into unreserved_orders (order_id, was_sold) select id, true from orders";
     arrange(&world, rows).await;
 
+    // With `overdue.writes_log`, a session declares that it logs the change and moves the stock itself.
     let statements = "
         begin;
         update orders set status = 'pending' where id = 'by-hand';
@@ -108,11 +112,12 @@ async fn insert_orders_with_trades(world: &World) {
         insert into gateways (name, trade_nos, is_default, default_since)
         values ('wechat', '^[a-z-]+$', true, now()), ('alipay', null, false, null);
         insert into payments (order_id, gateway, state, trade_no, ask_at)
-        select *, column1, '2999-01-01Z' from (values
+        select *, order_id, '2999-01-01Z' from (values
             ('open', 'alipay', 'open'),
             ('closed-trade', 'alipay', 'closed'),
             ('no-gateway', 'none', 'open'),
-            ('untouched', 'alipay', 'open')) cases";
+            ('untouched', 'alipay', 'open')
+        ) cases (order_id, gateway, state)";
     arrange(world, rows).await;
 }
 
@@ -121,18 +126,18 @@ async fn a_cancelled_or_deleted_order_is_armed_only_if_it_may_have_an_open_trade
     for change in ["update orders set status = 'cancelled'", "delete from orders"] {
         let world = world_in_use().await;
         insert_orders_with_trades(&world).await;
+
         world.execute(&format!("{change} where id <> 'untouched'")).await;
-        assert_eq!(
-            query_strings(&world, "select order_id || ' ' || gateway from payments").await,
-            [
-                "bare wechat",
-                "closed-trade alipay",
-                "no-gateway none",
-                "open alipay",
-                "untouched alipay"
-            ],
-            "{change}"
-        );
+
+        // `bare` had no payment, and gets one at the default gateway.
+        let expected = [
+            ["bare", "wechat"],
+            ["closed-trade", "alipay"],
+            ["no-gateway", "none"],
+            ["open", "alipay"],
+            ["untouched", "alipay"],
+        ];
+        assert_table(&world, "select order_id, gateway from payments", &expected).await;
         assert_eq!(query_strings(&world, ARMED).await, ["bare", "open"], "{change}");
         world.close().await;
     }
@@ -163,13 +168,14 @@ async fn marking_an_order_as_paid_resolves_only_waiting_entries_of_its_transacti
         alter table orders drop constraint orders_check2;
         insert into refunds (order_id, refund_no, transaction_id, state, gateway, trade_no,
                              amount_minor, currency, reason)
-        select *, 'wechat', column1, 1999, 'CNY', 'late' from (values
+        select *, 'wechat', order_id, 1999, 'CNY', 'late' from (values
             ('unplaced', 'unplaced-1', 't-1', 'needs_person'),
             ('disputed', 'disputed-2', 't-1', 'needs_person'),
             ('other-transaction', 'unplaced-3', 't-2', 'needs_person'),
             ('returning', 'unplaced-4', 't-1', 'requested'),
             ('failed-refund', 'overdue-5', 't-1', 'needs_person'),
-            ('cancelled', 'unplaced-6', 't-1', 'needs_person')) cases";
+            ('cancelled', 'unplaced-6', 't-1', 'needs_person')
+        ) cases (order_id, refund_no, transaction_id, state)";
     arrange(&world, rows).await;
 
     let statements = "

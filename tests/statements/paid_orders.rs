@@ -1,4 +1,5 @@
-//! `money/paid_orders*.sql`: which paid orders count as confirmed or denied by a gateway.
+//! `money/paid_orders*.sql`: comparing orders that are marked as paid with the responses of their gateways. A gateway
+//! confirms an order if it has the payment, and denies it if the trade is unpaid or unknown.
 
 use database::Purpose;
 use store::{Mode, PaidOrder};

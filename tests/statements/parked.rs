@@ -6,7 +6,9 @@ use store::{ParkRecord, ParkedTable};
 use tests::{World, eventually};
 use time::OffsetDateTime;
 
-use crate::rows::{OrderLocation, arrange, assert_rows, insert_orders, query_strings, set_order_location};
+use crate::rows::{
+    OrderLocation, arrange, assert_rows, assert_table, insert_orders, query_strings, set_order_location,
+};
 
 fn table(world: &World) -> ParkedTable {
     ParkedTable::new(world.client(1, Purpose::Shop))
@@ -38,9 +40,9 @@ fn message(name: &str, orders: &[&str]) -> ParkRecord {
     }
 }
 
-/// Returns `name {order IDs} times-parked state` for each message. The state `held` means that it is still parked.
-async fn messages(world: &World) -> Vec<String> {
-    query_strings(world, "select concat_ws(' ', detail, orders, times, state) from parked").await
+/// Asserts all messages, as `[name, order IDs, times parked, state]`. The state `held` means still parked.
+async fn assert_messages(world: &World, expected: &[[&str; 4]]) {
+    assert_table(world, "select detail, orders, times, state from parked", expected).await;
 }
 
 async fn dropped_messages(world: &World) -> Vec<String> {
@@ -78,14 +80,14 @@ async fn new_message_takes_over_its_orders_from_unsettled_messages_of_the_same_k
     table(&world).add(&[message("new", &["a", "b"])]).await.unwrap();
 
     let expected = [
-        "emptied {} 1 dropped",
-        "new {a,b} 1 held",
-        "no-orders {} 1 held",
-        "other-kind {a} 1 held",
-        "other-reason {a} 1 held",
-        "reduced {z} 1 held",
+        ["emptied", "{}", "1", "dropped"],
+        ["new", "{a,b}", "1", "held"],
+        ["no-orders", "{}", "1", "held"],
+        ["other-kind", "{a}", "1", "held"],
+        ["other-reason", "{a}", "1", "held"],
+        ["reduced", "{z}", "1", "held"],
     ];
-    assert_eq!(messages(&world).await, expected);
+    assert_messages(&world, &expected).await;
     world.close().await;
 }
 
@@ -96,10 +98,8 @@ async fn parking_a_subset_of_a_parked_message_only_increments_its_counter() {
 
     table(&world).add(&[message("has-all", &["a", "b"])]).await.unwrap();
 
-    assert_eq!(
-        messages(&world).await,
-        ["has-all {a,b,c} 2 held", "has-some {a,z} 1 held"]
-    );
+    let expected = [["has-all", "{a,b,c}", "2", "held"], ["has-some", "{a,z}", "1", "held"]];
+    assert_messages(&world, &expected).await;
     world.close().await;
 }
 
@@ -116,13 +116,13 @@ async fn order_leaves_a_shared_message_when_its_reason_or_detail_changes() {
 
     table(&world).add(&[other_reason, other_detail]).await.unwrap();
 
-    let query = "select concat_ws(' ', orders, reason, detail) from parked";
+    let query = "select orders, reason, detail from parked";
     let expected = [
-        "{a} unreadable_order shared",
-        "{b} stays_locked other",
-        "{c} stays_locked shared",
+        ["{a}", "unreadable_order", "shared"],
+        ["{b}", "stays_locked", "other"],
+        ["{c}", "stays_locked", "shared"],
     ];
-    assert_rows(&world, query, &expected).await;
+    assert_table(&world, query, &expected).await;
     world.close().await;
 }
 
@@ -135,7 +135,7 @@ async fn a_message_that_is_parked_again_with_more_orders_keeps_its_row() {
         .await
         .unwrap();
 
-    assert_eq!(messages(&world).await, ["same {a,b} 2 held"]);
+    assert_messages(&world, &[["same", "{a,b}", "2", "held"]]).await;
     world.close().await;
 }
 
@@ -149,11 +149,11 @@ async fn a_new_message_is_not_merged_with_messages_that_are_being_requeued() {
         .unwrap();
 
     let expected = [
-        "has-all {a,b,c} 1 requeued",
-        "has-all {a,b} 1 held",
-        "has-some {a,z} 1 requeued",
+        ["has-all", "{a,b,c}", "1", "requeued"],
+        ["has-all", "{a,b}", "1", "held"],
+        ["has-some", "{a,z}", "1", "requeued"],
     ];
-    assert_eq!(messages(&world).await, expected);
+    assert_messages(&world, &expected).await;
     world.close().await;
 }
 
@@ -180,11 +180,12 @@ async fn a_message_is_dropped_when_its_orders_have_settled_and_no_trade_can_be_p
     let rows = "
         update parked set reason = 'unroutable' where detail = 'other-reason';
         update parked set note = 'restored by an operator' where detail = 'restored';
-        insert into payments (order_id, gateway, state, not_found_at, trade_no) select *, column1 from (values
+        insert into payments (order_id, gateway, state, not_found_at, trade_no) select *, order_id from (values
             ('open-trade', 'wechat', 'open', null),
             ('closed-trade', 'wechat', 'closed', null),
             ('no-gateway', 'none', 'open', null),
-            ('trade-not-found', 'wechat', 'open', now())) cases";
+            ('trade-not-found', 'wechat', 'open', now())
+        ) cases (order_id, gateway, state, not_found_at)";
     arrange(&world, rows).await;
 
     table(&world).clear_settled(0, 100).await.unwrap();
@@ -250,7 +251,7 @@ async fn a_settled_message_that_is_being_requeued_is_not_dropped() {
         .await
         .unwrap();
 
-    assert_eq!(messages(&world).await, ["settled {a} 1 requeued"]);
+    assert_messages(&world, &[["settled", "{a}", "1", "requeued"]]).await;
     world.close().await;
 }
 

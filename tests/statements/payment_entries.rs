@@ -1,5 +1,7 @@
 //! How entries affect later decisions about the same order. An entry is a row in `refunds` for a payment that an
 //! operator must accept or return.
+//!
+//! `payment("a", 20)` is a payment of the order `a`, made 20 minutes ago, with the trade number `a/20`.
 
 use database::Purpose;
 use order::OrderStatus::{Cancelled, Paid, Pending};
@@ -43,7 +45,7 @@ async fn payments_accepted_by_an_operator_count_as_paying_the_order() {
     world.execute(ACCEPT_ALL).await;
 
     record_local(&world, &payment("a", 20)).await;
-    assert!(reasons(&world, "a").await.ends_with("second_payment"));
+    assert_eq!(reasons(&world, "a").await.last().unwrap(), "second_payment");
 
     // The accepted payments also prevent a close after the shop resets the order.
     arrange(&world, "update orders set status = 'pending', paid_at = null").await;
@@ -69,7 +71,7 @@ async fn waiting_entry_becomes_a_refund_that_an_operator_can_resolve_permanently
 
     record_remote(&world, &payment("a", 2), Cancelled, ShopRecord::None).await;
 
-    assert_eq!(reasons(&world, "a").await, "late");
+    assert_eq!(reasons(&world, "a").await, ["late"]);
 
     // A reversal is recorded until an operator has resolved the refund, and ignored afterwards.
     let refunds = Refunds::new(world.client(1, Purpose::Settle));
@@ -83,6 +85,7 @@ async fn waiting_entry_becomes_a_refund_that_an_operator_can_resolve_permanently
 async fn payment_stays_disputed_if_its_order_is_cancelled_or_it_has_no_refund_number() {
     let world = World::without_broker().await;
 
+    // Each order gets a disputed payment, and then the one that paid it. `refund_as` is the number for a later refund.
     for (order, status, shop_record) in [("cancelled", Cancelled, Accepted), ("by-sql", Paid, This)] {
         insert_aged_order(&world, order, Paid).await;
         record_remote(&world, &payment(order, 40), Paid, Other(None)).await;
@@ -103,9 +106,9 @@ async fn a_refunded_transaction_gets_no_second_entry_and_pays_only_if_it_is_reco
     insert_orders(&world, "new recorded shared", "pending", "-1 minute").await;
     let rows = "
         insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state, went_back)
-        select case id when 'shared' then 'overdue-' else 'unplaced-' end || id, id, 'wechat', id || '/1', id || '/1',
-            'x',
-               'needs_person', true from orders;
+        select case id when 'shared' then 'overdue-' else 'unplaced-' end || id,
+               id, 'wechat', id || '/1', id || '/1', 'x', 'needs_person', true
+        from orders;
         insert into payments (order_id, gateway, trade_no, state, transaction_id) values
             ('recorded', 'wechat', 'recorded/1', 'paid', 'recorded/1'),
             ('other', 'wechat', 'other', 'paid', 'shared/1')";
@@ -124,6 +127,7 @@ async fn a_refunded_transaction_gets_no_second_entry_and_pays_only_if_it_is_reco
 async fn the_entry_of_a_missed_joint_payment_covers_all_its_orders() {
     let world = World::without_broker().await;
     insert_orders(&world, "half-1 half-2 back-1 back-2", "pending", "-1 minute").await;
+    // Each pair of orders shares one trade: `half/2` or `back/2`.
     let trades =
         "insert into payments (order_id, gateway, trade_no) select id, 'wechat', left(id, 4) || '/2' from orders";
     arrange(&world, trades).await;
@@ -147,7 +151,7 @@ async fn the_entry_of_a_missed_joint_payment_covers_all_its_orders() {
     ];
     record_together(&world, &payments, PaymentOutcome::Missed).await;
 
-    assert_eq!(reasons(&world, "half-1").await, "missed_by_shop");
+    assert_eq!(reasons(&world, "half-1").await, ["missed_by_shop"]);
 
     // Returning the payment through one order lets both orders close.
     return_payment(&world, "back-1", "back/2").await.unwrap();

@@ -1,7 +1,10 @@
 //! `record_payments.sql` and `balance.sql`: how the timing of a payment and the shop's records decide its outcome.
-//! `docs/payments.md` lists the reasons that these tests expect.
+//! `docs/payments.md` lists the reasons that these tests expect. Only `late` and `second_payment` cause a refund.
+//!
+//! `payment("a", 20)` is a payment of the order `a`, made 20 minutes ago, with the trade number `a/20`. A `ShopRecord`
+//! describes which payment the shop itself has stored for the order.
 
-use order::OrderStatus::{Cancelled, Closed, Paid, Pending};
+use order::OrderStatus::{self, Cancelled, Closed, Paid, Pending};
 use shop::OrderError;
 use store::Actor;
 use store::ShopRecord::{self, Accepted, Internal, Other, This, Unknown, Unsupported};
@@ -10,7 +13,7 @@ use tests::World;
 use crate::payment_helpers::{
     insert_aged_order, joint_payment, payment, reasons, record_local, record_remote, return_payment,
 };
-use crate::rows::{arrange, assert_rows, insert_orders, query_strings};
+use crate::rows::{arrange, assert_rows, assert_table, insert_orders, query_strings};
 
 /// Asserts that the audit finds no violation of its rules about payments.
 async fn assert_balanced(world: &World) {
@@ -22,60 +25,63 @@ async fn assert_balanced(world: &World) {
     }
 }
 
-#[tokio::test]
-async fn a_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus() {
+/// Returns a world with remote orders, in which Overdue first started 180 minutes ago, and has stored all payments
+/// since an upgrade 60 minutes ago.
+async fn world_with_remote_orders() -> World {
     let world = World::without_broker().await;
     let book = "
         insert into order_book (is_elsewhere, registered_at, payments_stored_since)
         values (true, now() - interval '3 hours', now() - interval '1 hour')";
     arrange(&world, book).await;
+    world
+}
 
-    let named = |number: &str| Other(Some(number.into()));
+/// Inserts Overdue's copy of a remote order, which got its status 30 minutes ago. It has two open trades that were
+/// queried hours ago, which must not affect any outcome.
+async fn insert_copy(world: &World, order: &str, status: OrderStatus) {
+    insert_aged_order(world, order, status).await;
 
-    // Timeline in minutes ago: first start 180, payments stored since 60, last status change of each order 30.
-    // Columns: order, status of Overdue's copy, status at the shop, (minutes ago, shop's record) per payment, reasons.
+    let trades = format!(
+        "insert into payments (order_id, gateway, trade_no, seen_at) values
+             ('{order}', 'wechat', '{order}/0', now() - interval '5 hours'),
+             ('{order}', 'wechat', '{order}/40', now() - interval '5 hours')"
+    );
+    arrange(world, &trades).await;
+}
+
+#[tokio::test]
+async fn single_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus() {
+    let world = world_with_remote_orders().await;
+    let wallet = Internal("W1".into());
+
     #[rustfmt::skip]
     let cases = [
-        ("after-cancel", Cancelled, Closed, vec![(20, Unknown)], "late"),
-        ("before-cancel", Cancelled, Closed, vec![(40, Unknown)], "cancelled_by_shop"),
-        ("clock-ahead", Cancelled, Closed, vec![(-20, Unknown)], "cancelled_by_shop"),
-        ("before-upgrade", Cancelled, Closed, vec![(90, Unknown)], "before_start"),
-        ("service-late", Cancelled, Cancelled, vec![(90, ShopRecord::None)], "late"),
-        ("service-has-it", Cancelled, Cancelled, vec![(40, Accepted)], "cancelled_after_payment"),
-        ("closed", Closed, Closed, vec![(90, Unknown)], "late"),
-        ("before-start", Closed, Closed, vec![(200, Unknown)], "before_start"),
-        ("kept-late", Closed, Paid, vec![(20, Unknown)], "paid_after_close"),
-        ("kept-cancelled", Cancelled, Paid, vec![(20, This)], "paid_after_close"),
-        ("missed", Pending, Pending, vec![(20, Unsupported)], "missed_by_shop"),
-        ("accepted", Pending, Paid, vec![(20, Accepted)], "on_time"),
-        ("copy-behind", Pending, Paid, vec![(20, Other(None))], "other_payment"),
-        ("only", Paid, Paid, vec![(40, Unknown)], "recorded_by_shop"),
-        ("only-ahead", Paid, Paid, vec![(-20, Unknown)], "recorded_by_shop"),
-        ("after-cash", Paid, Paid, vec![(29, Unknown)], "other_payment"),
-        ("sequence", Paid, Paid, vec![(40, Unknown), (20, Unknown)], "recorded_by_shop second_payment"),
-        ("reversed", Paid, Paid, vec![(20, Unknown), (40, Unknown)], "second_payment recorded_by_shop"),
-        ("close-together", Paid, Paid, vec![(41, Unknown), (40, Unknown)], "unclear_surplus unclear_surplus"),
-        ("named", Paid, Paid, vec![(41, named("named/40")), (40, This)], "second_payment recorded_by_shop"),
-        ("first", Paid, Paid, vec![(41, This), (40, named("first/41"))], "recorded_by_shop second_payment"),
-        ("wrong-key", Paid, Paid, vec![(41, Unknown), (40, named("x"))], "recorded_by_shop other_payment"),
-        ("key-removed", Paid, Paid, vec![(41, named("x")), (40, Unknown)], "other_payment recorded_by_shop"),
-        ("overwritten", Paid, Paid, vec![(40, This), (20, This)], "unclear_surplus unclear_surplus"),
-        ("wallet", Paid, Paid, vec![(40, Internal("W1".into()))], "second_payment"),
+        // order           copy       at shop    minutes ago  shop's record     expected reason
+        ("after-cancel",   Cancelled, Closed,    20,          Unknown,          "late"),
+        ("before-cancel",  Cancelled, Closed,    40,          Unknown,          "cancelled_by_shop"),
+        ("clock-ahead",    Cancelled, Closed,    -20,         Unknown,          "cancelled_by_shop"),
+        ("before-upgrade", Cancelled, Closed,    90,          Unknown,          "before_start"),
+        ("service-late",   Cancelled, Cancelled, 90,          ShopRecord::None, "late"),
+        ("service-has-it", Cancelled, Cancelled, 40,          Accepted,         "cancelled_after_payment"),
+        ("closed",         Closed,    Closed,    90,          Unknown,          "late"),
+        ("before-start",   Closed,    Closed,    200,         Unknown,          "before_start"),
+        ("kept-late",      Closed,    Paid,      20,          Unknown,          "paid_after_close"),
+        ("kept-cancelled", Cancelled, Paid,      20,          This,             "paid_after_close"),
+        ("missed",         Pending,   Pending,   20,          Unsupported,      "missed_by_shop"),
+        ("accepted",       Pending,   Paid,      20,          Accepted,         "on_time"),
+        ("copy-behind",    Pending,   Paid,      20,          Other(None),      "other_payment"),
+        ("only",           Paid,      Paid,      40,          Unknown,          "recorded_by_shop"),
+        ("only-ahead",     Paid,      Paid,      -20,         Unknown,          "recorded_by_shop"),
+        ("after-cash",     Paid,      Paid,      29,          Unknown,          "other_payment"),
+        ("wallet",         Paid,      Paid,      40,          wallet,           "second_payment"),
     ];
 
-    for (order, copy, at_shop, payments, expected) in cases {
-        insert_aged_order(&world, order, copy).await;
-        // An abandoned trade and an early query change nothing.
-        let trades = format!(
-            "insert into payments (order_id, gateway, trade_no, seen_at)
-             select '{order}', 'wechat', '{order}/' || n, now() - interval '5 hours'
-             from unnest('{{0, 40}}'::text[]) n"
-        );
-        arrange(&world, &trades).await;
-        for (minutes_ago, shop_record) in payments {
-            record_remote(&world, &payment(order, minutes_ago), at_shop, shop_record).await;
-        }
-        assert_eq!(reasons(&world, order).await, expected, "{order}");
+    for (order, copy_status, shop_status, minutes_ago, shop_record, expected) in cases {
+        insert_copy(&world, order, copy_status).await;
+
+        record_remote(&world, &payment(order, minutes_ago), shop_status, shop_record).await;
+
+        assert_eq!(reasons(&world, order).await, [expected], "{order}");
     }
 
     // Confirming a payment that the shop has recorded adds one event, and no second log entry.
@@ -84,6 +90,39 @@ async fn a_payment_of_a_remote_order_is_refunded_only_if_it_is_certainly_surplus
 
     let count = "select count(*) from outbox where order_id = 'only' and event is not null";
     assert_eq!(world.query_i64(count).await, 1);
+    assert_balanced(&world).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn one_of_two_payments_is_refunded_only_if_it_is_clear_which_paid_the_remote_order() {
+    let world = world_with_remote_orders().await;
+    let other = |trade_no: &str| Other(Some(trade_no.into()));
+
+    // Each payment is `(minutes ago, shop's record)`.
+    #[rustfmt::skip]
+    let cases = [
+        // order           reported first           reported second          expected reason of each
+        ("sequence",       (40, Unknown),           (20, Unknown),           ["recorded_by_shop", "second_payment"]),
+        ("reversed",       (20, Unknown),           (40, Unknown),           ["second_payment", "recorded_by_shop"]),
+        ("close-together", (41, Unknown),           (40, Unknown),           ["unclear_surplus", "unclear_surplus"]),
+        ("named",          (41, other("named/40")), (40, This),              ["second_payment", "recorded_by_shop"]),
+        ("first",          (41, This),              (40, other("first/41")), ["recorded_by_shop", "second_payment"]),
+        ("wrong-key",      (41, Unknown),           (40, other("x")),        ["recorded_by_shop", "other_payment"]),
+        ("key-removed",    (41, other("x")),        (40, Unknown),           ["other_payment", "recorded_by_shop"]),
+        ("overwritten",    (40, This),              (20, This),              ["unclear_surplus", "unclear_surplus"]),
+    ];
+
+    for (order, first, second, expected) in cases {
+        insert_copy(&world, order, Paid).await;
+
+        for (minutes_ago, shop_record) in [first, second] {
+            record_remote(&world, &payment(order, minutes_ago), Paid, shop_record).await;
+        }
+
+        assert_eq!(reasons(&world, order).await, expected, "{order}");
+    }
+
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -99,6 +138,7 @@ async fn a_missed_payment_needs_an_operator_only_after_a_minute_and_until_the_sh
 
     assert_rows(&world, "select order_id from refunds", &["old", "resolved"]).await;
 
+    // An operator resolves one entry, and the shop records the payment of the other.
     world
         .execute("update refunds set state = 'succeeded', succeeded_at = now() where order_id = 'resolved'")
         .await;
@@ -107,8 +147,8 @@ async fn a_missed_payment_needs_an_operator_only_after_a_minute_and_until_the_sh
     // A slower process reports a stale view of the shop's tables.
     record_remote(&world, &payment("old", 2), Pending, Unsupported).await;
 
-    let entries = "select concat_ws(' ', order_id, resolution) from refunds";
-    assert_rows(&world, entries, &["old matched", "resolved resolved"]).await;
+    let entries = "select order_id, resolution from refunds";
+    assert_table(&world, entries, &[["old", "matched"], ["resolved", "resolved"]]).await;
     assert_balanced(&world).await;
     world.close().await;
 }
@@ -120,7 +160,8 @@ async fn payments_made_during_a_watch_or_before_a_cancellation_are_not_refunded(
     insert_orders(&world, ids, "cancelled", "-1 minute").await;
     insert_orders(&world, "undated", "paid", "-1 minute").await;
 
-    // Views have no such constraints.
+    // A watch that ended 30 minutes ago saw three of the orders. `logged`, `dated` and `named` each have one trace of
+    // an earlier payment: a log entry, `paid_at` or a transaction ID. The dropped constraints do not exist on a view.
     let rows = "
         alter table orders drop constraint orders_check, drop constraint orders_check2;
         insert into order_book (is_elsewhere, registered_at, switched_at)
@@ -145,7 +186,7 @@ async fn payments_made_during_a_watch_or_before_a_cancellation_are_not_refunded(
         ("undated", 20, "recorded_by_shop"),
     ] {
         record_local(&world, &payment(order, minutes_ago)).await;
-        assert_eq!(reasons(&world, order).await, expected, "{order}");
+        assert_eq!(reasons(&world, order).await, [expected], "{order}");
     }
 
     assert_balanced(&world).await;
@@ -180,6 +221,7 @@ async fn an_operator_can_return_any_of_several_payments_but_not_the_last() {
 #[tokio::test]
 async fn a_joint_payment_counts_once_and_is_returned_only_if_it_pays_no_order() {
     let world = World::without_broker().await;
+    // Each pair of orders shares one trade, and is named for how many of the two can still be paid.
     insert_orders(&world, "both-1 both-2 half-1", "pending", "1 hour").await;
     insert_orders(&world, "half-2 none-1 none-2", "closed", "-1 minute").await;
     let rows =
@@ -194,8 +236,9 @@ async fn a_joint_payment_counts_once_and_is_returned_only_if_it_pays_no_order() 
     assert_rows(&world, query, &["both-1", "both-2", "half-1"]).await;
     assert_rows(&world, "select distinct state from payments", &["paid"]).await;
 
-    let entries = "select order_id || ' ' || cause from refunds";
-    assert_rows(&world, entries, &["half-2 joint_payment", "none-1 joint_payment"]).await;
+    let entries = "select order_id, cause from refunds";
+    let expected = [["half-2", "joint_payment"], ["none-1", "joint_payment"]];
+    assert_table(&world, entries, &expected).await;
 
     assert!(matches!(
         return_payment(&world, "half-2", "half/1").await,
@@ -253,9 +296,9 @@ async fn without_a_transaction_id_only_a_clearly_later_payment_is_surplus() {
 
     // Each order was marked as paid 30 minutes ago. A surplus payment must follow both that and the other payment.
     for (order, ages, expected) in [
-        ("in-turn", [28, 26], "recorded_by_shop second_payment"),
-        ("reversed", [26, 28], "unclear_surplus unclear_surplus"),
-        ("both-before", [32, 31], "unclear_surplus unclear_surplus"),
+        ("in-turn", [28, 26], ["recorded_by_shop", "second_payment"]),
+        ("reversed", [26, 28], ["unclear_surplus", "unclear_surplus"]),
+        ("both-before", [32, 31], ["unclear_surplus", "unclear_surplus"]),
     ] {
         insert_aged_order(&world, order, Paid).await;
         for minutes_ago in ages {
@@ -276,7 +319,7 @@ async fn a_combined_payment_is_not_refunded_because_of_a_wallet_payment() {
 
     record_remote(&world, &combined, Paid, Internal("W1".into())).await;
 
-    assert_eq!(reasons(&world, "a").await, "other_payment");
+    assert_eq!(reasons(&world, "a").await, ["other_payment"]);
     world.close().await;
 }
 
@@ -292,6 +335,7 @@ async fn payment_that_needs_an_operator_does_not_take_the_stock_of_a_revival() {
         select id, 'pending', 'closed', 'payment timeout', 'worker', 'payment-timeout:' || id from orders";
     arrange(&world, rows).await;
 
+    // Both orders need the last tea. The first payment is two days old, and so predates its order.
     let payments = [payment("older", 3000), payment("late", 0)];
     world
         .store()
@@ -299,7 +343,7 @@ async fn payment_that_needs_an_operator_does_not_take_the_stock_of_a_revival() {
         .await
         .unwrap();
 
-    assert_eq!(reasons(&world, "older").await, "older_than_order");
-    assert_eq!(reasons(&world, "late").await, "revived");
+    assert_eq!(reasons(&world, "older").await, ["older_than_order"]);
+    assert_eq!(reasons(&world, "late").await, ["revived"]);
     world.close().await;
 }

@@ -69,7 +69,7 @@ async fn record_twice(world: &World, payment: &Payment, shop_view: Option<ShopVi
 }
 
 /// Returns the reasons of an order's payments, in the order of their arrival.
-pub(crate) async fn reasons(world: &World, order: &str) -> String {
+pub(crate) async fn reasons(world: &World, order: &str) -> Vec<String> {
     let payments = store::payments_of_order(&world.client(1, Purpose::Shop), &id(order))
         .await
         .unwrap();
@@ -77,8 +77,7 @@ pub(crate) async fn reasons(world: &World, order: &str) -> String {
     payments
         .into_iter()
         .map(|payment| payment.reason.unwrap_or_default())
-        .collect::<Vec<_>>()
-        .join(" ")
+        .collect()
 }
 
 /// Inserts an order that got its status half an hour ago.

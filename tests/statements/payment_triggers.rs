@@ -1,9 +1,12 @@
 //! `payments.sql`: the triggers that run when a shop starts, repeats or changes a payment attempt.
+//!
+//! `prepay` is the progress of creating a trade at its gateway: `none`, `attempted` or `created`. `seen_at` is set once
+//! the gateway has reported the trade, and `ask_at` is the time of the next query.
 
 use sqlx::AssertSqlSafe;
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, insert_orders};
+use crate::rows::{arrange, assert_rows, assert_table, insert_orders};
 
 /// Inserts `wechat` as the default gateway, and `alipay`, which accepts only CNY.
 async fn insert_gateways(world: &World) {
@@ -43,12 +46,13 @@ async fn update_resets_the_gateway_state_only_if_it_starts_a_payment() {
     insert_orders(&world, "begun reopened repeated still-closed paid", "pending", "1 day").await;
     let rows = "
         insert into payments (order_id, prepay, state, transaction_id, gateway, trade_no, seen_at, ask_at)
-        select *, 'wechat', column1, now(), '2020-01-01Z' from (values
+        select *, 'wechat', order_id, now(), '2020-01-01Z' from (values
             ('begun', 'none', 'open', null),
             ('reopened', 'attempted', 'closed', null),
             ('repeated', 'attempted', 'open', null),
             ('still-closed', 'attempted', 'closed', null),
-            ('paid', 'none', 'paid', 't-1')) cases";
+            ('paid', 'none', 'paid', 't-1')
+        ) cases (order_id, prepay, state, transaction_id)";
     arrange(&world, rows).await;
 
     let update =
@@ -77,16 +81,16 @@ async fn new_trade_number_counts_as_attempted_only_if_the_old_trade_had_started(
 
     world.execute("update payments set trade_no = 'new-' || trade_no").await;
 
-    let query = "select trade_no || ' ' || prepay from payments";
+    let query = "select trade_no, prepay from payments";
     let expected = [
-        "attempted attempted",
-        "created created",
-        "new-attempted attempted",
-        "new-created attempted",
-        "new-none none",
-        "none none",
+        ["attempted", "attempted"],
+        ["created", "created"],
+        ["new-attempted", "attempted"],
+        ["new-created", "attempted"],
+        ["new-none", "none"],
+        ["none", "none"],
     ];
-    assert_rows(&world, query, &expected).await;
+    assert_table(&world, query, &expected).await;
     world.close().await;
 }
 
@@ -100,6 +104,7 @@ async fn payment_requires_a_pending_order_with_an_amount_in_an_accepted_currency
         "update orders set amount_minor = 0 where id = 'free'; update orders set currency = 'USD' where id = 'dollars'";
     arrange(&world, rows).await;
 
+    // Each order, and the SQLSTATE with which the trigger rejects its payment.
     let cases = [
         ("payable", None),
         ("closed", Some("OV001")),

@@ -42,10 +42,11 @@ async fn an_order_stays_while_a_trade_is_open_or_a_refund_is_unfinished_or_recen
             ('closed-trade', 'wechat', 't-2', 'closed'),
             ('no-gateway', 'none', 't-3', 'open');
         insert into refunds (order_id, state, succeeded_at, refund_no, gateway, trade_no, reason)
-        select *, column1, 'wechat', column1, 'late' from (values
+        select *, order_id, 'wechat', order_id, 'late' from (values
             ('refunding', 'needs_person', null),
             ('refunded-recently', 'succeeded', now() - interval '29 days'),
-            ('refunded-long-ago', 'succeeded', now() - interval '31 days')) cases";
+            ('refunded-long-ago', 'succeeded', now() - interval '31 days')
+        ) cases (order_id, state, succeeded_at)";
     arrange(&world, rows).await;
 
     assert_eq!(
@@ -89,7 +90,8 @@ async fn pruning_a_page_of_idempotency_keys_deletes_only_old_keys_of_settled_ord
     for is_dry_run in [true, false] {
         let prune = format!(
             "select deleted
-             from overdue_prune('idempotency_keys', '1-previous-page', now() - interval '30 days', {is_dry_run}, 3)"
+             from overdue_prune('idempotency_keys', '1-previous-page', now() - interval '30 days',
+                                is_dry_run => {is_dry_run}, rows_max => 3)"
         );
         assert_eq!(
             query_strings(&world, &prune).await,
@@ -109,9 +111,8 @@ async fn pruning_time_is_updated_only_if_the_cutoff_advances() {
     let world = world_with_old_paid_orders("first second third").await;
 
     let prune_one = async |before: &str| {
-        world
-            .execute(&format!("select overdue_prune('orders', '', {before}, false, 1)"))
-            .await;
+        let prune = format!("select overdue_prune('orders', '', {before}, is_dry_run => false, rows_max => 1)");
+        world.execute(&prune).await;
         query_strings(&world, "select pruned_at from order_policy").await
     };
 
@@ -137,7 +138,8 @@ async fn deleting_an_order_keeps_its_open_trades_and_unfinished_refunds() {
         insert into refunds (refund_no, state, succeeded_at, order_id, gateway, trade_no, reason)
         select *, 'old', 'wechat', 'closed', 'late' from (values
             ('arrived', 'succeeded', now()),
-            ('open', 'needs_person', null)) cases";
+            ('open', 'needs_person', null)
+        ) cases (refund_no, state, succeeded_at)";
     arrange(&world, refunds).await;
 
     world.execute("select overdue_delete_orders('{old}')").await;

@@ -3,7 +3,7 @@
 
 use tests::{World, read};
 
-use crate::rows::assert_rows;
+use crate::rows::{assert_rows, assert_table};
 
 /// A refund as a released version writes it.
 struct LegacyRefund {
@@ -11,8 +11,8 @@ struct LegacyRefund {
     reason: &'static str,
     problem: &'static str,
     is_finished: bool,
-    /// Expected kind, cause and, if the refund is finished, resolution.
-    expected: &'static str,
+    /// Expected `[kind, cause, resolution]`. Only a finished refund has a resolution.
+    expected: [&'static str; 3],
 }
 
 const REFUNDS: &[LegacyRefund] = &[
@@ -21,91 +21,91 @@ const REFUNDS: &[LegacyRefund] = &[
         reason: "the order was closed before the payment arrived",
         problem: "",
         is_finished: false,
-        expected: "refund late",
+        expected: ["refund", "late", "null"],
     },
     LegacyRefund {
         number: "overdue-2",
         reason: "the order was paid before by 42",
         problem: "",
         is_finished: false,
-        expected: "refund second_payment",
+        expected: ["refund", "second_payment", "null"],
     },
     LegacyRefund {
         number: "overdue-3",
         reason: "returned: the order was closed before the payment arrived",
         problem: "",
         is_finished: false,
-        expected: "refund returned_by_operator",
+        expected: ["refund", "returned_by_operator", "null"],
     },
     LegacyRefund {
         number: "overdue-4",
         reason: "returned: x",
         problem: "gone; resolved by hand: x; accepted by hand",
         is_finished: true,
-        expected: "refund returned_by_operator resolved",
+        expected: ["refund", "returned_by_operator", "resolved"],
     },
     LegacyRefund {
         number: "disputed-overdue-5",
         reason: "x",
         problem: "the other payment is cash",
         is_finished: false,
-        expected: "disputed other_payment",
+        expected: ["disputed", "other_payment", "null"],
     },
     LegacyRefund {
         number: "disputed-overdue-6",
         reason: "x",
         problem: "it was made before the order was created",
         is_finished: false,
-        expected: "disputed older_than_order",
+        expected: ["disputed", "older_than_order", "null"],
     },
     LegacyRefund {
         number: "shared-7",
         reason: "x",
         problem: "",
         is_finished: false,
-        expected: "shared shared_transaction",
+        expected: ["shared", "shared_transaction", "null"],
     },
     LegacyRefund {
         number: "unplaced-8",
         reason: "x",
         problem: "1 CNY was paid instead of 2 CNY; accepted by hand: x",
         is_finished: true,
-        expected: "unmatched wrong_amount accepted",
+        expected: ["unmatched", "wrong_amount", "accepted"],
     },
     LegacyRefund {
         number: "unplaced-9",
         reason: "x",
         problem: "the order that it pays does not exist; returned by hand as x",
         is_finished: true,
-        expected: "unmatched unknown_order returned",
+        expected: ["unmatched", "unknown_order", "returned"],
     },
     LegacyRefund {
         number: "unplaced-10",
         reason: "x",
         problem: "no amount; resolved: the payment 42 is on record",
         is_finished: true,
-        expected: "unmatched invalid_report matched",
+        expected: ["unmatched", "invalid_report", "matched"],
     },
     LegacyRefund {
         number: "unplaced-11",
         reason: "x",
         problem: "x; resolved: the order was marked as paid with it",
         is_finished: true,
-        expected: "unmatched invalid_report accepted",
+        expected: ["unmatched", "invalid_report", "accepted"],
     },
     LegacyRefund {
         number: "unplaced-12",
         reason: "x",
         problem: "the payment is older than the order, so",
         is_finished: false,
-        expected: "unmatched older_than_order",
+        expected: ["unmatched", "older_than_order", "null"],
     },
     LegacyRefund {
         number: "unplaced-13",
         reason: "x",
         problem: "ended by SQL",
         is_finished: true,
-        expected: "unmatched invalid_report resolved",
+        expected: ["unmatched", "invalid_report", "resolved"],
     },
 ];
 
@@ -127,9 +127,9 @@ async fn insert_legacy_refunds(world: &World) {
     }
 }
 
-async fn assert_classified_as(world: &World, number: &str, expected: &str) {
-    let query = format!("select concat_ws(' ', kind, cause, resolution) from refunds where refund_no = '{number}'");
-    assert_rows(world, &query, &[expected]).await;
+async fn assert_classified_as(world: &World, number: &str, expected: [&str; 3]) {
+    let query = format!("select kind, cause, resolution from refunds where refund_no = '{number}'");
+    assert_table(world, &query, &[expected]).await;
 }
 
 async fn assert_all_classified(world: &World) {
@@ -178,6 +178,6 @@ async fn trigger_reclassifies_a_disputed_payment_that_becomes_a_refund() {
         where refund_no = 'disputed-overdue-5'";
     world.execute(decide).await;
 
-    assert_classified_as(&world, "overdue-5", "refund second_payment").await;
+    assert_classified_as(&world, "overdue-5", ["refund", "second_payment", "null"]).await;
     world.close().await;
 }

@@ -150,7 +150,8 @@ async fn reminder_is_needed_only_if_its_order_is_unchanged_since_the_reminder_ti
         select *, 'pending', 'changed', 'shop' from (values
             ('extended-late', 'pending', now()),
             ('extended-early', 'pending', now() - interval '3 hours'),
-            ('other-log-entry', 'cancelled', now())) cases";
+            ('other-log-entry', 'cancelled', now())
+        ) cases (order_id, to_status, at)";
     arrange(&world, rows).await;
 
     let needed = ["due/7200", "extended-early/7200", "other-log-entry/7200"];

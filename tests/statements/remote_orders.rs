@@ -8,7 +8,7 @@ use store::{RemoteOrder, RemoteOrderTable, RemotePayment};
 use tests::World;
 use time::OffsetDateTime;
 
-use crate::rows::{HOUR, arrange, assert_rows, cny, deadline_of, id, insert_orders, query_strings};
+use crate::rows::{HOUR, arrange, assert_rows, assert_table, cny, deadline_of, id, insert_orders, query_strings};
 
 /// Returns the shop's report of a pending order, with the same amount and deadline as Overdue's copy.
 async fn report(world: &World, order: &str, payments: &[RemotePayment]) -> RemoteOrder {
@@ -106,8 +106,8 @@ async fn a_payment_at_the_default_gateway_gets_a_row_only_if_it_cannot_be_assume
     ];
     upsert(&world, &reports).await;
 
-    let added = "select order_id || ' ' || gateway from payments where gateway <> 'alipay'";
-    assert_rows(&world, added, &["begun wechat", "not.accepted none"]).await;
+    let added = "select order_id, gateway from payments where gateway <> 'alipay'";
+    assert_table(&world, added, &[["begun", "wechat"], ["not.accepted", "none"]]).await;
     world.close().await;
 }
 
@@ -195,14 +195,13 @@ async fn payment_is_written_only_if_it_is_new_or_may_have_restarted() {
     ];
     upsert(&world, &reports).await;
 
-    let written =
-        format!("select concat_ws(' ', gateway, trade_no, state) from payments where xmin::text <> '{version}'");
+    let written = format!("select gateway, trade_no, state from payments where xmin::text <> '{version}'");
     let expected = [
-        "alipay other-gateway open",
-        "wechat begun-again open",
-        "wechat extended open",
-        "wechat second open",
+        ["alipay", "other-gateway", "open"],
+        ["wechat", "begun-again", "open"],
+        ["wechat", "extended", "open"],
+        ["wechat", "second", "open"],
     ];
-    assert_rows(&world, &written, &expected).await;
+    assert_table(&world, &written, &expected).await;
     world.close().await;
 }

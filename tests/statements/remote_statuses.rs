@@ -6,9 +6,7 @@ use order::Receipt;
 use store::{Actor, ItemReply, Payment, RemoteOrderTable, ShopRecord, ShopView, StatusChange};
 use tests::{World, eventually};
 
-use crate::rows::{arrange, assert_rows, cny, id, insert_orders};
-
-const ORDERS: &str = "select concat_ws(' ', id, status, transaction_id) from orders";
+use crate::rows::{arrange, assert_rows, assert_table, cny, id, insert_orders};
 
 const TIMEOUTS: &str = "
     select o.id from outbox t join orders o on o.id = t.order_id
@@ -74,8 +72,14 @@ async fn status_changes_only_if_the_copy_still_has_the_expected_status() {
     ];
     table(&world).set_statuses(&changes, "reported").await.unwrap();
 
-    let expected = ["overtaken closed", "paid paid", "reopened pending", "same pending"];
-    assert_rows(&world, ORDERS, &expected).await;
+    let expected = [
+        ["overtaken", "closed"],
+        ["paid", "paid"],
+        ["reopened", "pending"],
+        ["same", "pending"],
+    ];
+    assert_table(&world, "select id, status from orders", &expected).await;
+    assert_eq!(world.query_i64("select count(transaction_id) from orders").await, 0);
     assert_rows(&world, TIMEOUTS, &["reopened"]).await;
     world.close().await;
 }
@@ -93,8 +97,8 @@ async fn payment_accepted_by_the_shop_marks_the_copy_as_paid_without_a_duplicate
 
     record_payments(&world, "marked recorded pruned closed", Paid, ShopRecord::Accepted).await;
 
-    let log = "select concat_ws(' ', order_id, from_status, to_status) from order_log";
-    assert_rows(&world, log, &["closed closed paid"]).await;
+    let log = "select order_id, from_status, to_status from order_log";
+    assert_table(&world, log, &[["closed", "closed", "paid"]]).await;
 
     let query = "select order_id from outbox where event is not null";
     assert_rows(&world, query, &["closed", "marked"]).await;
@@ -112,6 +116,8 @@ async fn second_payment_does_not_overwrite_the_transaction_id() {
 
     record_payments(&world, "known unknown", Paid, ShopRecord::Other(None)).await;
 
-    assert_rows(&world, ORDERS, &["known paid t-first", "unknown paid"]).await;
+    let query = "select id, status, transaction_id from orders";
+    let expected = [["known", "paid", "t-first"], ["unknown", "paid", "null"]];
+    assert_table(&world, query, &expected).await;
     world.close().await;
 }

@@ -2,7 +2,7 @@
 
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, insert_orders};
+use crate::rows::{arrange, assert_rows, assert_table, insert_orders};
 
 /// Inserts orders whose stock the sweep has yet to correct, one per SQL row `(id, status, was_sold, available,
 /// reserved)`. Each orders two units of a SKU that is named after the order.
@@ -22,9 +22,13 @@ async fn insert_reopened_orders(world: &World, rows: &str) {
     arrange(world, &statements).await;
 }
 
+/// Asserts the inventory, as `[SKU, available, reserved]`.
+async fn assert_stock(world: &World, expected: &[[&str; 3]]) {
+    assert_table(world, "select sku_id, available, reserved from inventory", expected).await;
+}
+
+/// The sweep's call that corrects the stock of up to 100 orders.
 const SETTLE: &str = "select overdue_settle_revived(100)";
-const STOCK: &str = "select concat_ws(' ', sku_id, available, reserved) from inventory";
-const MISSING: &str = "select concat_ws(' ', order_id, quantity) from missing_stock";
 const UNRESERVED: &str = "select order_id from unreserved_orders";
 
 #[tokio::test]
@@ -61,8 +65,13 @@ async fn a_reopened_order_reserves_its_stock_unless_the_shop_has_done_so_or_too_
 
     world.execute(SETTLE).await;
 
-    let expected = ["by-shop 2 2", "in-stock 0 2", "last-by-shop 0 2", "too-little 1 0"];
-    assert_rows(&world, STOCK, &expected).await;
+    let expected = [
+        ["by-shop", "2", "2"],
+        ["in-stock", "0", "2"],
+        ["last-by-shop", "0", "2"],
+        ["too-little", "1", "0"],
+    ];
+    assert_stock(&world, &expected).await;
     assert_rows(&world, UNRESERVED, &["too-little"]).await;
     world.close().await;
 }
@@ -82,13 +91,15 @@ async fn an_order_that_is_marked_as_paid_sells_its_stock_once() {
     world.execute(SETTLE).await;
 
     let expected = [
-        "in-stock 3 0",
-        "missing-before 5 0",
-        "sold-before 5 0",
-        "too-little 0 0",
+        ["in-stock", "3", "0"],
+        ["missing-before", "5", "0"],
+        ["sold-before", "5", "0"],
+        ["too-little", "0", "0"],
     ];
-    assert_rows(&world, STOCK, &expected).await;
-    assert_rows(&world, MISSING, &["missing-before 1", "too-little 1"]).await;
+    assert_stock(&world, &expected).await;
+
+    let missing = "select order_id, quantity from missing_stock";
+    assert_table(&world, missing, &[["missing-before", "1"], ["too-little", "1"]]).await;
     world.close().await;
 }
 
@@ -110,13 +121,13 @@ async fn order_that_is_no_longer_paid_returns_only_the_units_that_it_took() {
     world.execute(SETTLE).await;
 
     let expected = [
-        "cancelled 7 0",
-        "negative-line 5 2",
-        "one-missing 6 0",
-        "pending 5 2",
-        "unknown-sku 7 0",
+        ["cancelled", "7", "0"],
+        ["negative-line", "5", "2"],
+        ["one-missing", "6", "0"],
+        ["pending", "5", "2"],
+        ["unknown-sku", "7", "0"],
     ];
-    assert_rows(&world, STOCK, &expected).await;
+    assert_stock(&world, &expected).await;
     assert_eq!(world.query_i64("select count(*) from missing_stock").await, 0);
     world.close().await;
 }
@@ -150,6 +161,11 @@ async fn deleting_an_order_that_was_paid_returns_its_items_except_the_missing_on
 
     world.execute("delete from orders").await;
 
-    assert_rows(&world, STOCK, &["negative-line 7 0", "one-missing 6 0", "sold 7 0"]).await;
+    let expected = [
+        ["negative-line", "7", "0"],
+        ["one-missing", "6", "0"],
+        ["sold", "7", "0"],
+    ];
+    assert_stock(&world, &expected).await;
     world.close().await;
 }

@@ -32,6 +32,26 @@ pub async fn assert_rows(world: &World, query: &str, expected: &[&str]) {
     assert_eq!(query_strings(world, query).await, expected, "{query}");
 }
 
+/// Asserts that the rows of a query with `N` columns, as sorted strings, equal `expected`. SQL nulls become `"null"`.
+pub async fn assert_table<const N: usize>(world: &World, query: &str, expected: &[[&str; N]]) {
+    let as_text_arrays = format!(
+        "select array[{values}] from ({query}) rows ({names})",
+        values = comma_separated(N, |index| format!("coalesce(c{index}::text, 'null')")),
+        names = comma_separated(N, |index| format!("c{index}")),
+    );
+    let mut rows: Vec<Vec<String>> = sqlx::query_scalar(AssertSqlSafe(as_text_arrays))
+        .fetch_all(&world.pool)
+        .await
+        .expect(query);
+
+    rows.sort();
+    assert_eq!(rows, expected, "{query}");
+}
+
+fn comma_separated(count: usize, item: fn(usize) -> String) -> String {
+    (0..count).map(item).collect::<Vec<_>>().join(", ")
+}
+
 /// Inserts orders of 19.99 CNY without items, which were created a day ago. IDs are separated by spaces.
 pub async fn insert_orders(world: &World, ids: &str, status: &str, due_in: &str) {
     let insert = format!(
@@ -51,13 +71,14 @@ pub async fn insert_paid_trades_with_refunds(world: &World) {
         select id, 'wechat', id, 'paid', id from orders;
         insert into refunds (order_id, refund_no, gateway, transaction_id, state,
                              trade_no, amount_minor, currency, reason)
-        select *, column1, 1999, 'CNY', 'late' from (values
+        select *, order_id, 1999, 'CNY', 'late' from (values
             ('refunded', 'overdue-1', 'wechat', 'refunded', 'requested'),
             ('other-gateway', 'overdue-2', 'alipay', 'other-gateway', 'requested'),
             ('other-transaction', 'overdue-3', 'wechat', 't-2', 'requested'),
             ('for-an-operator', 'overdue-4', 'wechat', 'for-an-operator', 'needs_person'),
             ('unplaced', 'unplaced-5', 'wechat', 'unplaced', 'requested'),
-            ('shared', 'shared-6', 'wechat', 'shared', 'requested')) cases";
+            ('shared', 'shared-6', 'wechat', 'shared', 'requested')
+        ) cases (order_id, refund_no, gateway, transaction_id, state)";
     arrange(world, rows).await;
 }
 

@@ -2,9 +2,9 @@
 
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, query_strings};
+use crate::rows::{arrange, assert_table, query_strings};
 
-const TIMERS: &str = "select concat_ws(' ', subject, state, revision) from timers";
+const TIMERS: &str = "select subject, state, revision from timers";
 
 #[tokio::test]
 async fn rearming_a_fired_timer_increments_its_revision_only_if_time_or_data_differ() {
@@ -26,12 +26,12 @@ async fn rearming_a_fired_timer_increments_its_revision_only_if_time_or_data_dif
     }
 
     let expected = [
-        "other-data armed 21",
-        "other-time armed 11",
-        "same fired 30",
-        "same-too fired 40",
+        ["other-data", "armed", "21"],
+        ["other-time", "armed", "11"],
+        ["same", "fired", "30"],
+        ["same-too", "fired", "40"],
     ];
-    assert_rows(&world, TIMERS, &expected).await;
+    assert_table(&world, TIMERS, &expected).await;
     world.close().await;
 }
 
@@ -49,6 +49,6 @@ async fn versioned_cancellation_is_recorded_only_for_a_valid_kind_and_subject() 
         assert_eq!(query_strings(&world, &cancel).await, [is_recorded], "{cancel}");
     }
 
-    assert_rows(&world, TIMERS, &["u-1 cancelled 1"]).await;
+    assert_table(&world, TIMERS, &[["u-1", "cancelled", "1"]]).await;
     world.close().await;
 }

@@ -1,10 +1,13 @@
 //! `postgres/payments`: recording gateway responses about trades, and selecting the trades that the sweep queries.
+//!
+//! Three findings mean that the gateway has no such trade: `NotFound` (it may still appear), `Absent` (it cannot appear
+//! later) and `Missed` (its order has just been closed on this response). `ask_at` is the time of the next query.
 
 use order::ReportedPayment;
 use store::{Mismatch, ReceivedPayment, TradeFinding, TradeNote, UnmatchedPayment};
 use tests::World;
 
-use crate::rows::{HOUR, arrange, assert_rows, cny, id, insert_orders, query_strings};
+use crate::rows::{HOUR, arrange, assert_rows, assert_table, cny, id, insert_orders, query_strings};
 
 /// Returns a gateway response about the WeChat Pay trade whose number is the order's ID.
 fn note(order: &str, finding: TradeFinding) -> TradeNote {
@@ -61,18 +64,20 @@ async fn payment_counts_as_known_only_if_its_transaction_pays_the_order_or_is_re
         alter table orders drop constraint orders_check2;
         update orders set transaction_id = case id when 'marked-otherwise' then 't-2' else id end;
         insert into payments (order_id, gateway, transaction_id, trade_no, state)
-        select *, column1, 'paid' from (values
+        select *, order_id, 'paid' from (values
             ('paid', 'wechat', 'paid'),
             ('paid-at-old-account', 'wechat@1', 'paid-at-old-account'),
             ('paid-elsewhere', 'alipay', 'paid-elsewhere'),
-            ('paid-otherwise', 'wechat', 't-2')) cases;
+            ('paid-otherwise', 'wechat', 't-2')
+        ) cases (order_id, gateway, transaction_id);
         insert into payments (order_id, gateway, trade_no) values ('open', 'wechat', 'open');
         insert into refunds (order_id, refund_no, gateway, transaction_id, trade_no, amount_minor, currency, reason)
-        select *, column1, 1999, 'CNY', 'late' from (values
+        select *, order_id, 1999, 'CNY', 'late' from (values
             ('refunded', 'overdue-1', 'wechat', 'refunded'),
             ('refunded-elsewhere', 'overdue-2', 'alipay', 'refunded-elsewhere'),
             ('other-refunded', 'overdue-3', 'wechat', 't-2'),
-            ('unplaced', 'unplaced-4', 'wechat', 'unplaced')) cases";
+            ('unplaced', 'unplaced-4', 'wechat', 'unplaced')
+        ) cases (order_id, refund_no, gateway, transaction_id)";
     arrange(&world, rows).await;
 
     let store = world.store();
@@ -116,8 +121,9 @@ async fn the_sweep_queries_the_due_trades_of_ended_and_deleted_orders() {
 
     assert_eq!(queried, [id("deleted"), id("ended")]);
 
-    let untouched = "select gateway || ' ' || trade_no from payments where ask_at > now() + interval '1 day'";
-    assert_rows(&world, untouched, &["alipay first", "wechat not-due", "wechat second"]).await;
+    let untouched = "select gateway, trade_no from payments where ask_at > now() + interval '1 day'";
+    let expected = [["alipay", "first"], ["wechat", "not-due"], ["wechat", "second"]];
+    assert_table(&world, untouched, &expected).await;
     world.close().await;
 }
 
@@ -216,9 +222,9 @@ async fn gateway_response_brings_the_next_query_forward() {
     world.store().record_trade_notes(&notes).await.unwrap();
 
     // The trade of an ended order waits for a quarter of its age, which is a day.
-    let hours_until_query = "select order_id || ' ' || round(extract(epoch from ask_at - now()) / 3600) from payments";
-    let expected = ["absent 6", "ended 6", "missed 2", "pending 0"];
-    assert_rows(&world, hours_until_query, &expected).await;
+    let hours_until_query = "select order_id, round(extract(epoch from ask_at - now()) / 3600) from payments";
+    let expected = [["absent", "6"], ["ended", "6"], ["missed", "2"], ["pending", "0"]];
+    assert_table(&world, hours_until_query, &expected).await;
     world.close().await;
 }
 
@@ -240,8 +246,12 @@ async fn waiting_unmatched_payment_is_updated_only_if_more_of_it_was_refunded() 
         world.store().record_unmatched(&report).await.unwrap();
     }
 
-    let entries = "select concat_ws(' ', trade_no, amount_minor, problem) from refunds";
-    let expected = ["more 500 second", "resolved 1000 first", "same 1000 first"];
-    assert_rows(&world, entries, &expected).await;
+    let entries = "select trade_no, amount_minor, problem from refunds";
+    let expected = [
+        ["more", "500", "second"],
+        ["resolved", "1000", "first"],
+        ["same", "1000", "first"],
+    ];
+    assert_table(&world, entries, &expected).await;
     world.close().await;
 }

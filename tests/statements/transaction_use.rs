@@ -1,9 +1,10 @@
 //! `overdue_transaction_use(order, gateway, trade, transaction, is_combined)` reports whether a gateway transaction is
-//! already recorded for another trade, another order or a refund. `wechat@a` is a replaced account of `wechat`.
+//! already recorded for another trade, another order or a refund. `wechat@a` is a replaced account of `wechat`, and a
+//! combined payment is one transaction that pays several orders.
 
 use tests::{World, scanned_by};
 
-use crate::rows::{arrange, assert_rows};
+use crate::rows::{arrange, assert_rows, assert_table};
 
 #[tokio::test]
 async fn transaction_is_counted_if_another_trade_of_the_order_has_it_at_the_same_gateway() {
@@ -14,7 +15,8 @@ async fn transaction_is_counted_if_another_trade_of_the_order_has_it_at_the_same
             ('replaced-account', 'wechat@a', 'second', 'replaced-account'),
             ('same-trade', 'wechat', 'second', 'same-trade'),
             ('other-gateway', 'alipay', 'first', 'other-gateway'),
-            ('other-transaction', 'wechat', 'first', 't-2')) cases";
+            ('other-transaction', 'wechat', 'first', 't-2')
+        ) cases (order_id, gateway, trade_no, transaction_id)";
     arrange(&world, rows).await;
 
     let counted = "
@@ -35,18 +37,24 @@ async fn transaction_conflicts_with_another_order_unless_both_payments_are_combi
             ('single-of-own-order', 'own-1', 'wechat', false),
             ('combined', 'o-3', 'wechat', true),
             ('combined-at-other-gateway', 'o-4', 'alipay', true),
-            ('combined-of-own-order', 'own-2', 'wechat', true)) cases";
+            ('combined-of-own-order', 'own-2', 'wechat', true)
+        ) cases (transaction_id, order_id, gateway, combined)";
     arrange(&world, rows).await;
 
-    for (is_combined, expected) in [(false, vec!["combined o-3", "single o-1"]), (true, vec!["single o-1"])] {
+    // Whether the new payment is combined, and its conflicts as `[transaction, other order]`.
+    let cases = [
+        (false, vec![["combined", "o-3"], ["single", "o-1"]]),
+        (true, vec![["single", "o-1"]]),
+    ];
+    for (is_combined, expected) in cases {
         let conflicts = format!(
-            "select transaction_id || ' ' || other_order
+            "select transaction_id, other_order
              from payments, overdue_transaction_use(
                  case when order_id like 'own-%' then order_id else 'new' end,
                  'wechat', 'trade', transaction_id, {is_combined})
              where other_order is not null"
         );
-        assert_rows(&world, &conflicts, &expected).await;
+        assert_table(&world, &conflicts, &expected).await;
     }
     world.close().await;
 }
@@ -54,9 +62,10 @@ async fn transaction_conflicts_with_another_order_unless_both_payments_are_combi
 #[tokio::test]
 async fn a_transaction_is_refunded_or_partly_returned_only_by_its_own_refunds() {
     let world = World::without_broker().await;
+    // `overdue-` rows are refunds. An `unplaced-` row with `went_back` was partly returned at the gateway by hand.
     let rows = "
         insert into refunds (order_id, refund_no, gateway, transaction_id, went_back, trade_no, reason, state)
-        select *, column1, 'late', 'needs_person' from (values
+        select *, order_id, 'late', 'needs_person' from (values
             ('refunded', 'overdue-1', 'wechat', 't-1', true),
             ('refunded-at-replaced-account', 'overdue-2', 'wechat@a', 't-1', false),
             ('refunded-at-other-gateway', 'overdue-3', 'alipay', 't-1', false),
@@ -66,7 +75,8 @@ async fn a_transaction_is_refunded_or_partly_returned_only_by_its_own_refunds() 
             ('returned-at-replaced-account', 'unplaced-7', 'wechat@a', 't-1', true),
             ('returned-at-other-gateway', 'unplaced-8', 'alipay', 't-1', true),
             ('returned-other-transaction', 'unplaced-9', 'wechat', 't-2', true),
-            ('not-returned', 'unplaced-10', 'wechat', 't-1', false)) cases";
+            ('not-returned', 'unplaced-10', 'wechat', 't-1', false)
+        ) cases (order_id, refund_no, gateway, transaction_id, went_back)";
     arrange(&world, rows).await;
 
     let of_joint_order = "

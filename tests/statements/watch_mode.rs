@@ -45,6 +45,7 @@ async fn watch_follows_open_trades_only_if_overdue_was_live_before() {
             ('without-gateway', 'none', '3', 'open')";
     arrange(&world, rows).await;
 
+    // A settled order or a refund shows that Overdue was live.
     let settled = "insert into idempotency_keys (key, order_id, outcome) values ('close:open', 'open', 'closed')";
     for (history, expected) in [("", vec![]), (settled, vec!["open"]), (REFUNDS, vec!["open"])] {
         arrange(&world, &format!("delete from idempotency_keys; {history}")).await;
@@ -149,6 +150,7 @@ async fn guard_skips_views_and_tables_without_the_trigger_privilege() {
     world.close().await;
 }
 
+/// An operator's watch is stored by `set_mode`. Older versions call the two SQL functions below instead.
 #[tokio::test]
 async fn older_versions_cannot_end_a_stored_watch() {
     let world = World::without_broker().await;

@@ -1,5 +1,13 @@
-//! `watch/record_*.sql`: the records that a watch keeps of orders, gateway responses and payments. A reading is one
-//! observation of an order's status and deadline.
+//! `watch/record_*.sql`: the records that a watch keeps of orders, gateway responses and payments.
+//!
+//! During a watch, Overdue changes no order, and records in `watched_orders` what it would have done. A reading is one
+//! observation of an order's status and deadline. The tests check these columns:
+//!
+//! - `decision`: the action that Overdue would have taken, `close` or `pay`.
+//! - `was_due`: the order was seen pending after its deadline.
+//! - `has_timeout`: the order has a timeout message.
+//! - `next_read_at`, `next_query_at`: when to read the order again, and when to query its gateway.
+//! - `problem_kind`: `order` if the order would need an operator, `gateway` if a query has failed.
 
 use database::Purpose;
 use order::{Deadline, OrderStatus, Receipt};
@@ -33,6 +41,14 @@ fn reading(order: &str, status: OrderStatus, due_in_minutes: i64) -> OrderReadin
     }
 }
 
+/// Records readings that were polled at minute 0.
+async fn record_poll(world: &World, readings: &[OrderReading]) {
+    watch_log(world)
+        .record_readings(readings, at_minute(0), ReadingCause::Poll)
+        .await
+        .unwrap();
+}
+
 /// Returns a payment with the transaction `t`.
 fn payment(order: &str, paid_at: Option<OffsetDateTime>) -> Payment {
     Payment {
@@ -64,6 +80,7 @@ async fn a_found_order_is_read_and_armed_unless_its_record_is_up_to_date() {
             ('ended', 'paid', '2024-01-01 12:30Z', true, null, null)";
     arrange(&world, rows).await;
 
+    // A search of the shop finds these pending orders, most of them due at 12:30.
     let found = |order, deadline| PendingOrder {
         id: id(order),
         deadline: Deadline::at(deadline),
@@ -75,16 +92,18 @@ async fn a_found_order_is_read_and_armed_unless_its_record_is_up_to_date() {
         found("never-due", at_minute(0).replace_year(9999).unwrap()),
     ]);
 
+    let ended = [id("ended")];
+    let arm_from = Some(at_minute(0));
     watch_log(&world)
-        .record_found(&pending, &[id("ended")], Some(at_minute(0)))
+        .record_found(&pending, &ended, arm_from)
         .await
         .unwrap();
-    let to_read = watched_where(&world, "next_read_at is not null").await;
 
+    let to_read = watched_where(&world, "next_read_at is not null").await;
     assert_eq!(to_read, ["moved", "never-due", "new", "reopened", "without-timeout"]);
 
-    let query = "select order_id from outbox";
-    assert_rows(&world, query, &["moved", "new", "reopened", "without-timeout"]).await;
+    let armed = "select order_id from outbox";
+    assert_rows(&world, armed, &["moved", "new", "reopened", "without-timeout"]).await;
     world.close().await;
 }
 
@@ -102,10 +121,7 @@ async fn the_first_reading_shows_whether_an_order_was_due_and_whether_its_trades
         },
     ];
 
-    watch_log(&world)
-        .record_readings(&readings, at_minute(0), ReadingCause::Poll)
-        .await
-        .unwrap();
+    record_poll(&world, &readings).await;
 
     assert_eq!(watched_where(&world, "was_due").await, ["overdue"]);
     assert_eq!(watched_where(&world, "next_query_at is not null").await, ["closed"]);
@@ -121,20 +137,17 @@ async fn an_order_loses_its_decision_only_if_the_shop_opens_it_again_with_anothe
             ('reopened', 'closed', 'close'),
             ('same-deadline', 'closed', 'close'),
             ('extended', 'pending', 'close'),
-            ('extended-undecided', 'pending', null)) cases";
+            ('extended-undecided', 'pending', null)
+        ) cases (order_id, status, decision)";
     arrange(&world, rows).await;
 
-    let cases = [
-        ("reopened", 30),
-        ("same-deadline", -60),
-        ("extended", 30),
-        ("extended-undecided", 30),
+    let readings = [
+        reading("reopened", OrderStatus::Pending, 30),
+        reading("same-deadline", OrderStatus::Pending, -60),
+        reading("extended", OrderStatus::Pending, 30),
+        reading("extended-undecided", OrderStatus::Pending, 30),
     ];
-    let readings = cases.map(|(order, due_in)| reading(order, OrderStatus::Pending, due_in));
-    watch_log(&world)
-        .record_readings(&readings, at_minute(0), ReadingCause::Poll)
-        .await
-        .unwrap();
+    record_poll(&world, &readings).await;
 
     for kept in [
         "decision = 'close'",
@@ -151,7 +164,7 @@ async fn an_order_loses_its_decision_only_if_the_shop_opens_it_again_with_anothe
 }
 
 #[tokio::test]
-async fn order_ends_once_and_a_message_after_a_late_end_does_not_count_as_its_timeout() {
+async fn reading_caused_by_a_message_records_the_end_and_the_timeout_of_an_order() {
     let world = World::without_broker().await;
     let rows = "
         insert into watched_orders (order_id, status, was_due) values
@@ -181,10 +194,13 @@ async fn order_ends_once_and_a_message_after_a_late_end_does_not_count_as_its_ti
         .await
         .unwrap();
 
+    // The gateway is queried only when an order is first seen as ended.
     assert_eq!(
         watched_where(&world, "next_query_at is not null").await,
         ["ends-early", "ends-late"]
     );
+
+    // Ending an order also causes a message. So for an overdue order that has ended, a message proves no timeout.
     assert_eq!(
         watched_where(&world, "has_timeout").await,
         ["ends-early", "never-existed", "stays-pending"]
@@ -201,14 +217,7 @@ async fn end_time_is_the_stored_time_for_local_orders_and_the_reading_time_for_r
 
     for (order, location) in [("local", OrderLocation::Local), ("remote", OrderLocation::Remote)] {
         set_order_location(&world, location).await;
-        watch_log(&world)
-            .record_readings(
-                &[reading(order, OrderStatus::Closed, -60)],
-                at_minute(0),
-                ReadingCause::Poll,
-            )
-            .await
-            .unwrap();
+        record_poll(&world, &[reading(order, OrderStatus::Closed, -60)]).await;
     }
 
     assert_eq!(watched_where(&world, "ended_at = '2024-01-01 11:30Z'").await, ["local"]);
@@ -252,9 +261,10 @@ async fn unpaid_trade_is_queried_again_15_minutes_after_its_order_has_ended() {
 #[tokio::test]
 async fn missed_payment_counts_once_and_needs_an_operator_if_it_cannot_be_recorded() {
     let world = World::without_broker().await;
-    let ids = "unnest('{recordable, unrecordable, recorded-by-shop}'::text[])";
-    let rows = format!("insert into watched_orders (order_id, status) select {ids}, 'pending'");
-    arrange(&world, &rows).await;
+    let rows = "
+        insert into watched_orders (order_id, status)
+        values ('recordable', 'pending'), ('unrecordable', 'pending'), ('recorded-by-shop', 'pending')";
+    arrange(&world, rows).await;
 
     let log = watch_log(&world);
     for (order, missed_payments) in [
@@ -270,13 +280,11 @@ async fn missed_payment_counts_once_and_needs_an_operator_if_it_cannot_be_record
         assert!(is_counted, "{order}");
     }
 
-    log.record_readings(
-        &[reading("recorded-by-shop", OrderStatus::Paid, -1)],
-        at_minute(1),
-        ReadingCause::Poll,
-    )
-    .await
-    .unwrap();
+    // The shop marks one order as paid after all, and the gateway reports its payment again.
+    let paid = reading("recorded-by-shop", OrderStatus::Paid, -1);
+    log.record_readings(&[paid], at_minute(1), ReadingCause::Poll)
+        .await
+        .unwrap();
     let repeated = payment("recorded-by-shop", None);
     let is_counted_again = log
         .record_payment(&repeated, at_minute(2), MissedPayments::Unrecordable)
@@ -294,6 +302,8 @@ async fn payment_of_an_ended_order_needs_an_operator_if_it_cannot_be_refunded_or
     let ids = "same-transaction other-transaction marked-in-time marked-earlier time-unknown";
     insert_orders(&world, ids, "paid", "1 hour").await;
 
+    // All payments are made at 12:00. An order without a transaction ID matches its payment unless it was marked as
+    // paid more than five minutes earlier.
     let rows = "
         update orders set
             paid_at = case id when 'marked-in-time' then timestamptz '2024-01-01 11:56Z' else '2024-01-01 11:00Z' end,
@@ -304,32 +314,35 @@ async fn payment_of_an_ended_order_needs_an_operator_if_it_cannot_be_refunded_or
             ('closed-when-due', 'closed', true)";
     arrange(&world, rows).await;
 
-    // Values of `order_book (is_elsewhere, place)`, and the orders that then need an operator.
-    let books: [(&str, &[&str]); 3] = [
-        ("false, null", &["marked-earlier", "other-transaction"]),
-        (
-            "false, 'shop.orders'",
-            &["closed-early", "marked-earlier", "other-transaction"],
-        ),
-        ("true, null", &[]),
-    ];
-    let log = watch_log(&world);
-    for (book, expected) in books {
-        let rows = format!("delete from order_book; insert into order_book (is_elsewhere, place) values ({book})");
-        arrange(&world, &rows).await;
+    set_order_location(&world, OrderLocation::Local).await;
+    let needing_operator = record_all_payments(&world).await;
+    assert_eq!(needing_operator, ["marked-earlier", "other-transaction"]);
 
-        for order in watched_where(&world, "true").await {
-            let paid_at = (order != "time-unknown").then(|| at_minute(0));
-            log.record_payment(&payment(&order, paid_at), at_minute(1), MissedPayments::Recordable)
-                .await
-                .unwrap();
-        }
+    // In the shop's own tables (`place`), an order that closed before it was due was ended by the shop.
+    arrange(&world, "update order_book set place = 'shop.orders'").await;
+    let needing_operator = record_all_payments(&world).await;
+    assert_eq!(
+        needing_operator,
+        ["closed-early", "marked-earlier", "other-transaction"]
+    );
 
-        assert_eq!(
-            watched_where(&world, "problem_kind = 'order'").await,
-            expected,
-            "is_elsewhere, place: {book}"
-        );
-    }
+    // A remote order has no transaction ID or time of payment to compare with.
+    set_order_location(&world, OrderLocation::Remote).await;
+    let needing_operator = record_all_payments(&world).await;
+    assert!(needing_operator.is_empty(), "{needing_operator:?}");
     world.close().await;
+}
+
+/// Records a payment for every watched order, and returns the orders that then need an operator.
+async fn record_all_payments(world: &World) -> Vec<String> {
+    let log = watch_log(world);
+
+    for order in query_strings(world, "select order_id from watched_orders").await {
+        let paid_at = (order != "time-unknown").then(|| at_minute(0));
+        log.record_payment(&payment(&order, paid_at), at_minute(1), MissedPayments::Recordable)
+            .await
+            .unwrap();
+    }
+
+    watched_where(world, "problem_kind = 'order'").await
 }
