@@ -93,14 +93,9 @@ impl Fixture {
         }
     }
 
+    /// Starts the comma-separated roles, with all three nodes in their AMQP URL.
     fn start_roles(&self, only: &str) -> Process {
-        let host = |node| {
-            let url = self.cluster.amqp_url(node);
-            url.split('@')
-                .nth(1)
-                .and_then(|rest| rest.split('/').next())
-                .expect("host and port")
-        };
+        let host = |node| host_and_port(self.cluster.amqp_url(node));
         let hosts = ["1", "2", "3"].map(host).join(",");
 
         let arguments = [
@@ -120,6 +115,7 @@ impl Fixture {
         self.world.start_command(command)
     }
 
+    /// Stops the flow of orders, asserts that all of them close, and shuts everything down.
     async fn finish(self, customers: Customers, roles: Process, recovery_time: Duration, remarks: String) -> Outcome {
         let orders = customers.stop().await;
         self.shop.wait_until_idle().await;
@@ -144,4 +140,9 @@ impl Fixture {
             remarks,
         }
     }
+}
+
+fn host_and_port(url: &str) -> &str {
+    let (_credentials, rest) = url.split_once('@').expect("a URL with credentials");
+    rest.split('/').next().expect("host and port")
 }

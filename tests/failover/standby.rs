@@ -105,8 +105,8 @@ pub(crate) async fn behind() -> Outcome {
     tokio::time::sleep(Duration::from_secs(3)).await;
     let orders = customers.stop().await;
 
-    let before = pair.shop.statuses().await;
-    let after = pair.standby_statuses().await;
+    let on_primary = pair.shop.statuses().await;
+    let on_standby = pair.standby_statuses().await;
     let failed_at = pair.fail_over().await;
     let later = Customers::start(&pair.shop, "later");
     pair.shop.wait_for_more_closes(1).await;
@@ -124,17 +124,20 @@ pub(crate) async fn behind() -> Outcome {
     assert_eq!(pair.shop.query_i64(waiting).await, 0, "no refund needs an operator");
     pair.shop.wait_until_idle().await;
 
-    let (lost_orders, surviving): (Vec<_>, Vec<_>) = orders.iter().partition(|id| !after.contains_key(id.as_str()));
+    // The failover lost the newest orders, and reverted the newest closes.
+    let (lost_orders, surviving): (Vec<_>, Vec<_>) =
+        orders.iter().partition(|id| !on_standby.contains_key(id.as_str()));
     assert!(
         !lost_orders.is_empty() && lost_orders.iter().all(|id| !replicated.contains_key(id.as_str())),
         "the last orders are gone"
     );
     let reverted_closes = surviving
         .iter()
-        .filter(|id| has_status(&before, id.as_str(), "closed") && has_status(&after, id.as_str(), "pending"))
+        .filter(|id| has_status(&on_primary, id.as_str(), "closed") && has_status(&on_standby, id.as_str(), "pending"))
         .count();
     assert!(reverted_closes > 0, "closes were undone");
 
+    // Overdue has repaired everything that it can derive from the deadlines and the gateway.
     let settled = pair.shop.statuses().await;
     assert!(
         surviving.iter().all(|id| has_status(&settled, id.as_str(), "closed")),
@@ -147,7 +150,7 @@ pub(crate) async fn behind() -> Outcome {
         "payments are recovered from the gateway"
     );
     assert_eq!(simulator.ledger().refunds().len(), 1, "the refund is not repeated");
-    // Cash payments cannot be recovery_time, so their orders close. The shop must report them again.
+    // Cash payments cannot be recovered, so their orders close. The shop must report them again.
     assert!(cash_orders.iter().all(|id| has_status(&settled, id.as_str(), "closed")));
 
     // Messages of the lost orders were still in the lanes.
@@ -171,14 +174,14 @@ pub(crate) async fn behind() -> Outcome {
 
 impl Pair {
     async fn start() -> Self {
-        let standby = run_script("local", &["standby-up"]).await;
+        let standby_port = run_script("local", &["standby-up"]).await;
         let world = World::with_timeouts(&["2s"]).await;
         world.add_stock("tea", 100_000).await;
 
         let mut standby_url: Url = world.database_url.parse().expect("a URL");
         let port = standby_url.port().expect("a port");
-        standby_url.set_port(standby.trim().parse().ok()).expect("a port");
-        let both = format!(":{port},127.0.0.1:{}/", standby.trim());
+        standby_url.set_port(standby_port.trim().parse().ok()).expect("a port");
+        let both = format!(":{port},127.0.0.1:{}/", standby_port.trim());
         let url = world.database_url.replacen(&format!(":{port}/"), &both, 1);
 
         Self {

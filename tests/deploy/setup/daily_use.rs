@@ -2,8 +2,11 @@
 
 use super::machine::{Machine, documented_commands};
 
+/// Runs the scenarios in turn on one machine, because booting and installing one is slow.
 pub(super) async fn check(machine: &Machine) {
-    mistakes_leave_the_services_running(machine).await;
+    invalid_invocations_are_rejected(machine).await;
+    invalid_settings_are_rejected(machine).await;
+    owner_login_stays_private(machine).await;
     commands_read_settings_as_systemd_does(machine).await;
     optional_roles_start(machine).await;
     lost_passwords_are_replaced(machine).await;
@@ -11,17 +14,12 @@ pub(super) async fn check(machine: &Machine) {
     gateway_account_changes(machine).await;
 
     machine.run("apt remove overdue").await;
-    assert_eq!(
-        machine
-            .run("systemctl list-units --state=active --no-legend 'overdue*'")
-            .await,
-        ""
-    );
+    let list_active_units = "systemctl list-units --state=active --no-legend 'overdue*'";
+    assert_eq!(machine.run(list_active_units).await, "");
 }
 
-async fn mistakes_leave_the_services_running(machine: &Machine) {
-    let files = "cp /etc/overdue/overdue.env good.env
-        sed s/shop-password/wrong/ shop.toml >wrong.toml
+async fn invalid_invocations_are_rejected(machine: &Machine) {
+    let files = "sed s/shop-password/wrong/ shop.toml >wrong.toml
         sed s/@localhost/@127.0.0.1/ shop.toml >other.toml
         sed 's|localhost/mall|&?socket=/tmp/mysql.sock|' shop.toml >socket.toml
         ln -s /run/mysqld/mysqld.sock /tmp/mysql.sock";
@@ -44,6 +42,11 @@ async fn mistakes_leave_the_services_running(machine: &Machine) {
     ] {
         machine.assert_rejected(command, expected).await;
     }
+}
+
+/// Appends one invalid line at a time to the valid settings, of which it leaves a copy in `good.env`.
+async fn invalid_settings_are_rejected(machine: &Machine) {
+    machine.run("cp /etc/overdue/overdue.env good.env").await;
 
     for (line, expected) in [
         ("export OVERDUE_SHARDS=2", "without `export`"),
@@ -67,9 +70,13 @@ async fn mistakes_leave_the_services_running(machine: &Machine) {
         .run("echo OVERDUE_WECHAT_MCHID=1 >/etc/overdue/worker.env")
         .await;
     machine.assert_rejected("overdue setup", "worker.env").await;
+    machine.run("rm /etc/overdue/worker.env").await;
+}
 
+/// The services must not get the login in `credentials/database-url`, even through a backup copy of that file.
+async fn owner_login_stays_private(machine: &Machine) {
     machine
-        .run("cd /etc/overdue; rm worker.env; sed -i.bak s/127.0.0.1/localhost/ credentials/database-url")
+        .run("sed -i.bak s/127.0.0.1/localhost/ /etc/overdue/credentials/database-url")
         .await;
     machine.assert_rejected("overdue setup", "would share that login").await;
 
@@ -81,6 +88,7 @@ async fn mistakes_leave_the_services_running(machine: &Machine) {
         .await;
 }
 
+/// Declares the current Alipay account as the previous one, and configures a new one.
 async fn gateway_account_changes(machine: &Machine) {
     let change = "grep ALIPAY good.env | sed s/OVERDUE_/OVERDUE_PREVIOUS_/ >>/etc/overdue/overdue.env
         printf 'OVERDUE_ALIPAY_APP_ID=2021000000000002\nOVERDUE_GATEWAY=alipay\n' >>/etc/overdue/overdue.env";
@@ -91,6 +99,7 @@ async fn gateway_account_changes(machine: &Machine) {
     machine.assert_prints("overdue gateway list", "2021000000000002").await;
 }
 
+/// Compares how Overdue and systemd parse spaces, quotes and escapes in an environment file.
 async fn commands_read_settings_as_systemd_does(machine: &Machine) {
     for value in [
         " a b \r",
@@ -180,9 +189,9 @@ async fn problems_are_reported(machine: &Machine) {
         .wait_until("grep 'role worker: no process runs it' /var/mail/owner")
         .await;
 
-    let chat = r#"echo 'printf "HTTP/1.0 204 OK\r\n\r\n"; cat >>/root/chat.log' >chat.sh
+    let start_chat_server = r#"echo 'printf "HTTP/1.0 204 OK\r\n\r\n"; cat >>/root/chat.log' >chat.sh
         systemd-run socat TCP-LISTEN:9001,bind=127.0.0.1,fork 'EXEC:sh /root/chat.sh'"#;
-    machine.run(chat).await;
+    machine.run(start_chat_server).await;
     machine.wait_until("curl -fs 127.0.0.1:9001").await;
 
     machine

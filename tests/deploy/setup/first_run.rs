@@ -5,6 +5,7 @@ use tests::manual::{code_blocks, section};
 use super::machine::{Machine, documented_commands};
 use super::{daily_use, mall};
 
+/// Runs the documented commands: install, setup, doctor, watch and go-live. Returns a summary for the test report.
 pub(crate) async fn five_commands() -> String {
     let page = code_blocks(&section("docs/deploy.md", "One machine"), "sh").remove(0);
     let [install, setup, doctor, watch, go_live] = page.lines().collect::<Vec<_>>()[..] else {
@@ -31,6 +32,7 @@ pub(crate) async fn five_commands() -> String {
     check_permissions(&machine).await;
     machine.assert_prints(doctor, "no problems found").await;
 
+    // An unpaid order with an open trade at the simulator stays pending (status 0) during the watch.
     machine
         .run(r#"curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/trades/trade_1"#)
         .await;
@@ -70,6 +72,7 @@ async fn check_console(machine: &Machine, output: &str) {
     }
 }
 
+/// Checks that running setup again changes nothing, and reports this mode.
 async fn check_second_run(machine: &Machine, setup: &str, mode: &str) {
     let before = machine.state().await;
     let output = machine.run(setup).await;
@@ -94,6 +97,7 @@ async fn add_alipay(machine: &Machine) {
     machine.run(&documented_commands("Add a gateway")).await;
 }
 
+/// Checks that other users can read no settings, and that the services have only their restricted logins.
 async fn check_permissions(machine: &Machine) {
     let readable = |user: &str| format!("cd /; runuser {user} -- find /etc/overdue -type f -readable 2>&- || true");
     assert_eq!(machine.run(&readable("-u nobody")).await, "");

@@ -6,6 +6,7 @@ use super::mall;
 /// Kills setup and its child processes when it prints a step for the first time. Ends when a run has no new step.
 const KILL_AT_EACH_STEP: &str = include_str!("kill-at-each-step.sh");
 
+/// Checks that an interrupted setup can be completed, and survives a reboot and a restore. Returns a summary.
 pub(crate) async fn interrupted() -> String {
     let mut machine = Machine::boot().await;
     mall::install(&machine, "examples/shops/mall.toml").await;

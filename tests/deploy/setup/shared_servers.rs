@@ -7,6 +7,7 @@ use super::mall;
 const PRINT_SERVER_STATE: &str = "find /etc/rabbitmq /etc/postgresql -printf '%p %C@\n' | sort
     systemctl show --property=MainPID 'postgresql@*' rabbitmq-server";
 
+/// Checks that setup leaves the objects and configuration of other applications alone. Returns a summary.
 pub(crate) async fn shared_servers() -> String {
     let machine = Machine::boot().await;
     machine.run("apt install ./overdue_new.deb").await;
@@ -16,6 +17,7 @@ pub(crate) async fn shared_servers() -> String {
         .await;
     let state_before = machine.run(PRINT_SERVER_STATE).await;
 
+    // Setup must not take over a database, virtual host or user that happens to have one of its names.
     for (create, delete) in [
         (
             "runuser -u postgres createdb overdue",

@@ -35,6 +35,7 @@ const CHECK_RUNNING_BINARIES: &str = "for role in relay worker sweep console; do
         test /proc/$(systemctl show --value --property=MainPID overdue@$role)/exe -ef /usr/bin/overdue
     done";
 
+/// Installs the last release by hand, and upgrades it while an order is pending. Returns a summary.
 pub(crate) async fn upgrade() -> String {
     let released = run_checked(&mut Command::new(repository("scripts/package-before"))).await;
     let machine = Machine::boot().await;
