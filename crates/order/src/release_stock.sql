@@ -9,8 +9,8 @@ lines as materialized (
 ),
 reserved as materialized (
     select sku_id, coalesce(sum(quantity) filter (where status <> 'revived'), 0) as quantity,
-           coalesce(sum(case status when 'revived' then -quantity else quantity end) filter (where status <> 'paid'),
-                    0) as returned
+           coalesce(sum(case status when 'revived' then -quantity else quantity end)
+                    filter (where status <> 'paid'), 0) as returned
     from lines
     where quantity > 0
     group by sku_id

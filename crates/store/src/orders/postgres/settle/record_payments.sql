@@ -40,8 +40,7 @@ payment as (
     select payment.*, case when named = transaction_id then 'this' else reported_record end as shop_record,
            coalesce(named, reported_detail) as shop_detail
     from unnest($1::text[], $2::text[], $3::timestamptz[], $4::text[], $5::text[], $6::text[], $7::bigint[], $8::text[],
-                $9::text[],
-                $12::boolean[], $13::text[], $14::text[], $15::text[])
+                $9::text[], $12::boolean[], $13::text[], $14::text[], $15::text[])
         as payment (id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, currency, refund_no, is_combined,
                     shop_status, reported_record, reported_detail),
         lateral (select case reported_record when 'other'
@@ -114,7 +113,7 @@ dated as materialized (
               else is_remote or p.transaction_id = coalesce(order_transaction_id, p.transaction_id) end
           and not exists (select from refunds r
                           where r.order_id = p.order_id and r.gateway = p.gateway
-                              and r.transaction_id = p.transaction_id
+                            and r.transaction_id = p.transaction_id
                             and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
         limit 1) kept on true
 ),
@@ -175,7 +174,7 @@ facts as materialized (
                -- The shop names none, so only the sequence can decide.
                when exists (select from refunds r
                             where r.order_id = placed.id
-                                and (r.cause = 'unclear_surplus' and r.state = 'needs_person') is true offset 0)
+                              and (r.cause = 'unclear_surplus' and r.state = 'needs_person') is true offset 0)
                    then 'unclear'
                when kept is null then case
                    when is_after_marking and (is_remote or paid_at > order_paid_at + interval '5 minutes')
@@ -194,7 +193,7 @@ facts as materialized (
                -- Gateways report whole seconds.
                when was_paid_in_watch is not null or coalesce(paid_at, created_at) < (
                    select greatest(date_trunc('second', switched_at), registered_at - interval '5 minutes')
-                          from order_book where is_only)
+                   from order_book where is_only)
                    then 'before_start'
                -- A view that computes `paid_at` may lack it, so an order that the shop has ended may have been paid
                -- before.
@@ -332,7 +331,7 @@ events as (
     select e.*
     from (select * from refunded union all select * from decided) l,
          overdue_event('payment.late', l.order_id, 'payment-late:' || l.refund_no, l.created_at, $11::text,
-                       l.amount_minor, l.currency,
+             l.amount_minor, l.currency,
              transaction_id => l.transaction_id, gateway => split_part(l.gateway, '@', 1), refund_no => l.refund_no,
              reason => l.reason) e
 ),
@@ -342,8 +341,8 @@ events as (
 announced as (
     insert into outbox (order_id, due_at, traceparent, event, event_id, data, events)
     select min(order_id), min(due_at), min(traceparent), 'batch', min(event_id),
-           json_agg(json_build_object('event', event, 'id', event_id, 'order_id', order_id, 'time', due_at, 'data',
-                                      data)), count(*)
+           json_agg(json_build_object('event', event, 'id', event_id, 'order_id', order_id, 'time', due_at,
+                                      'data', data)), count(*)
     from (select events.*, (row_number() over () - 1) / 256 as part,
                  sum(octet_length(data::text)) over (rows unbounded preceding) / 524288 as bytes_part
           from events) numbered
@@ -376,8 +375,10 @@ entries as (
                when 'shared_transaction' then 'it is on record for the order ' || other_order
                when 'missed_by_shop' then shop_detail
                when 'older_than_order' then case when paid_at < created_at - interval '5 seconds'
-            then 'it was made before the order was created, so it may pay an order of the same number in another system'
-                else 'it was made before the time of the oldest records that are kept, so it may be settled already' end
+                   then 'it was made before the order was created, '
+                        || 'so it may pay an order of the same number in another system'
+                   else 'it was made before the time of the oldest records that are kept, '
+                        || 'so it may be settled already' end
                when 'other_payment'
                    then coalesce('the other payment is ' || coalesce(shop_detail, order_transaction_id, kept),
                    'the order was marked as paid without a transaction ID, so this may be its only payment')
@@ -393,16 +394,15 @@ entries as (
            'the other payment is ' || transaction_id
     from judged
     left join lateral (select m.amount_minor as kept_minor from received_payments m
-                       where (m.trade_no, m.gateway, m.transaction_id) = (kept_trade_no,
-                           split_part(kept_gateway, '@', 1), kept)) m on true
+                       where (m.trade_no, m.gateway, m.transaction_id)
+                           = (kept_trade_no, split_part(kept_gateway, '@', 1), kept)) m on true
     where reason = 'unclear_surplus' and not is_kept_combined
 ),
 
 -- Stores the entries in `refunds`. An existing entry is reopened if it was matched, or updated if its cause changed.
 for_operator as (
     insert into refunds as r (refund_no, kind, cause, refund_as, order_id, gateway, trade_no, transaction_id,
-                              amount_minor, currency, reason,
-                              problem, state)
+                              amount_minor, currency, reason, problem, state)
     select distinct on (number) *, 'needs_person' from entries order by number, id
     on conflict (refund_no) do update
     set cause = excluded.cause, order_id = excluded.order_id, reason = excluded.reason, problem = excluded.problem,
@@ -445,7 +445,7 @@ matched as (
         problem = concat_ws('; ', r.problem, 'resolved: the payment ' || j.transaction_id || ' is on record')
     from effective j
     where r.trade_no = j.trade_no and r.gateway = j.gateway and (r.state = 'needs_person') is true
-        and r.kind = 'unmatched' and j.is_final
+      and r.kind = 'unmatched' and j.is_final
       -- Money without a known order has the trade number in place of the order ID.
       and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
       and r.refund_no not in (select number from entries)
@@ -454,8 +454,7 @@ matched as (
 -- Stores the outcome of each payment. An awaited payment has none yet, and gets two more minutes.
 stored as (
     insert into received_payments as m (trade_no, gateway, transaction_id, account, order_id, amount_minor, currency,
-                                        paid_at, outcome, reason,
-                                        decide_by)
+                                        paid_at, outcome, reason, decide_by)
     select distinct on (1, 2, 3) trade_no collate "C", split_part(gateway, '@', 1), transaction_id, gateway, id,
            amount_minor, currency,
            paid_at, case when is_counted then 'duplicate' when not is_awaited then outcome end, reason,
