@@ -41,7 +41,8 @@ pub async fn reject_watch(client: &Client) -> Result<(), DemoError> {
         .filter(|period| period.mode() == Mode::Watching);
     let has_shop = store::registered_order_location(client).await?.is_some();
 
-    if !watch.is_some_and(|watch| watch.by_command || has_shop) {
+    let is_watching_shop = watch.is_some_and(|watch| watch.by_command || has_shop);
+    if !is_watching_shop {
         return Ok(());
     }
 

@@ -1,4 +1,4 @@
-//! Customers of mall. All pay at Alipay, because mall has no other gateway.
+//! Customers of the simulated macrozheng/mall shop. All pay at Alipay, because mall has no other gateway.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Simulated shop with the tables of mall.
+//! Simulated shop with the tables of macrozheng/mall, an open-source e-commerce system.
 
 use std::convert::Infallible;
 use std::path::PathBuf;
@@ -26,7 +26,8 @@ pub struct MallShop {
     pub(super) gateway: Arc<DemoGateway>,
     /// Overdue's own database.
     pub(super) overdue: SqlxPool,
-    pub(super) opening: SeedData,
+    /// Initial stock, coupons and order ID.
+    pub(super) seed: SeedData,
 }
 
 impl DemoShop for MallShop {
@@ -94,8 +95,8 @@ impl MallShop {
     pub async fn report(&self, visits: VisitCounts, audit: Audit) -> Result<Report, DemoError> {
         let outcome = Outcome {
             visits,
-            opening: self.opening,
-            tables: self.mall.reconcile(&self.opening, shop_file::TIMEOUTS).await?,
+            seed: self.seed,
+            tables: self.mall.reconcile(&self.seed, shop_file::TIMEOUTS).await?,
             trades: self.gateway.trade_states(),
             hooks: self.gateway.hooks(),
             audit,
@@ -126,7 +127,7 @@ impl MallShop {
     pub(super) fn order(&self, number: u32) -> NewOrder {
         let mut lines: Vec<Line> = (0..=number % 3)
             .map(|line| Line {
-                sku: (number + line * 31) % self.opening.skus + 1,
+                sku: (number + line * 31) % self.seed.skus + 1,
                 quantity: 1 + (number + line) % 3,
             })
             .collect();
@@ -135,7 +136,7 @@ impl MallShop {
         lines.sort_unstable_by_key(|line| line.sku);
 
         NewOrder {
-            number: format!("{}{number:06}", self.opening.last_id),
+            number: format!("{}{number:06}", self.seed.last_id),
             customer: number.into(),
             amount_minor: 1_000 + i64::from(number),
             is_flash_sale: !behaviour(number).acts() && number.is_multiple_of(4),

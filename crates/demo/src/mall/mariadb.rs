@@ -18,29 +18,8 @@ pub struct PrivateMariaDb {
     shell: Child,
 }
 
-/// Shell script that creates the data and runs the server in the background. `$1` is the folder, and `$2` is
-/// `--user=root` or empty. `read` returns when standard input closes, which also happens if this process is killed. The
-/// script then sends SIGTERM to its process group, ignoring the signal itself, and deletes the folder. The file `ended`
-/// shows `wait_until_ready` that the server has exited.
-const SCRIPT: &str = r#"
-PATH=$PATH:/usr/sbin
-cd "$1" || exit
-options="--innodb-log-file-size=8M --innodb-flush-log-at-trx-commit=0 $2"
-{
-    # With a trap, this shell exits only after the server, which writes files while it shuts down.
-    trap exit TERM
-    mariadb-install-db --no-defaults --auth-root-authentication-method=normal --skip-test-db $options \
-        --datadir="$1/data" --tmpdir="$1" &&
-    mariadbd --no-defaults $options --skip-networking --init-file="$1/init.sql" --socket="$1/socket" \
-        --pid-file="$1/pid" --datadir="$1/data" --tmpdir="$1"
-    : >ended
-} >log 2>&1 </dev/null &
-read -r _
-trap '' TERM
-kill -TERM 0
-wait
-cd / && rm -rf "$1"
-"#;
+/// Script that runs the server until its standard input closes, and then deletes the folder.
+const SCRIPT: &str = include_str!("mariadb.sh");
 
 /// Programs that the script needs.
 const PROGRAMS: [&str; 3] = ["mariadbd", "mariadb-install-db", "my_print_defaults"];

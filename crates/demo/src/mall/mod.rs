@@ -58,19 +58,19 @@ impl MallDatabase {
     pub async fn open_shop(&self, overdue: SqlxPool, arrivals: Arrivals, skus: u32) -> Result<MallShop, DemoError> {
         // Stock and coupons suffice for all orders. Order IDs start from the current time, so that no demo repeats
         // those of an earlier one.
-        let opening = SeedData {
+        let seed = SeedData {
             skus,
             pieces: (arrivals.orders_max() / skus + 1) * 10,
             coupons: arrivals.orders_max() / 100 + 1,
             last_id: u64::try_from(OffsetDateTime::now_utc().unix_timestamp()).unwrap_or_default() * 1000,
         };
-        self.mall.open(&opening).await?;
+        self.mall.open(&seed).await?;
 
         Ok(MallShop {
             mall: self.mall.clone(),
             gateway: Arc::new(DemoGateway::start(PROFILE).await?),
             overdue,
-            opening,
+            seed,
         })
     }
 

@@ -13,7 +13,7 @@ pub(super) const TIMEOUTS: Timeouts = Timeouts {
 /// Line of the file that the demo replaces.
 const MINUTES: &str = "\nminutes = 120\n";
 
-/// Returns the file of mall that comes with Overdue, with timeouts of seconds.
+/// Returns the bundled shop file for mall, with its timeout replaced by [`TIMEOUTS`].
 pub(super) fn text() -> String {
     let Timeouts { normal_s, flash_sale_s } = TIMEOUTS;
 

@@ -16,7 +16,7 @@ const CLOSED_WITHIN_S: i64 = 10;
 /// Data that is collected at the end of the demo.
 pub(super) struct Outcome {
     pub(super) visits: VisitCounts,
-    pub(super) opening: SeedData,
+    pub(super) seed: SeedData,
     pub(super) tables: Reconciliation,
     /// States of the trades at Alipay, by their numbers.
     pub(super) trades: BTreeMap<String, State>,
@@ -161,7 +161,7 @@ impl Outcome {
     }
 
     fn stock_before(&self) -> i64 {
-        i64::from(self.opening.skus) * i64::from(self.opening.pieces)
+        i64::from(self.seed.skus) * i64::from(self.seed.pieces)
     }
 
     fn trades_in(&self, state: State) -> impl Iterator<Item = &str> {
@@ -193,7 +193,7 @@ mod tests {
                 cancelled: 1,
                 ..VisitCounts::default()
             },
-            opening: SeedData {
+            seed: SeedData {
                 skus: 2,
                 pieces: 10,
                 coupons: 1,
