@@ -151,7 +151,7 @@ impl Access {
 /// Returns the reason why a request does not come from this machine itself, or `None` if it does.
 ///
 /// The peer's address proves nothing, because a proxy on this machine can forward requests from anywhere. A proxy that
-/// adds no header of its own can still be recognised if it uses HTTP/1.0, or if `Origin` and `Host` differ.
+/// adds no header can still be recognised if it uses HTTP/1.0, or if `Origin` and `Host` differ.
 fn why_not_local(version: Version, headers: &HeaderMap) -> Option<String> {
     let host = header_text(headers, &HOST);
     let origin = header_text(headers, &ORIGIN);

@@ -132,7 +132,7 @@ pub(crate) fn rate(per_second: f64, language: Language) -> String {
     }
 }
 
-/// Returns a number of things that are counted only up to a bound: `10,000 or more`.
+/// Formats a count that may be capped: `10,000 or more`.
 pub(crate) fn count(count: Count, texts: &Texts) -> String {
     let counted = number(count.number);
     if count.is_more {
@@ -288,8 +288,9 @@ mod tests {
     fn durations_use_the_largest_fitting_unit() {
         let spans =
             [5, 1_500, 90_000, 7_199_000, 90_000_000, 800_000_000].map(|ms| duration(Duration::from_millis(ms)));
-        assert_eq!(duration_in(Duration::from_secs(200), Language::Chinese), "3 分钟");
         assert_eq!(spans, ["5 ms", "1.5 s", "90 s", "119 min", "25 h", "9 d"]);
+
+        assert_eq!(duration_in(Duration::from_secs(200), Language::Chinese), "3 分钟");
     }
 
     #[test]

@@ -1,3 +1,5 @@
+//! Rate limit for recording rejected actions.
+
 use std::num::NonZeroU32;
 
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};

@@ -1,3 +1,5 @@
+//! Cache for the report on the watch page.
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -91,7 +91,7 @@ const REFRESH_WAIT: Duration = Duration::from_millis(50);
 /// Number of completed minutes whose totals are loaded.
 pub(crate) const MINUTES: u32 = 60;
 
-/// Bound up to which the messages of a group are counted.
+/// Cap on the count of parked messages per reason, which keeps the query cheap.
 pub(crate) const GROUP_MAX: i64 = 1_000;
 
 /// Maximum number of unfinished actions that are loaded.

@@ -121,12 +121,9 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
     let mut findings = Vec::new();
 
     for difference in database::differences(by_sqlx, by_tokio) {
-        let database::Difference {
-            property: what,
-            sqlx,
-            tokio,
-        } = difference;
-        let problem = format!("{what} is {sqlx} for the relay and the order service, but {tokio} for worker and sweep");
+        let database::Difference { property, sqlx, tokio } = difference;
+        let problem =
+            format!("{property} is {sqlx} for the relay and the order service, but {tokio} for worker and sweep");
         let advice = "configure the load balancer or pooler in between to send all connections to the same server";
         findings.push(Finding::new("database sessions", problem, advice));
     }

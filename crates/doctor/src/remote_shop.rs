@@ -40,8 +40,8 @@ pub(crate) async fn examine_service(
 ) -> Vec<Finding> {
     let object = format!("the shop's service at {}", service.host());
     let started = Instant::now();
-    let described = match service.description().await {
-        Ok(described) => described,
+    let description = match service.description().await {
+        Ok(description) => description,
         Err(error) => {
             let advice = match error {
                 ServiceError::Misconfigured(_) => {
@@ -56,14 +56,14 @@ pub(crate) async fn examine_service(
 
     let mut findings = Vec::new();
     let advice = "implement it as docs/order-service.md describes";
-    if has_reminders && !described.offers(Feature::Overdue) {
+    if has_reminders && !description.offers(Feature::Overdue) {
         findings.push(Finding::new(
             &object,
             "lacks the feature `overdue`, so its orders get no reminders",
             advice,
         ));
     }
-    if late_payments == LatePayments::Accept && !described.offers(Feature::Revive) {
+    if late_payments == LatePayments::Accept && !description.offers(Feature::Revive) {
         findings.push(Finding::new(
             &object,
             "lacks the feature `revive`, so late payments are refunded",
@@ -71,7 +71,7 @@ pub(crate) async fn examine_service(
         ));
     }
 
-    let skew = service.skew(&described);
+    let skew = service.skew(&description);
     // The duration of the call is allowed in addition, because the service read its clock at any moment during it.
     if skew.abs() > SKEW_MAX + started.elapsed() {
         let problem = format!(

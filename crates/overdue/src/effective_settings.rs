@@ -58,17 +58,16 @@ pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Res
 
     let mut settings = Vec::new();
     for (name, argument) in &arguments {
-        if let Some((source, value)) = sources
+        let first_match = sources
             .iter()
-            .find_map(|(source, values)| Some((source, values.get(*name)?)))
-        {
-            let value = without_secrets(argument, text::bare(value));
-            settings.push(Setting {
-                name: name.to_string(),
-                value,
-                source: source.to_string(),
-            });
-        }
+            .find_map(|(source, values)| Some((source, values.get(*name)?)));
+        let Some((source, value)) = first_match else { continue };
+
+        settings.push(Setting {
+            name: name.to_string(),
+            value: without_secrets(argument, text::bare(value)),
+            source: source.to_string(),
+        });
     }
     settings.sort_by(|a, b| a.name.cmp(&b.name));
 
@@ -122,6 +121,7 @@ fn without_secrets(argument: &Arg, value: &str) -> String {
         return HIDDEN.to_owned();
     }
 
+    // A URL may have credentials in its user info or its query.
     match value.split_once("://") {
         Some((scheme, rest)) if rest.contains(['@', '?']) => format!("{scheme}://{HIDDEN}"),
         _ => value.to_owned(),

@@ -4,7 +4,7 @@
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::{Directive, LevelFilter};
 
-/// Names of levels in other programs, and the level that each stands for.
+/// Level names of other programs, each with its equivalent in `tracing`.
 const LEVELS: [(&str, &str); 6] = [
     ("warning", "warn"),
     ("err", "error"),
@@ -14,8 +14,8 @@ const LEVELS: [(&str, &str); 6] = [
     ("none", "off"),
 ];
 
-/// Aliases of modules, which filters of deployments may contain, and the module that each stands for. They apply in
-/// this order, so that a module is renamed after its parent.
+/// Module aliases that existing filters may contain, each with the real module path. They apply in this order, so that
+/// a module is renamed after its parent.
 const MODULES: &[(&str, &str)] = &[
     ("overdue::commands::book", "overdue::commands::shop_service"),
     ("overdue::gateways", "overdue_payment::config"),

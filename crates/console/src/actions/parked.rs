@@ -1,5 +1,5 @@
-//! Actions on parked messages. They run in the background, because there may be many. `ParkedState::Held` is the state
-//! of a message that waits for an operator.
+//! Actions on parked messages. They run in the background, because there may be many. A message in the state
+//! `ParkedState::OnHold` waits for an operator.
 
 use std::sync::Arc;
 
@@ -98,21 +98,12 @@ async fn requeue_selected(
 
     let work = move |id, progress: Arc<BulkProgress>| async move {
         let mut publisher = Publisher::new(broker, Publisher::SHARED, confirm_timeout);
-        let RequeueResult {
-            count,
-            unknown,
-            status: ended,
-        } = requeue(
-            &table,
-            &mut publisher,
-            &selection,
-            &changed_by(&operator, id),
-            &progress,
-        )
-        .await;
+        let actor = changed_by(&operator, id);
+        let RequeueResult { count, unknown, status } =
+            requeue(&table, &mut publisher, &selection, &actor, &progress).await;
         publisher.close().await;
 
-        let result = match (ended, unknown) {
+        let result = match (status, unknown) {
             (Err(error), _) => Err(anyhow!("{count} requeued before this error: {error}")),
             (Ok(()), Some(kind)) => Err(anyhow!("{count} requeued; the others stay parked: {kind}")),
             (Ok(()), None) => Ok(format!("{count} requeued")),

@@ -71,6 +71,7 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
                 shop::accept_or_keep(&mut connection, &id, &decision, rest).await?;
                 return Ok(format!("order {id} is paid"));
             }
+
             shop::keep_payment(&mut connection, &id, &decision, rest).await?;
             return Ok("the shop keeps the payment".to_owned());
         }

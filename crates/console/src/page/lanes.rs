@@ -1,5 +1,5 @@
 //! Page of the queues in RabbitMQ, with their numbers of messages and consumers. A message is stuck
-//! (`QueueState::held`) if it has expired and the next queue has not accepted it.
+//! (`QueueState::awaiting_dead_lettering`) if it has expired and the next queue has not accepted it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -241,8 +241,8 @@ impl ProblemFinder<'_> {
         let problem = |text: &str| self.problem(Severity::Critical, text, None, "/console/lanes");
         let mut found = Vec::new();
 
-        // `held()` counts messages that have expired in a lane and that the next queue has not accepted yet. A busy
-        // lane has some at any moment, so they count as stuck only if no other message waits in the lane.
+        // A message awaits dead-lettering if it has expired in a lane and the next queue has not accepted it yet. A
+        // busy lane has some at any moment, so they count as stuck only if no other message waits in the lane.
         if queue.awaiting_dead_lettering() > 0 && queue.ttl_ms().is_some() && queue.messages_ready == 0 {
             let text = fill(
                 self.layout.texts.problem_stuck,

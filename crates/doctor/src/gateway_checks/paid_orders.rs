@@ -16,7 +16,8 @@ const ORDERS_MAX: usize = 50;
 /// Number of failed lookups after which the others are skipped, because each may wait for a timeout.
 const ERRORS_MAX: usize = 3;
 
-/// Returns the evidence about the payments of a shop file. `command` repeats the test.
+/// Checks a sample of paid orders against their payments. `command` is the CLI command that the advice suggests running
+/// again.
 pub async fn verify_paid_orders(
     shop: &dyn Connector,
     accounts: &Accounts,
@@ -24,7 +25,9 @@ pub async fn verify_paid_orders(
 ) -> Result<Evidence, ConnectorError> {
     let profile = shop.profile();
     let mut evidence = Evidence {
-        not_verified: unqueried(profile, accounts, command).into_iter().collect(),
+        not_verified: unqueried_payments_finding(profile, accounts, command)
+            .into_iter()
+            .collect(),
         ..Evidence::default()
     };
     if !profile.has_trades || accounts.gateways().is_empty() {
@@ -72,7 +75,7 @@ pub async fn verify_paid_orders(
 }
 
 /// Describes the payments that Overdue does not query with this setup.
-fn unqueried(profile: &Profile, accounts: &Accounts, command: &str) -> Option<Finding> {
+fn unqueried_payments_finding(profile: &Profile, accounts: &Accounts, command: &str) -> Option<Finding> {
     const RISK: &str = "an order whose payment notification is lost would close";
 
     let (problem, fix) = if !profile.has_trades {

@@ -1,5 +1,7 @@
-//! Looks up recorded trades at gateways that issue the trade numbers. Such trades exist, so credentials that find none
-//! of them belong to another account or mode.
+//! Checks that Overdue uses the same gateway account as the shop.
+//!
+//! Gateways such as Stripe issue the trade numbers themselves, so every trade that the shop has recorded exists there.
+//! Credentials that find none of these trades belong to another account, or to the other mode (test or live).
 
 use order::TradeState;
 use payment::{GatewayError, PaymentGateway};
@@ -9,7 +11,7 @@ use worker::Gateways;
 
 const SAMPLE_SIZE: i64 = 5;
 
-/// Returns the evidence about the current account of each such gateway.
+/// Queries a sample of open trades at each gateway that issues trade numbers, using its current account.
 pub async fn verify_recorded_trades(trades: &Trades, gateways: &Gateways) -> Result<Evidence, StoreError> {
     let mut evidence = Evidence::default();
 

@@ -47,10 +47,12 @@ impl<R> QuoteChecker<R> {
     fn check(&mut self, byte: u8) -> io::Result<()> {
         let ends_field = byte == self.delimiter || matches!(byte, b'\n' | b'\r');
         self.position = match (self.position, byte) {
+            // Inside quotes, only another quote matters. Two in a row are an escaped quote.
             (Position::Quoted, b'"') => Position::QuoteAfterQuoted,
             (Position::Quoted, _) | (Position::QuoteAfterQuoted, b'"') => Position::Quoted,
             (Position::QuoteAfterQuoted, b' ') => Position::QuoteAfterQuoted,
             (_, _) if ends_field => Position::FieldStart,
+            // Text after a closing quote means that the opening quote was a stray one.
             (Position::QuoteAfterQuoted, _) => return Err(self.error()),
             (Position::FieldStart, b'"') => {
                 self.opening_quote_line = self.line;

@@ -45,13 +45,9 @@ pub(crate) struct Args {
 const CHUNK_ORDERS: usize = 16 * 1024;
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
-    let after = time::Duration::try_from(args.after.unwrap_or_default().0).ok();
-    let from_now = after
-        .and_then(|after| OffsetDateTime::now_utc().checked_add(after))
-        .map(Deadline::at);
     let due = args
         .due
-        .or(from_now)
+        .or_else(|| deadline_after(args.after.unwrap_or_default()))
         .ok_or_else(|| Failure::settings("--after is too long"))?;
 
     let lanes = args.lanes.lanes();
@@ -82,6 +78,12 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     }
 
     publication.finish().await
+}
+
+/// Returns the deadline that is `delay` from now, or `None` on overflow.
+fn deadline_after(delay: HumanDuration) -> Option<Deadline> {
+    let delay = time::Duration::try_from(delay.0).ok()?;
+    OffsetDateTime::now_utc().checked_add(delay).map(Deadline::at)
 }
 
 /// One run of the command: its settings, and its results so far.

@@ -2,8 +2,9 @@
 
 use api::TimerView;
 use clap::{ArgGroup, Subcommand};
+use database::SqlxConnection;
 use order::{BadDeadline, Deadline, TimerId, TimerState, check_subject, check_timer_due};
-use outbox::{TimerDue, TimerFilter};
+use outbox::{Timer, TimerDue, TimerFilter};
 use serde_json::value::RawValue;
 
 use crate::failure::Failure;
@@ -99,13 +100,14 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let id = name.id()?;
             kinds.check(&id)?;
 
-            let due = due_at.map_or(TimerDue::After(after.unwrap_or_default().0), TimerDue::At);
+            let due = match due_at {
+                Some(at) => TimerDue::At(at),
+                None => TimerDue::After(after.unwrap_or_default().0),
+            };
             let mut connection = servers::migrated_database(&database).await?;
             outbox::arm_timer(&mut connection, &id, due, data.as_ref().map(|data| data.get())).await?;
 
-            let timer = outbox::timer(&mut connection, &id)
-                .await?
-                .ok_or_else(|| not_found(&id))?;
+            let timer = load_timer(&mut connection, &id).await?;
             print(format_args!(
                 "timer {id} fires at {} (revision {})",
                 Deadline::at(timer.due_at),
@@ -117,9 +119,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let mut connection = servers::migrated_database(&database).await?;
 
             if !outbox::cancel_timer(&mut connection, &id).await? {
-                let timer = outbox::timer(&mut connection, &id)
-                    .await?
-                    .ok_or_else(|| not_found(&id))?;
+                let timer = load_timer(&mut connection, &id).await?;
                 let fired_at = timer
                     .fired_at
                     .map_or(String::new(), |at| format!(" at {}", Deadline::at(at)));
@@ -133,9 +133,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         Args::Show { database, name, json } => {
             let id = name.id()?;
             let mut connection = servers::migrated_database(&database).await?;
-            let timer = outbox::timer(&mut connection, &id)
-                .await?
-                .ok_or_else(|| not_found(&id))?;
+            let timer = load_timer(&mut connection, &id).await?;
 
             let view = TimerView::from(timer);
             if json {
@@ -182,8 +180,10 @@ async fn list(database: &DatabaseSettings, mut filter: TimerFilter, limit: usize
     Ok(())
 }
 
-fn not_found(id: &TimerId) -> Failure {
-    Failure::negative(format!("timer {id} does not exist"))
+async fn load_timer(connection: &mut SqlxConnection, id: &TimerId) -> Result<Timer, Failure> {
+    outbox::timer(connection, id)
+        .await?
+        .ok_or_else(|| Failure::negative(format!("timer {id} does not exist")))
 }
 
 fn print_lines(timer: &TimerView) {

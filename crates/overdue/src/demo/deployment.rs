@@ -62,6 +62,7 @@ impl Deployment {
 
         // The demo also runs if the virtual host cannot be marked as belonging to this database; the roles then warn.
         let _ = ownership::mark(&servers::single_client(&args.database)?, broker, &topology).await;
+
         let SimulatorSettings {
             tuning,
             gateways,

@@ -62,6 +62,7 @@ impl<'a> Context<'a> {
             .filter(|role| is_wanted(*role, only, settings, http))
             .collect();
 
+        // The mode is unknown until the database is read, so the clients start in watch mode. See `set_mode`.
         let settles = settles(&roles);
         let gateways = if settles {
             gateways_in(Mode::Watching, &settings.gateways)?
@@ -178,7 +179,7 @@ fn broker_role(role: &Role) -> Option<BrokerRole> {
     }
 }
 
-/// The endpoints of a process with the role webhooks.
+/// Returns the webhook endpoints. Fails if there are none.
 fn endpoints(settings: &RoleSettings) -> Result<Vec<Endpoint>, Failure> {
     let endpoints = settings.webhooks.endpoints()?;
     if endpoints.is_empty() {

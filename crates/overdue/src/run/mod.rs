@@ -1,4 +1,8 @@
 //! `overdue run`: the roles of a process, from start to stop.
+//!
+//! Startup has three phases: `context.rs` validates the settings, `requirements.rs` checks the servers, and `roles/`
+//! spawns the tasks. This file handles signals, and restarts the roles when the deployment switches between watching
+//! and closing.
 
 mod background_task;
 mod context;
@@ -99,6 +103,7 @@ pub(crate) async fn supervise(mut roles: Roles, args: &Args, shutdown: &Cancella
             return result;
         }
 
+        // The roles stopped without a signal or an error, so the mode has changed.
         let restart = Roles::start(&args.only, &args.roles, &args.http, &args.lanes, listener, shutdown);
         roles = match Box::pin(restart).await {
             Err(failure) if failure.is_stop() => return Ok(()),

@@ -31,7 +31,7 @@ pub(super) struct ProcessMode {
     /// True if the process was given `--watch`, and so never closes an order.
     has_watch_flag: bool,
     /// Number of the current or last watch when the mode was chosen.
-    watch: Option<i32>,
+    watch_number: Option<i32>,
 }
 
 impl ProcessMode {
@@ -39,11 +39,12 @@ impl ProcessMode {
     pub(super) const UNDECIDED: Self = Self {
         mode: Mode::Watching,
         has_watch_flag: true,
-        watch: None,
+        watch_number: None,
     };
 
     /// Chooses the mode of a starting process, and starts a watch if its settings require one. Never ends a watch.
     pub(super) async fn choose(client: &Client, settings: ModeSettings, settles: bool) -> Result<Self, Failure> {
+        // True if an operator set the mode with `overdue watch start` or `overdue go-live`.
         let by_command = store::watch_period(client)
             .await?
             .is_some_and(|period| period.by_command);
@@ -71,7 +72,7 @@ impl ProcessMode {
         Ok(Self {
             mode,
             has_watch_flag: settings.watch,
-            watch: period.map(|period| period.number),
+            watch_number: period.map(|period| period.number),
         })
     }
 
@@ -100,8 +101,8 @@ impl ProcessMode {
                 return Err(conflict(self.mode, "the deployment"));
             }
 
-            // The number reveals a switch there and back between two readings.
-            if stored != self.mode || period.map(|period| period.number) != self.watch {
+            // A different watch number means that the mode has changed and changed back since the last poll.
+            if stored != self.mode || period.map(|period| period.number) != self.watch_number {
                 tracing::warn!(mode = ?stored, "the mode has changed: the roles finish their work and start again");
                 roles.cancel();
             }

@@ -1,5 +1,7 @@
-//! Metrics of paid orders without a payment at their gateway. They rise if an update of the shop changes its trade
-//! numbers, before a lost notification makes a paid order close.
+//! Metrics of paid orders for which the gateway has no payment.
+//!
+//! They are an early warning. If a shop update changes the format of its trade numbers, Overdue queries the wrong
+//! trades, and would close a paid order as soon as a payment notification is lost.
 
 use std::sync::atomic::AtomicU64;
 use std::time::{Duration, Instant};

@@ -149,12 +149,12 @@ impl fmt::Debug for Samples {
 
 impl Collector for Samples {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let mut page = Page(encoder);
+        let mut writer = MetricWriter(encoder);
         let version = vec![("version", env!("CARGO_PKG_VERSION").to_owned())];
-        page.gauges("build_info", "Version of the program", &[(version, 1.0)])?;
+        writer.gauges("build_info", "Version of the program", &[(version, 1.0)])?;
 
         let help = "Log lines that were dropped because standard error was not read";
-        page.counter("log_lines_dropped", help, dropped_lines())?;
+        writer.counter("log_lines_dropped", help, dropped_lines())?;
 
         let mut pools = Vec::new();
         for (name, probe) in &self.pools {
@@ -165,15 +165,15 @@ impl Collector for Samples {
             }
         }
         let help = "Database connections: used, idle, and the maximum";
-        page.gauges("database_pool_connections", help, &pools)?;
+        writer.gauges("database_pool_connections", help, &pools)?;
 
-        self.latest.lock().encode(&mut page)
+        self.latest.lock().encode(&mut writer)
     }
 }
 
 impl Latest {
-    fn encode(&self, page: &mut Page<'_>) -> fmt::Result {
-        page.counter(
+    fn encode(&self, writer: &mut MetricWriter<'_>) -> fmt::Result {
+        writer.counter(
             "sample_failures",
             "Queries for metrics that failed or timed out",
             self.failures,
@@ -185,14 +185,14 @@ impl Latest {
                 (kind("timeout"), backlog.timeouts as f64),
                 (kind("event"), backlog.events as f64),
             ];
-            page.gauges("outbox_rows", "Outbox rows that are not sent yet", &rows)?;
+            writer.gauges("outbox_rows", "Outbox rows that are not sent yet", &rows)?;
             let help = "Age of the oldest row in the outbox";
-            page.gauge("outbox_oldest_age_seconds", help, backlog.oldest_age_s)?;
+            writer.gauge("outbox_oldest_age_seconds", help, backlog.oldest_age_s)?;
         }
 
         for count in &self.counts {
             if let Some(value) = count.value {
-                page.gauge(count.name, count.help, value as f64)?;
+                writer.gauge(count.name, count.help, value as f64)?;
             }
         }
 
@@ -203,17 +203,17 @@ impl Latest {
                 clock.fitting_zone.clone().unwrap_or_else(|| "none".to_owned()),
             )];
             let offset = clock.offset().unwrap_or_default().as_seconds_f64();
-            page.gauges("shop_time_offset_seconds", help, &[(zone, offset)])?;
+            writer.gauges("shop_time_offset_seconds", help, &[(zone, offset)])?;
         }
 
         if self.queues.is_empty() {
             return Ok(());
         }
 
-        self.encode_queues(page)
+        self.encode_queues(writer)
     }
 
-    fn encode_queues(&self, page: &mut Page<'_>) -> fmt::Result {
+    fn encode_queues(&self, writer: &mut MetricWriter<'_>) -> fmt::Result {
         let per_queue = |value: fn(&QueueState) -> u64| -> Vec<(Labels, f64)> {
             self.queues
                 .iter()
@@ -221,19 +221,19 @@ impl Latest {
                 .collect()
         };
 
-        page.gauges(
+        writer.gauges(
             "queue_messages",
             "Messages in a queue",
             &per_queue(|queue| queue.messages.unwrap_or(0)),
         )?;
         let help = "Expired messages whose dead-lettering is not confirmed: all messages of the queue, less ready and \
                     unacked ones";
-        page.gauges(
+        writer.gauges(
             "queue_letters_held",
             help,
             &per_queue(QueueState::awaiting_dead_lettering),
         )?;
-        page.gauges(
+        writer.gauges(
             "queue_consumers",
             "Consumers of a queue",
             &per_queue(|queue| queue.consumers),
@@ -242,9 +242,9 @@ impl Latest {
 }
 
 /// Encodes metrics, each with all its values.
-struct Page<'a>(DescriptorEncoder<'a>);
+struct MetricWriter<'a>(DescriptorEncoder<'a>);
 
-impl Page<'_> {
+impl MetricWriter<'_> {
     fn counter(&mut self, name: &str, help: &str, value: u64) -> fmt::Result {
         ConstCounter::new(value).encode(self.0.encode_descriptor(name, help, None, MetricType::Counter)?)
     }

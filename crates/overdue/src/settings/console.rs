@@ -1,3 +1,5 @@
+//! Settings for logging in to the console. `env.rs` describes the variables.
+
 use std::net::IpAddr;
 use std::path::PathBuf;
 

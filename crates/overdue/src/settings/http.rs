@@ -1,3 +1,5 @@
+//! Settings of the HTTP server. `env.rs` describes the variables.
+
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 

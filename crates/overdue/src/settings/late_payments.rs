@@ -1,3 +1,5 @@
+//! The rule for payments that arrive after an order has closed. `env.rs` describes the variables.
+
 use std::time::Duration;
 
 use clap::Args;

@@ -1,3 +1,5 @@
+//! Times before an order's deadline at which Overdue sends a reminder event.
+
 use clap::Args;
 use order::ReminderTimes;
 

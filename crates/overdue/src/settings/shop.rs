@@ -1,3 +1,6 @@
+//! Settings for remote orders, which are stored either in the shop's database (described by a shop file) or in its
+//! HTTP service. `env.rs` describes the variables.
+
 use std::path::PathBuf;
 use std::sync::Arc;
 

@@ -1,5 +1,7 @@
-//! The credentials folder. The roles read it through a group instead of `LoadCredential`, so that a path is the same
-//! for services and commands, also inside other files, and a renewed key needs no restart.
+//! Stores secrets in the credentials folder, and sets their permissions.
+//!
+//! The services read the folder through a Unix group instead of systemd's `LoadCredential`. A file therefore has the
+//! same path for services and commands, and a renewed key needs no restart.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
@@ -95,6 +97,8 @@ fn share(steps: &Steps, path: &Path, group: Option<u32>, mode: u32) -> Result<()
 /// Removes the services' permissions for a file. If it belongs to another group, that group keeps its permissions.
 fn hide(steps: &Steps, path: &Path, group: Option<u32>) -> Result<()> {
     let file = path.metadata()?;
+
+    // The services can reach the file as "others", and also through the group if it is theirs.
     let service_bits = if Some(file.gid()) == group { 0o077 } else { 0o007 };
     if file.mode() & service_bits == 0 {
         return Ok(());

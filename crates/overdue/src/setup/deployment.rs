@@ -1,4 +1,5 @@
-//! Schema, topology, mode and health. Setup runs the commands that an operator would type, with the installed settings.
+//! Setup steps that migrate the schema, declare the topology, start a watch and check the deployment's health. They run
+//! the same commands that an operator would type, with the installed settings.
 
 use std::time::Duration;
 
@@ -106,9 +107,9 @@ pub(super) async fn describe_mode() -> Result<&'static str, Failure> {
 
 /// Returns a client of the installed database.
 pub(super) fn client() -> Result<Client, Failure> {
-    let url_file = (
-        env::OVERDUE_DATABASE_URL_FILE.to_string(),
-        Server::PostgreSql.url_file().display().to_string(),
-    );
-    servers::single_client(&from_variables::<DatabaseSettings>(&[url_file].into())?)
+    let url_file = Server::PostgreSql.url_file().display().to_string();
+    let variables = [(env::OVERDUE_DATABASE_URL_FILE.to_string(), url_file)].into();
+
+    let settings: DatabaseSettings = from_variables(&variables)?;
+    servers::single_client(&settings)
 }

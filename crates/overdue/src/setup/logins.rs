@@ -1,5 +1,5 @@
-//! URL files of the users that setup creates. A password is stored before its server gets it, so that an interruption
-//! cannot lose it.
+//! Logins that setup creates on PostgreSQL and RabbitMQ. Each is stored as a file with a URL. The file is written
+//! before the password is set on the server, so that an interrupted run cannot lose the password.
 
 use std::path::{Path, PathBuf};
 

@@ -41,6 +41,7 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     let _lock = steps.require(lock_installation().map(Some))?;
     steps.require(services::check_systemd())?;
 
+    // Inspect and validate everything before the first change.
     let plan = Plan::new(args, &invocation.flags).await?;
     let postgresql = plan
         .manages(Server::PostgreSql)
@@ -64,6 +65,7 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     credentials::protect(&steps, &plan)?;
     services::configure(&steps, &plan)?;
 
+    // Restart only if something has changed or a service is down.
     let inputs = services::inputs(&plan);
     if !steps.is_applied(&inputs) || !services::are_running(&plan) {
         deployment::prepare(&steps, &plan).await?;

@@ -113,6 +113,7 @@ impl Plan {
             )));
         }
 
+        // Up to three URLs exist: one that an earlier run generated, the one in use, and one from the command line.
         let generated = read_url(&server.login_file(COMMANDS))?;
         let stored = read_url(&path)?.or(generated.clone());
         let given = given.map(|url| url.expose_secret().to_owned());

@@ -162,14 +162,19 @@ impl RabbitMq {
         Ok(())
     }
 
+    /// Returns true if another application has virtual hosts, users or queues on the node.
     fn is_shared(&self) -> bool {
-        self.vhosts
+        let has_other_vhosts = self
+            .vhosts
             .iter()
-            .any(|vhost| vhost.name != "/" && vhost.name != DEPLOYMENT)
-            || self.other_users().any(|user| user.name != "guest")
-            || self.definitions.queues.iter().any(|queue| queue.vhost != DEPLOYMENT)
+            .any(|vhost| vhost.name != "/" && vhost.name != DEPLOYMENT);
+        let has_other_users = self.other_users().any(|user| user.name != "guest");
+        let has_other_queues = self.definitions.queues.iter().any(|queue| queue.vhost != DEPLOYMENT);
+
+        has_other_vhosts || has_other_users || has_other_queues
     }
 
+    /// Returns true if the node has a configuration file that setup did not write.
     fn has_other_configuration(&self) -> bool {
         let mut files = layout::contents(Path::new("/etc/rabbitmq"));
         files.retain(|path| {

@@ -1,4 +1,4 @@
-//! Executor of changes, which prints each step and skips it in a dry run.
+//! `Steps` applies every change that setup makes to the machine, and prints it. A dry run only prints it.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Display;

@@ -1,4 +1,5 @@
-//! Checks for settings with which a role would not start, or would close orders that it has never watched.
+//! Validates the settings before setup changes anything. Settings are rejected if a role would not start with them, or
+//! would close the orders of a shop that Overdue has never watched.
 
 use database::Client;
 use secrecy::ExposeSecret as _;
@@ -21,6 +22,7 @@ pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(
     from_variables::<CaSettings>(variables)?.install()?;
     check_urls(variables)?;
 
+    // Loading a setting also validates it.
     roles.check()?;
     roles.webhooks.endpoints()?;
     http.token()?;
@@ -108,6 +110,8 @@ async fn check_mode(client: &Client, settings: &RoleSettings, orders: &OrderLoca
     let Some((place, address)) = orders.shop_address() else {
         return Ok(());
     };
+
+    // A live deployment may keep its registered shop, but must watch a new one first.
     let known = store::registered_service_names(client, ServiceKind::OrderService)
         .await
         .unwrap_or_default();

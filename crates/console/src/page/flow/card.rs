@@ -42,7 +42,7 @@ pub(super) struct Bar {
     pub(super) short: String,
 }
 
-/// `FlowFacts` is what the diagram needs besides the snapshot.
+/// Inputs of the diagram that are not part of the snapshot.
 pub(crate) struct FlowFacts {
     /// True if the process can query RabbitMQ.
     pub(crate) has_broker: bool,
@@ -320,7 +320,7 @@ impl Card {
         self.marks.iter().map(|(severity, _)| *severity).max()
     }
 
-    /// Returns everything that the card shows as one text.
+    /// Returns the card's whole content as one string, for screen readers and the tooltip.
     pub(super) fn label(&self) -> String {
         let figure = self.figure.as_ref().map_or(self.unknown, |figure| &figure.full);
         let bars = self

@@ -72,6 +72,8 @@ const LINE_HEIGHT: i32 = 18;
 const BAR_HEIGHT: i32 = 9;
 /// Width of the sign in front of a mark, with its gap.
 const SIGN_WIDTH: i32 = 21;
+/// Height of the top of a sign above the baseline of its mark.
+const SIGN_ASCENT: i32 = 12;
 /// Width of the label in front of a bar.
 const BAR_LABEL_WIDTH: i32 = 90;
 /// Font size of notes; `console.css` sets the same.
@@ -80,6 +82,8 @@ const NOTE_SIZE: i32 = 13;
 const MARK_SIZE: i32 = 15;
 /// Baseline of a card's name.
 const NAME_BASELINE: i32 = 28;
+/// Distance from that baseline to the baseline of a figure below the name.
+const FIGURE_LINE_HEIGHT: i32 = 32;
 /// Extra space above the bars and above each mark.
 const SECTION_GAP: i32 = 4;
 /// Distances from a card to the tail and to the head of an arrow.
@@ -249,7 +253,7 @@ fn lay_out(card: &Card, width: i32, style: Style) -> PlacedCard {
         content.signs.push(Sign {
             class: sign,
             x: PADDING,
-            y: content.y + LINE_HEIGHT - 12,
+            y: content.y + LINE_HEIGHT - SIGN_ASCENT,
         });
         content.lines(text, PADDING + SIGN_WIDTH, mark, MARK_SIZE);
     }
@@ -293,7 +297,7 @@ impl Content {
         };
 
         let (x, y) = match style {
-            Style::Tall => (PADDING, self.y + 32),
+            Style::Tall => (PADDING, self.y + FIGURE_LINE_HEIGHT),
             Style::Flat => (self.width - PADDING, self.y + 1),
         };
         self.y = y;
@@ -314,6 +318,9 @@ impl Content {
 
     /// Adds a line with label, bar and number. A bar of `messages_max` fills the track.
     fn bar(&mut self, bar: &Bar, messages_max: u64) {
+        const NUMBER_GAP: i32 = 6;
+        const VISIBLE_WIDTH_MIN: i32 = 2;
+
         self.y += LINE_HEIGHT;
         self.texts.push(Text {
             class: "note",
@@ -328,14 +335,16 @@ impl Content {
             text: bar.short.clone(),
         });
 
+        // The track leaves room for the widest number. `width_of` returns hundredths of the font size.
+        let number_width = width_of("9,999,999") * NOTE_SIZE / 100;
         let x = PADDING + BAR_LABEL_WIDTH;
-        // The track leaves room for the widest number, `9,999,999`. `width_of` returns hundredths of the font size.
-        let track = self.width - x - PADDING - width_of("9,999,999") * NOTE_SIZE / 100 - 6;
+        let track = self.width - x - PADDING - number_width - NUMBER_GAP;
+
         let fraction = bar.messages as f64 / messages_max.max(1) as f64;
         let width = if bar.messages == 0 {
             0
         } else {
-            ((f64::from(track) * fraction).round() as i32).max(2)
+            ((f64::from(track) * fraction).round() as i32).max(VISIBLE_WIDTH_MIN)
         };
 
         self.bars.push(PlacedBar {

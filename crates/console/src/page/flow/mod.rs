@@ -13,7 +13,7 @@ use self::drawing::Drawing;
 use crate::layout::Layout;
 use crate::page::problems::Problem;
 
-/// `FlowPicture` has two drawings of the same cards, of which the style sheet shows the one that fits the screen.
+/// `FlowDiagram` has two drawings of the same cards. The style sheet shows the one that fits the screen.
 #[derive(Template)]
 #[template(path = "flow.html")]
 pub(crate) struct FlowDiagram {

@@ -90,7 +90,7 @@ async fn keep_default_trades(client: &Client, previous: &str, name: &str, keep_t
     Ok(())
 }
 
-/// Removes the account of a gateway. If it has open trades, the command fails unless a flag says how to handle them:
+/// Removes the account of a gateway. If it has open trades, the command fails unless a flag selects their handling:
 /// `--copy` marks them as closed, and `--gone` leaves them to an operator.
 pub(super) async fn forget(client: &Client, name: &str, flags: OpenTradeFlags) -> Result<(), Failure> {
     let registered = store::registered_gateways(client).await?;
@@ -145,6 +145,8 @@ async fn ensure_no_running_processes(client: &Client) -> Result<(), Failure> {
 /// Deletes a replaced account, or resets the current one. Fails if open trades still need the account.
 async fn remove_account(client: &Client, gateway: &RegisteredGateway) -> Result<(), Failure> {
     let name = gateway.name.as_str();
+
+    // At a gateway that issues the trade numbers, an account can also be removed if it was registered by mistake.
     let issues_trade_numbers = GatewayName::from_str(name, true).is_ok_and(GatewayName::issues_trade_numbers);
     let is_forgotten = store::forget_gateway(client, name).await?
         || (issues_trade_numbers && store::forget_mistaken_account(client, name).await?);

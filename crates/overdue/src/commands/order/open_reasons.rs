@@ -22,6 +22,7 @@ pub(super) async fn open_reasons(client: &Client, id: &OrderId) -> Result<Vec<St
     }
 
     let parked = ParkedTable::new(client.clone()).of_order(id.as_str(), ROWS_MAX).await?;
+    // `held` is the stored state of a parked message that waits for an operator.
     for message in parked.into_iter().filter(|message| message.state == "held") {
         reasons.push(format!(
             "parked as {}: {}",

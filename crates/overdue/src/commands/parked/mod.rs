@@ -188,18 +188,15 @@ async fn list(
 /// Requeues the selected messages. Those of a kind that this version does not support stay parked.
 async fn requeue(table: &ParkedTable, mut publisher: Publisher, selection: &Selection) -> Result<(), Failure> {
     let selected = selection.select(table, ParkedState::OnHold).await?;
-    let RequeueResult {
-        count,
-        unknown,
-        status: ended,
-    } = worker::requeue(table, &mut publisher, &selected, &operator(), &BulkProgress::default()).await;
+    let RequeueResult { count, unknown, status } =
+        worker::requeue(table, &mut publisher, &selected, &operator(), &BulkProgress::default()).await;
     publisher.close().await;
 
     // The count is printed even if an error has interrupted the requeue.
     if count > 0 {
         print_count(count, "requeued");
     }
-    ended?;
+    status?;
 
     if let Some(kind) = unknown {
         let advice = ParkReason::UnknownKind.advice();

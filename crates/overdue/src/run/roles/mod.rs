@@ -48,7 +48,7 @@ pub(crate) struct Roles {
     pub(crate) mode: Mode,
     /// The HTTP port, for the roles that follow a change of mode.
     pub(super) listener: Option<Listener>,
-    /// Cancelled on shutdown, or its mode changes.
+    /// Cancelled on shutdown, or when the deployment's mode changes.
     stop: CancellationToken,
     tasks: Tasks,
     metrics: RoleMetrics,

@@ -1,3 +1,5 @@
+//! The role `relay`: publishes the outbox.
+
 use broker::Broker;
 use database::SqlxPool;
 use futures_util::FutureExt as _;

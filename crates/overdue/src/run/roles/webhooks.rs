@@ -1,3 +1,5 @@
+//! The role `webhooks`: delivers events over HTTP.
+
 use broker::Broker;
 use futures_util::FutureExt as _;
 use store::StoppedEndpoints;

@@ -1,3 +1,5 @@
+//! The role `worker`, and the tasks that run with it.
+
 use broker::Broker;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use store::{ParkedTable, Refunds};
@@ -8,8 +10,8 @@ use crate::run::context::Context;
 use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
 
-/// Starts the role that closes orders and fires timers when they are due. With it run the consumers of commands and of
-/// parked messages, and the refunds of late payments.
+/// Starts the worker, which closes orders and fires timers when they are due. Also starts the consumers of commands
+/// and of parked messages, and the task that refunds late payments.
 pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tasks: &mut Tasks) {
     let Stores { client, orders, timers } = stores.clone();
     let Context {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use database::Client;
 use support::finding::Finding;
 
-/// First and longest pause between two counts.
+/// The pause between two counts grows by `PAUSE_MIN` each time, up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 

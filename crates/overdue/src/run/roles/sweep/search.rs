@@ -1,6 +1,9 @@
-//! Searches that the leader of the sweep runs: for new orders in the shop's tables, and for orders in the shop's
-//! service that need a reminder soon. It also runs the `Follower`, which reads the shop's orders during a watch, and
-//! gives the pending ones timeouts when a watch starts or ends.
+//! Tasks with which the leader of the sweep finds orders. Each runs only if the deployment needs it:
+//!
+//! - `OrderSearch` finds new orders in the shop's tables.
+//! - `UpcomingOrders` finds orders in the shop's service that need a reminder soon.
+//! - `Follower` reads the shop's orders during a watch, and arms the pending ones when a watch starts or ends.
+//! - `held_orders::report` logs the orders that are on hold.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,6 +67,7 @@ pub(super) async fn run(
         OrderDiscovery::Follower
     };
     let follower = Follower::new(orders.reader(&client), discovery, is_leader);
+
     let search = search.map(|search| match &period {
         Some(period) if mode == Mode::Watching => search
             .watching(WatchLog::new(client.clone()), period.first_deadline())
