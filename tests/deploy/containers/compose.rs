@@ -1,4 +1,5 @@
-//! The shop example for Docker Compose.
+//! Replays the Docker Compose example of `docs/containers.md`. Compose resolves the services, which then run as
+//! local processes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,9 +15,14 @@ use crate::tools::{run_checked, tool};
 
 const HEADING: &str = "Your shop with Compose";
 
+// Positions of the shell blocks below that heading.
+const COPY_FILES_BLOCK: usize = 0;
+const START_BLOCK: usize = 1;
+
 /// Services in the order in which `docker compose up` starts them.
 const SERVICES: [&str; 7] = ["migrate", "topology", "relay", "worker", "sweep", "api", "console"];
 
+/// Checks that the example closes no order before `go-live`. Returns a summary for the table of results.
 pub(crate) async fn example_watches_first() -> String {
     let shop = Shop::new().await;
     let folder = tempfile::tempdir().unwrap();
@@ -37,7 +43,7 @@ pub(crate) async fn example_watches_first() -> String {
     // Replay the example's commands. The first two words of each are `docker compose`.
     let up = async || shop.start(SERVICES.map(|name| &services[name])).await;
     let mut roles = Vec::new();
-    for line in example(HEADING, "sh")[1].split("&&") {
+    for line in example(HEADING, "sh")[START_BLOCK].split("&&") {
         match &line.split_whitespace().collect::<Vec<_>>()[2..] {
             ["run", "--rm", name] => roles.extend(shop.start([&services[*name]]).await),
             ["run", "--rm", name, arguments @ ..] => {
@@ -79,10 +85,15 @@ async fn add_shop(shop: &Shop, project: &Path) {
     shop.write_keys(&home);
     fs::write(home.join("shop.toml"), shop.file()).unwrap();
 
-    let script = format!("umask 077; rmdir secrets.d/credentials\n{}", example(HEADING, "sh")[0]);
+    // The example must also work if the folder for credentials does not exist yet.
+    let script = format!(
+        "umask 077; rmdir secrets.d/credentials\n{}",
+        example(HEADING, "sh")[COPY_FILES_BLOCK]
+    );
     run_checked(tool("sh").args(["-ec", &script]).env("HOME", home).current_dir(project)).await;
 }
 
+/// The containers run as another user, so the mounted files are readable by all. The outer folder protects them.
 fn assert_credential_permissions(project: &Path) {
     for (path, expected) in [
         ("", 0o700),

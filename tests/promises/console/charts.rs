@@ -44,13 +44,14 @@ async fn charts_show_closes_payments_and_backlogs_of_all_processes() {
         let order = world.create_order("tea", Duration::from_secs(3600)).await;
         world.pay(&order.id, None).await.unwrap();
     }
+    let parked_rows = "6"; // Two messages for each of three reasons.
     let outbox_rows = world.query_i64("select count(*) from outbox").await.to_string();
 
     let console = TestConsole::start_console_only(&world).await;
     eventually("the backlogs are shown, although only a console runs", async || {
         chart_rows(&console.page("/console").await)
             .iter()
-            .any(|row| row[PARKED] == "6" && row[OUTBOX] == outbox_rows)
+            .any(|row| row[PARKED] == parked_rows && row[OUTBOX] == outbox_rows)
     })
     .await;
 
@@ -75,7 +76,8 @@ async fn charts_show_closes_payments_and_backlogs_of_all_processes() {
 async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
     let world = World::without_topology(&[]).await;
 
-    // Twenty minutes from a full hour on. In the first ten, 100 orders close per minute, two of them late.
+    // Twenty minutes from a full hour on. In the first ten, 100 orders close per minute, counted in the histogram
+    // `late`: 98 in the bucket up to 10 ms, and two in the bucket up to 1 s. Minute `n` has `n` payments.
     // Three more minutes have 3,600 payments each: 30 days ago, 32 days ago, and tomorrow.
     let insert = "
         insert into minute_totals (minute, late, late_max_ms, paid, parked_messages, outbox_rows)
@@ -120,8 +122,9 @@ async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
     world.close().await;
 }
 
-/// Inserts the counts of two processes for each minute in a comma-separated list. Together they have the lateness
-/// histogram `[15, 2]` and 10 payments. From 20 minutes ago backwards, `paid` is null, as older versions write it.
+/// Inserts the counts of two processes for each minute in a comma-separated list. Their lateness histograms are
+/// `[7, 1]` and `[8, 1]`, with maximums of 7 and 8 ms, and each has 5 payments.
+/// From 20 minutes ago backwards, `paid` is null, as older versions write it.
 fn insert_process_minutes_sql(minutes_ago: &str) -> String {
     format!(
         "insert into process_minutes (minute, process, late, late_max_ms, paid)
@@ -153,7 +156,8 @@ async fn each_minute_counts_once_before_and_after_aggregation() {
     // An aggregation ten minutes ago covered minute 30, but not yet 11 and 10. Three more minutes have followed.
     let aggregated = "
         insert into minute_totals (minute, late, late_max_ms, outbox_rows)
-        select minute, case when minute < now() - interval '20 minutes' then '{15, 2}' else '{}' end::bigint[], 8, 5
+        select minute, case when minute < now() - interval '20 minutes' then '{15, 2}' else '{}' end::bigint[],
+               8 as late_max_ms, 5 as outbox_rows
         from process_minutes group by minute";
     let recent = insert_process_minutes_sql("2, 1, 0");
     world.execute(&format!("{aggregated}; {recent}")).await;

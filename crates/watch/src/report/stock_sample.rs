@@ -18,7 +18,7 @@ pub enum StockSample {
     NoOrders,
     /// The shop's service changes the stock, so Overdue cannot see it.
     InService,
-    /// No close could be tried, and the blockers give the reason.
+    /// No close could be tried. The reason is among the findings of the report.
     Failed,
 }
 
@@ -45,11 +45,16 @@ pub(super) async fn take(
     has_pending: bool,
 ) -> (StockSample, Vec<Finding>) {
     let result = match tables {
+        // The orders are in the shop's database, where a trial close needs a pending order.
         Some(tables) if has_pending => sample_shop_tables(reader.client(), tables).await,
+        Some(_) => Ok((StockSample::NoOrders, Vec::new())),
+
+        // The orders are in Overdue's database.
         None if reader.is_local() => sample_postgres(reader.client(), has_pending)
             .await
             .map_err(|error| error.to_string()),
-        Some(_) => Ok((StockSample::NoOrders, Vec::new())),
+
+        // The orders are in the shop's service.
         None => Ok((StockSample::InService, Vec::new())),
     };
 
@@ -125,6 +130,8 @@ async fn sample_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(
         .await
         .map_err(|error| error.to_string())?;
     let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
+
+    // Without IDs, the connector chooses some pending orders.
     let report = tables.check(&[], &gateways).await.map_err(|error| error.to_string())?;
 
     let mut changes = Vec::new();
@@ -133,6 +140,8 @@ async fn sample_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(
         let watched = store::watched_among(client, &ids)
             .await
             .map_err(|error| error.to_string())?;
+
+        // Overdue would not close these orders, so their changes would be misleading.
         if watched.iter().any(|order| order.stays_open) {
             continue;
         }
