@@ -1,7 +1,7 @@
 //! Audit rules for waiting work: parked messages, timers and the outbox. Each query returns the violations of its rule.
 //! [`Rule::query`] explains `$1` and `$2`.
 
-use super::Rule;
+use super::rule::Rule;
 
 pub(super) const RULES: &[Rule] = &[
     // Finds messages that `parked/drop_settled.sql` should have dropped. The subquery, which that file explains,

@@ -4,7 +4,7 @@
 //! `order_log` has a row for each change of an order's status. The row of a close has the idempotency key
 //! `payment-timeout:ORDER:DEADLINE`.
 
-use super::Rule;
+use super::rule::Rule;
 
 pub(super) const RULES: &[Rule] = &[
     // Orders whose payment is under way, and orders on hold (due before `held_before`), stay pending on purpose.

@@ -7,7 +7,7 @@
 //! - `gateways.trade_nos` is the pattern of the trade numbers that a gateway accepts.
 //! - `overdue_transaction_named` resolves the payment ID that a shop has stored to the gateway's transaction ID.
 
-use super::Rule;
+use super::rule::Rule;
 
 pub(super) const RULES: &[Rule] = &[
     // A payment has paid its order if the order names its transaction. If a paid order names none, any payment up to
