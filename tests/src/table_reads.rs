@@ -53,7 +53,7 @@ pub async fn reads(client: &Client, table: &str) -> TableReads {
     client
         .execute("select pg_stat_force_next_flush()", &[])
         .await
-        .expect("this session reports its reads");
+        .expect("the current session reports its reads");
 
     let counts = "select
         (select coalesce(sum(seq_tup_read), 0)::bigint from pg_stat_user_tables where relname = $1) as scanned_rows,

@@ -64,7 +64,7 @@ pub(crate) async fn configure_session(connection: &mut impl TextQuery) -> Result
     Ok(relies_on_policies)
 }
 
-/// Returns the tables that hide rows from the user of this session.
+/// Returns the tables that hide rows from the user of the current session.
 pub(crate) async fn hidden_from_user(connection: &mut impl TextQuery) -> Result<Option<HiddenRows>, AttemptFailure> {
     let secured_tables = connection
         .query_text("select from pg_class where relrowsecurity limit 1")

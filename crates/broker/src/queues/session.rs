@@ -145,7 +145,7 @@ impl Session {
         self.unacked.len()
     }
 
-    /// Acknowledges messages of this session. Call it only after their effects are committed and their follow-ups are
+    /// Acknowledges messages of the session. Call it only after their effects are committed and their follow-ups are
     /// confirmed. If the session has ended meanwhile, the broker delivers the messages again.
     pub async fn ack(&mut self, tags: &[DeliveryTag]) -> Result<(), BrokerError> {
         self.last_ack_delay = Duration::ZERO;

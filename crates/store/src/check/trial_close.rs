@@ -15,7 +15,7 @@ use crate::mode::UNGUARDED;
 const BEGIN: &str = "begin; set local lock_timeout = '300ms'; set local statement_timeout = '2s';
                      set local overdue.writes_log = on";
 
-/// Returns true if this session can make the changes of the trial.
+/// Returns true if the current session can make the changes of the trial.
 const MAY_WRITE: &str = "select current_setting('transaction_read_only') = 'off'
     and has_column_privilege('orders', 'status', 'update') and has_column_privilege('orders', 'closed_at', 'update')
     and has_column_privilege('inventory', 'available', 'update')

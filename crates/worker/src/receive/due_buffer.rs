@@ -57,7 +57,7 @@ struct SessionState {
     has_settled: Arc<Notify>,
 }
 
-/// Session that received a message, and the message's tag there. Only this session can acknowledge the message.
+/// Session that received a message, and the message's tag there. Only that session can acknowledge the message.
 type MessageKey = (u64, DeliveryTag);
 
 struct BufferedMessage {
@@ -257,7 +257,7 @@ pub(crate) fn messages_of(orders: &[BufferedOrder]) -> Vec<&TimeoutMessage> {
 }
 
 impl SessionBuffer {
-    /// Adds a message of this session. Its orders are buffered until each is due.
+    /// Adds a message of the given session. Its orders are buffered until each is due.
     pub(crate) fn add(&mut self, message: TimeoutMessage) {
         let key = (self.session, message.tag());
         let message = Arc::new(message);
@@ -285,7 +285,7 @@ impl SessionBuffer {
         }
     }
 
-    /// Returns true if the buffer holds no message of this session.
+    /// Returns true if the buffer holds no message of the given session.
     pub(crate) fn is_empty(&self) -> bool {
         self.buffer
             .state
@@ -306,7 +306,7 @@ impl SessionBuffer {
             .unwrap_or_default()
     }
 
-    /// Waits until any pipeline has settled the last order of one of this session's messages.
+    /// Waits until any pipeline has settled the last order of one of the given session's messages.
     pub(crate) async fn wait_for_settled(&self) {
         self.has_settled.notified().await;
     }
