@@ -144,14 +144,14 @@ impl Authorizations {
             OrderStatus::Paid => self.0 == Some(Mistake::ReleasesForPaidOrders),
             OrderStatus::Closed | OrderStatus::Cancelled => true,
         };
-        let answer = GatewayAnswer::Trade {
+        let response = GatewayAnswer::Trade {
             trade: &report.trade,
             after_close: last != LastRequest::None,
         };
         let step = next_step(
             &self.payment(PaymentState::Open),
             &CloseRules::default(),
-            &answer,
+            &response,
             now(),
         );
 

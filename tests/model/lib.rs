@@ -10,7 +10,7 @@
 //! | [`Protocol::decide`] | `PlanRules::plan_order` (crate `worker`) |
 //! | [`Protocol::after_close`] | `TradeRules::after_close` (crate `worker`) |
 //! | [`Protocol::after_end`] | `TradeRules::after_end` (crate `worker`) |
-//! | [`TradeAnswer`], [`TradeQuery`] | `TradeAnswer`, `TradeQuery` (crate `worker`) |
+//! | [`TradeResponse`], [`TradeQuery`] | `TradeResponse`, `TradeQuery` (crate `worker`) |
 //! | [`Protocol::call`] | `run_close_protocol` (crate `worker`) |
 //! | [`World::close_order`], [`World::record_payment`] | `close_orders.sql`, `record_payments.sql` (crate `store`) |
 //! | [`World::note`] | `trade_notes.sql` (crate `store`) |

@@ -6,7 +6,7 @@ use order::{
 };
 
 use crate::mistake::Mistake;
-use crate::worker::{Call, Stage, TradeAnswer, TradeQuery, Write};
+use crate::worker::{Call, Stage, TradeQuery, TradeResponse, Write};
 use crate::world::{Attempt, Budget, Refund, Row, World, now};
 
 /// The model of the close protocol, set up for one scenario.
@@ -36,7 +36,7 @@ const DONE: Stage = Stage::Done {
 
 impl Protocol {
     /// Loads the order and chooses the worker's next step, like `PlanRules::plan_order`.
-    pub(crate) fn decide(&self, world: &mut World, worker: usize, answers: Vec<TradeAnswer>) {
+    pub(crate) fn decide(&self, world: &mut World, worker: usize, responses: Vec<TradeResponse>) {
         let mut facts = world.facts();
         if self.mistake == Mistake::DefaultGatewayIgnored
             && worker == 1
@@ -45,18 +45,18 @@ impl Protocol {
             facts.payments.clear();
         }
 
-        let answers: Vec<TradeAnswer> = answers
+        let responses: Vec<TradeResponse> = responses
             .into_iter()
-            .filter(|answer| self.applies_to(answer, &facts))
+            .filter(|response| self.applies_to(response, &facts))
             .collect();
-        let reports: Vec<GatewayReport<'_>> = answers.iter().map(TradeAnswer::report).collect();
+        let reports: Vec<GatewayReport<'_>> = responses.iter().map(TradeResponse::report).collect();
         let decision = decide(Some(&facts), &reports, now());
 
         let next = match decision {
             Decision::Ask(_) if self.mistake == Mistake::LocalFirst && facts.status == OrderStatus::Pending => {
                 Stage::Write {
                     decision: Write::Close,
-                    answers,
+                    responses,
                 }
             }
             // Without settings the worker cannot query the gateway, so it defers the order.
@@ -70,36 +70,36 @@ impl Protocol {
                 };
                 let queries = payments.into_iter().map(query).collect();
                 Stage::Ask {
-                    answers,
+                    responses,
                     queries,
                     call: Call::Query { after_close: false },
                 }
             }
             Decision::Close(_) => Stage::Write {
                 decision: Write::Close,
-                answers,
+                responses,
             },
             Decision::Pay(payment, _) => {
                 let attempt = attempt_index(payment);
                 Stage::Write {
                     decision: Write::Pay(attempt),
-                    answers,
+                    responses,
                 }
             }
             Decision::Retry(_) | Decision::Hold(_) => {
-                answers.iter().for_each(|answer| note(world, answer));
+                responses.iter().for_each(|response| note(world, response));
                 RETRY
             }
-            Decision::Nothing(_) => self.after_end(world, &answers),
+            Decision::Nothing(_) => self.after_end(world, &responses),
             Decision::Wait(_) | Decision::Park { .. } | Decision::Unknown => DONE,
         };
 
         world.workers[worker].stage = next;
     }
 
-    /// Returns false if the payment has changed since it was queried, like `TradeAnswer::applies_to`.
-    fn applies_to(&self, answer: &TradeAnswer, order: &OrderFacts) -> bool {
-        if matches!(answer.verdict, Verdict::Paid(_)) {
+    /// Returns false if the payment has changed since it was queried, like `TradeResponse::applies_to`.
+    fn applies_to(&self, response: &TradeResponse, order: &OrderFacts) -> bool {
+        if matches!(response.verdict, Verdict::Paid(_)) {
             return true;
         }
 
@@ -107,16 +107,16 @@ impl Protocol {
             let is_open = order.status == OrderStatus::Pending
                 || payment.state != PaymentState::Paid
                 || self.mistake == Mistake::OwnRefundClaimed;
-            payment.is_of_trade(&answer.query.facts) && payment.prepay == answer.query.prepay && is_open
+            payment.is_of_trade(&response.query.facts) && payment.prepay == response.query.prepay && is_open
         })
     }
 
     /// Records the trades of an order that has just closed, like `TradeRules::after_close`.
-    fn after_close(&self, world: &mut World, answers: &[TradeAnswer]) -> Stage {
+    fn after_close(&self, world: &mut World, responses: &[TradeResponse]) -> Stage {
         let mut needs_recheck = false;
-        for answer in answers {
-            let attempt = answer.query.attempt;
-            if matches!(answer.verdict, Verdict::Absent { .. }) {
+        for response in responses {
+            let attempt = response.query.attempt;
+            if matches!(response.verdict, Verdict::Absent { .. }) {
                 needs_recheck = true;
                 world.note(attempt, |row| row.missed = true);
             } else {
@@ -129,16 +129,16 @@ impl Protocol {
             world.is_recheck_due = false;
             for worker in &mut world.workers {
                 match &mut worker.stage {
-                    Stage::Ask { queries, answers, .. } => {
+                    Stage::Ask { queries, responses, .. } => {
                         queries.iter_mut().for_each(|query| query.is_recheck_due = false);
-                        answers
+                        responses
                             .iter_mut()
-                            .for_each(|answer| answer.query.is_recheck_due = false);
+                            .for_each(|response| response.query.is_recheck_due = false);
                     }
-                    Stage::Load(answers) | Stage::Write { answers, .. } => {
-                        answers
+                    Stage::Load(responses) | Stage::Write { responses, .. } => {
+                        responses
                             .iter_mut()
-                            .for_each(|answer| answer.query.is_recheck_due = false);
+                            .for_each(|response| response.query.is_recheck_due = false);
                     }
                     _ => {}
                 }
@@ -152,16 +152,16 @@ impl Protocol {
     }
 
     /// Records the trades of an order that had already ended, like `TradeRules::after_end`.
-    fn after_end(&self, world: &mut World, answers: &[TradeAnswer]) -> Stage {
+    fn after_end(&self, world: &mut World, responses: &[TradeResponse]) -> Stage {
         let mut needs_recheck = false;
-        for answer in answers {
+        for response in responses {
             let TradeQuery {
                 attempt,
                 is_recheck_due,
                 ..
-            } = answer.query;
-            let Verdict::Absent { payable_until } = answer.verdict else {
-                if matches!(answer.verdict, Verdict::Person { .. }) {
+            } = response.query;
+            let Verdict::Absent { payable_until } = response.verdict else {
+                if matches!(response.verdict, Verdict::Person { .. }) {
                     // `PlanRules::plan_order` flags the payment for an operator.
                     world.refund_flagged_for_review |= world.attempts[attempt].refund != Refund::None;
                 }
@@ -192,8 +192,12 @@ impl Protocol {
     /// Makes one call to a gateway, and chooses the worker's next step from the response.
     pub(crate) fn call(&self, world: &mut World, worker: usize, response: Response) {
         let lost = response == Response::Lost;
-        let (mut answers, mut queries, call) = match world.workers[worker].stage.clone() {
-            Stage::Ask { answers, queries, call } => (answers, queries, call),
+        let (mut responses, mut queries, call) = match world.workers[worker].stage.clone() {
+            Stage::Ask {
+                responses,
+                queries,
+                call,
+            } => (responses, queries, call),
             Stage::CloseAfterwards => {
                 world.close_at_gateway(0);
                 world.workers[worker].stage = DONE;
@@ -210,11 +214,11 @@ impl Protocol {
                 if trade.state != TradeState::NotFound && !lost {
                     query.facts.prepay = Prepay::Created;
                 }
-                let answer = GatewayAnswer::Trade {
+                let response = GatewayAnswer::Trade {
                     trade: &trade,
                     after_close,
                 };
-                (next_step(&query.facts, &rules, &answer, now()), after_close)
+                (next_step(&query.facts, &rules, &response, now()), after_close)
             }
             Call::Close => {
                 let outcome = world.close_at_gateway(query.attempt);
@@ -235,32 +239,32 @@ impl Protocol {
         };
 
         let step = if lost {
-            Step::Conclude(Verdict::Unclear("no answer".to_owned()))
+            Step::Conclude(Verdict::Unclear("no response".to_owned()))
         } else {
             step
         };
 
         world.workers[worker].stage = match step {
             Step::Query => Stage::Ask {
-                answers,
+                responses,
                 queries,
                 call: Call::Query { after_close },
             },
             Step::Close => Stage::Ask {
-                answers,
+                responses,
                 queries,
                 call: Call::Close,
             },
             Step::Conclude(verdict) => {
                 let query = queries.remove(0);
-                answers.retain(|known| known.query.attempt != query.attempt);
-                answers.push(TradeAnswer { query, verdict });
+                responses.retain(|known| known.query.attempt != query.attempt);
+                responses.push(TradeResponse { query, verdict });
 
                 if queries.is_empty() {
-                    Stage::Load(answers)
+                    Stage::Load(responses)
                 } else {
                     Stage::Ask {
-                        answers,
+                        responses,
                         queries,
                         call: Call::Query { after_close: false },
                     }
@@ -270,7 +274,11 @@ impl Protocol {
     }
 
     pub(crate) fn write(&self, world: &mut World, worker: usize) {
-        let Stage::Write { decision, mut answers } = world.workers[worker].stage.clone() else {
+        let Stage::Write {
+            decision,
+            mut responses,
+        } = world.workers[worker].stage.clone()
+        else {
             return;
         };
 
@@ -278,16 +286,18 @@ impl Protocol {
             Write::Pay(attempt) => {
                 world.record_payment(attempt, self.mistake);
                 // Continue with the order's other payments, if any were made.
-                answers.retain(|answer| answer.query.attempt != attempt);
-                let more = answers.iter().any(|answer| matches!(answer.verdict, Verdict::Paid(_)));
-                if more { Stage::Load(answers) } else { DONE }
+                responses.retain(|response| response.query.attempt != attempt);
+                let more = responses
+                    .iter()
+                    .any(|response| matches!(response.verdict, Verdict::Paid(_)));
+                if more { Stage::Load(responses) } else { DONE }
             }
-            Write::Close if world.close_order(&answers, self.mistake) => match self.mistake {
+            Write::Close if world.close_order(&responses, self.mistake) => match self.mistake {
                 Mistake::LocalFirst => Stage::CloseAfterwards,
-                _ => self.after_close(world, &answers),
+                _ => self.after_close(world, &responses),
             },
             // The order or its payments changed concurrently, so load it again.
-            Write::Close => Stage::Load(answers),
+            Write::Close => Stage::Load(responses),
         };
     }
 }
@@ -297,13 +307,13 @@ fn attempt_index(payment: &PaymentFacts) -> usize {
     payment.gateway.parse().expect("an index")
 }
 
-/// Records a gateway's response in the payment's row, like `TradeAnswer::note`.
-fn note(world: &mut World, answer: &TradeAnswer) {
-    let attempt = answer.query.attempt;
-    match answer.verdict {
+/// Records a gateway's response in the payment's row, like `TradeResponse::note`.
+fn note(world: &mut World, response: &TradeResponse) {
+    let attempt = response.query.attempt;
+    match response.verdict {
         Verdict::NotFoundYet(_) => world.note(attempt, |row| row.missed = true),
         Verdict::Unpaid => world.note(attempt, |row| row.state = PaymentState::Closed),
-        _ if answer.exists() => world.note(attempt, |row| {
+        _ if response.exists() => world.note(attempt, |row| {
             *row = Row {
                 prepay: Prepay::Created,
                 missed: false,

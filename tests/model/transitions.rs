@@ -169,10 +169,10 @@ impl Model for Protocol {
                 };
             }
             Action::Decide(worker) => {
-                let Stage::Load(answers) = world.workers[worker].stage.clone() else {
+                let Stage::Load(responses) = world.workers[worker].stage.clone() else {
                     return None;
                 };
-                self.decide(&mut world, worker, answers);
+                self.decide(&mut world, worker, responses);
             }
             Action::Call(worker) => self.call(&mut world, worker, Response::Delivered),
             Action::CallAndLose(worker) => {

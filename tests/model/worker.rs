@@ -15,17 +15,17 @@ pub(crate) struct Worker {
 pub(crate) enum Stage {
     Idle,
     /// Load the order and decide, given the gateways' responses so far.
-    Load(Vec<TradeAnswer>),
+    Load(Vec<TradeResponse>),
     /// Send `call` for the first of the `queries`.
     Ask {
-        answers: Vec<TradeAnswer>,
+        responses: Vec<TradeResponse>,
         queries: Vec<TradeQuery>,
         call: Call,
     },
     /// Write the decision to the database.
     Write {
         decision: Write,
-        answers: Vec<TradeAnswer>,
+        responses: Vec<TradeResponse>,
     },
     /// Close the trade of an order that is already closed. Only with `Mistake::LocalFirst`.
     CloseAfterwards,
@@ -54,9 +54,9 @@ pub(crate) struct TradeQuery {
     pub(crate) is_recheck_due: bool,
 }
 
-/// Result of a [`TradeQuery`]: `TradeAnswer` of the crate `worker`.
+/// Result of a [`TradeQuery`]: `TradeResponse` of the crate `worker`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(crate) struct TradeAnswer {
+pub(crate) struct TradeResponse {
     pub(crate) query: TradeQuery,
     pub(crate) verdict: Verdict,
 }
@@ -78,7 +78,7 @@ impl Worker {
     }
 }
 
-impl TradeAnswer {
+impl TradeResponse {
     pub(crate) fn report(&self) -> GatewayReport<'_> {
         GatewayReport {
             payment: &self.query.facts,

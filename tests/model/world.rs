@@ -8,7 +8,7 @@ use order::{
 use time::OffsetDateTime;
 
 use crate::mistake::Mistake;
-use crate::worker::{TradeAnswer, Worker};
+use crate::worker::{TradeResponse, Worker};
 
 /// One state of the whole system.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -200,13 +200,13 @@ impl World {
         }
     }
 
-    /// Closes a pending order and releases its stock, unless `answers` misses a payment. Returns true if it closed.
-    pub(crate) fn close_order(&mut self, answers: &[TradeAnswer], mistake: Mistake) -> bool {
+    /// Closes a pending order and releases its stock, unless `responses` misses a payment. Returns true if it closed.
+    pub(crate) fn close_order(&mut self, responses: &[TradeResponse], mistake: Mistake) -> bool {
         let is_covered = |number: usize, row: &Row| {
             row.state == PaymentState::Closed
-                || answers.iter().any(|answer| {
-                    let same = answer.query.attempt == number || mistake == Mistake::GatewayNotCompared;
-                    same && answer.query.prepay == row.prepay
+                || responses.iter().any(|response| {
+                    let same = response.query.attempt == number || mistake == Mistake::GatewayNotCompared;
+                    same && response.query.prepay == row.prepay
                 })
         };
         let mut rows = self
@@ -217,7 +217,7 @@ impl World {
         let all_covered = match mistake {
             Mistake::LocalFirst | Mistake::DefaultGatewayIgnored => true,
             _ if self.attempts.iter().all(|attempt| attempt.row.is_none()) => {
-                answers.iter().any(|answer| answer.query.attempt == 0)
+                responses.iter().any(|response| response.query.attempt == 0)
             }
             _ => rows.all(|(number, row)| is_covered(number, row)),
         };
