@@ -211,10 +211,12 @@ mod tests {
     #[tokio::test]
     async fn guesses_are_limited_without_locking_out_others() {
         let hash = hash_password("correct horse").unwrap();
-        let users = Users::parse(&format!(
+        let mut users = Users::parse(&format!(
             "[alice]\nrole = \"act\"\n[bob]\nrole = \"look\"\npassword = \"{hash}\""
         ))
         .unwrap();
+        // On a busy machine, the real quota refills faster than passwords are hashed.
+        users.attempts = RateLimiter::keyed(Quota::per_hour(NonZeroU32::MIN).allow_burst(ATTEMPTS_BURST));
         let from = |address: &str| Some(address.parse().unwrap());
 
         let mut rejected = 0;
@@ -223,7 +225,7 @@ mod tests {
                 rejected += 1;
             }
         }
-        assert!(rejected > 0);
+        assert_eq!(rejected, 25 - ATTEMPTS_BURST.get());
 
         assert_eq!(
             users.log_in("alice", "x", from("10.0.0.2")).await,
