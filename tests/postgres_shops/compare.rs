@@ -167,3 +167,17 @@ async fn a_default_does_not_hide_a_wrong_reference_or_a_wrong_update() {
         shop.finish().await;
     }
 }
+
+#[tokio::test]
+async fn a_serial_id_is_ignored_although_another_column_is_a_foreign_key() {
+    let shop = Shop::open().await;
+    shop.execute(r#"alter table order_log add foreign key ("orderId") references "Order""#)
+        .await;
+
+    let comparison = compare(&shop, OWN_CLOSE).await;
+
+    assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
+    let not_verified = &comparison.evidence.not_verified;
+    assert!(not_verified.iter().all(|finding| finding.object != "order_log.id"));
+    shop.finish().await;
+}

@@ -150,6 +150,29 @@ async fn no_refund_is_claimed_or_updated_while_the_clocks_differ() {
     world.close().await;
 }
 
+#[tokio::test]
+async fn no_follow_up_of_a_refund_is_claimed_while_the_clocks_differ() {
+    let world = World::without_broker().await;
+    install_fake_clock(&world).await;
+    let refund = "
+        insert into refunds (refund_no, kind, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+                             reason, state, succeeded_at, recheck_at)
+        values ('overdue-1', 'refund', 'o-1', 'wechat', 'o-1', 't-1', 1999, 'CNY', 'late', 'succeeded', now(), now())";
+    world.execute(refund).await;
+    let follow_ups = Refunds::new(world.client(1, Purpose::Settle)).follow_ups();
+    let confirmations = async || follow_ups.claim_confirmations("wechat", HOUR, 10).await.unwrap();
+
+    set_clock_offset(&world, TWO_HOURS_S).await;
+    assert!(confirmations().await.is_empty());
+    assert!(follow_ups.claim_rechecks(10).await.unwrap().is_empty());
+
+    set_clock_offset(&world, 0).await;
+    assert_eq!(confirmations().await, ["overdue-1"]);
+    assert_eq!(follow_ups.claim_rechecks(10).await.unwrap().len(), 1);
+
+    world.close().await;
+}
+
 /// An order's trail shows the time of each attempt, including attempts that changed nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reply_without_rows_has_the_latest_known_time() {

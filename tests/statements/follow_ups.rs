@@ -4,7 +4,7 @@ use database::Purpose;
 use store::{FollowUps, Refunds};
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, insert_orders};
+use crate::rows::{HOUR, arrange, assert_rows, insert_orders};
 
 /// Inserts paid orders, each with a late payment being refunded. Trade, transaction and refund use the order's ID.
 async fn insert_refunded_orders(world: &World, ids: &str) -> FollowUps {
@@ -75,7 +75,7 @@ async fn paid_order_with_a_refund_is_reported_once_unless_it_has_another_payment
 #[tokio::test]
 async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
     let world = World::without_broker().await;
-    let ids = "undecided decided expected-later escalated closed-trade";
+    let ids = "undecided decided expected-later escalated closed-trade other-gateway already-due";
     insert_orders(&world, ids, "pending", "1 hour").await;
 
     let rows = "
@@ -84,6 +84,8 @@ async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
         from orders;
         insert into received_payments (trade_no, gateway, transaction_id, account, order_id, decide_by)
         select id, 'stripe', id, 'stripe', id, now() + interval '100 seconds' from orders;
+        update payments set gateway = 'wechat' where order_id = 'other-gateway';
+        update payments set ask_at = now() - interval '1 day' where order_id = 'already-due';
         update received_payments set decide_by = null where order_id = 'decided';
         update received_payments set decide_by = now() + interval '1 hour' where order_id = 'expected-later';
         update received_payments set decide_by = now() where order_id = 'escalated'";
@@ -93,6 +95,29 @@ async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
     follow_ups.query_undecided_soon().await.unwrap();
 
     let queried_soon = "select order_id from payments where ask_at < now() + interval '1 minute'";
-    assert_rows(&world, queried_soon, &["undecided"]).await;
+    assert_rows(&world, queried_soon, &["already-due", "undecided"]).await;
+
+    let not_postponed = "select order_id from payments where ask_at < now() - interval '1 hour'";
+    assert_rows(&world, not_postponed, &["already-due"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn only_a_due_refund_that_the_gateway_has_made_is_claimed_for_confirmation() {
+    let world = World::without_broker().await;
+    let follow_ups = insert_refunded_orders(&world, "due later unfinished disputed resolved other-gateway").await;
+    let differences = "
+        update refunds set state = 'succeeded', succeeded_at = now() - interval '30 minutes'
+        where order_id <> 'unfinished';
+        update refunds set next_attempt_at = now() + interval '1 hour' where order_id = 'later';
+        update refunds set kind = 'disputed' where order_id = 'disputed';
+        update refunds set resolution = 'resolved' where order_id = 'resolved';
+        update refunds set gateway = 'alipay' where order_id = 'other-gateway'";
+    arrange(&world, differences).await;
+
+    let claim = async || follow_ups.claim_confirmations("wechat", HOUR, 10).await.unwrap();
+
+    assert_eq!(claim().await, ["due"]);
+    assert!(claim().await.is_empty());
     world.close().await;
 }

@@ -133,3 +133,56 @@ async fn old_pending_orders_are_on_hold_after_a_watch_until_they_change() {
     );
     world.close().await;
 }
+
+#[tokio::test]
+async fn a_trade_is_under_way_only_after_its_gateway_has_reported_that() {
+    let world = World::without_broker().await;
+    let ids = "reported unpaid";
+    insert_orders(&world, ids, "pending", "-1 minute").await;
+    let trades = "
+        insert into payments (order_id, gateway, trade_no, under_way_at)
+        select id, 'stripe', id, case id when 'reported' then now() end from orders";
+    arrange(&world, trades).await;
+
+    let under_way = load_matching(&world, ids, LoadedOrder::has_payment_under_way).await;
+
+    assert_eq!(under_way, ["reported"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn trades_with_the_same_number_at_different_gateways_are_independent() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "closed", "closed", "-1 minute").await;
+    insert_orders(&world, "paid", "paid", "-1 minute").await;
+    let rows = "
+        insert into payments (order_id, gateway, trade_no) values ('closed', 'stripe', '1'), ('paid', 'wechat', '1');
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id)
+        values ('1', 'wechat', 't-1', 'wechat', 'paid')";
+    arrange(&world, rows).await;
+
+    let abandoned = load_matching(&world, "closed paid", |order| order.trades[0].is_abandoned).await;
+    let received = load_matching(&world, "closed paid", |order| order.trades[0].transaction_id.is_some()).await;
+
+    assert_eq!(abandoned, ["closed"]);
+    assert_eq!(received, ["paid"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_disputed_payment_that_an_operator_has_accepted_loads_as_paid() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a", "pending", "-1 minute").await;
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        values ('a', 'wechat', 'a', 'paid', 't-1');
+        insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason,
+                             state, succeeded_at, resolution)
+        values ('disputed-1', 'a', 'wechat', 'a', 't-1', 'x', 'succeeded', now(), 'accepted')";
+    arrange(&world, rows).await;
+
+    let paid = load_matching(&world, "a", |order| order.facts.payments[0].state == PaymentState::Paid).await;
+
+    assert_eq!(paid, ["a"]);
+    world.close().await;
+}

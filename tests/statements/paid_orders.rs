@@ -3,7 +3,7 @@
 
 use database::Purpose;
 use store::{Mode, PaidOrder};
-use tests::World;
+use tests::{World, read_by};
 use time::OffsetDateTime;
 
 use crate::rows::{HOUR, arrange, insert_orders};
@@ -70,13 +70,14 @@ async fn a_watched_order_is_denied_only_by_a_response_after_its_payment() {
     let world = World::without_broker().await;
     let records = "
         insert into watched_orders (order_id, status, payment_deadline, ended_at)
-            select unnest('{paid, denied, stale, again, refunded, parked, old, closed}'::text[]), 'paid', now(),
-                now();
+            select unnest('{paid, denied, stale, again, refunded, parked, old, closed, under-way}'::text[]),
+                   'paid', now(), now();
         insert into watched_trades (order_id, gateway, trade_no, is_seen, answered_at)
             select order_id, 'wechat', order_id, false, now() - interval '1 second' from watched_orders;
         update watched_trades set answered_at = now() where order_id = 'again';
         update watched_orders set decision = 'close' where order_id in ('stale', 'again');
         update watched_orders set gateway = 'wechat' where order_id = 'paid';
+        update watched_orders set under_way_at = now() where order_id in ('paid', 'under-way');
         update watched_orders set is_refunded = true where order_id = 'refunded';
         update watched_orders set problem_kind = 'order' where order_id = 'parked';
         update watched_orders set payment_deadline = now() - interval '2 hours' where order_id = 'old';
@@ -92,5 +93,26 @@ async fn a_watched_order_is_denied_only_by_a_response_after_its_payment() {
             "stale: undecided"
         ]
     );
+    world.close().await;
+}
+
+#[tokio::test]
+async fn recent_paid_orders_are_found_without_reading_old_ones() {
+    let world = World::without_broker().await;
+    let old_ids: Vec<_> = (0..3000).map(|number| format!("old-{number}")).collect();
+    insert_orders(&world, &old_ids.join(" "), "paid", "-2 hours").await;
+    insert_orders(&world, "recent", "paid", "0").await;
+    world.execute("analyze orders").await;
+    let client = world.client(1, Purpose::Shop);
+    let since = OffsetDateTime::now_utc() - HOUR;
+
+    let reads = read_by(&client, "orders", async {
+        let orders = store::recent_paid_orders(&client, Mode::Closing, since, 100).await;
+        assert_eq!(orders.unwrap().len(), 1);
+    })
+    .await;
+
+    assert_eq!(reads.scanned_rows, 0);
+    assert!(reads.index_entries < 100, "{}", reads.index_entries);
     world.close().await;
 }

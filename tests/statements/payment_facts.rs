@@ -347,3 +347,15 @@ async fn payment_that_needs_an_operator_does_not_take_the_stock_of_a_revival() {
     assert_eq!(reasons(&world, "late").await, ["revived"]);
     world.close().await;
 }
+
+#[tokio::test]
+async fn a_payment_made_before_the_shop_cancelled_its_order_is_not_refunded() {
+    let world = World::without_broker().await;
+    insert_aged_order(&world, "a", Cancelled).await;
+
+    record_remote(&world, &payment("a", 40), Closed, Unknown).await;
+
+    let entries = "select kind, cause from refunds";
+    assert_table(&world, entries, &[["disputed", "cancelled_by_shop"]]).await;
+    world.close().await;
+}

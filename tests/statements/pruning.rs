@@ -167,3 +167,21 @@ async fn pruning_through_a_view_deletes_only_overdues_own_records() {
     assert_eq!(world.query_i64("select count(*) from order_log").await, 0);
     world.close().await;
 }
+
+#[tokio::test]
+async fn an_undecided_payment_is_never_pruned() {
+    let world = world_with_old_paid_orders("decided undecided").await;
+    let rows = "
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id, decide_by)
+        select id, 'wechat', id, 'wechat', id, case id when 'undecided' then now() end from orders";
+    arrange(&world, rows).await;
+
+    assert_eq!(prunable(&world).await, ["decided"]);
+
+    // The payment may also arrive after its order was selected for deletion.
+    world
+        .execute("select overdue_delete_orders('{decided, undecided}')")
+        .await;
+    assert_rows(&world, "select order_id from received_payments", &["undecided"]).await;
+    world.close().await;
+}

@@ -2,9 +2,12 @@
 //! already recorded for another trade, another order or a refund. `wechat@a` is a replaced account of `wechat`, and a
 //! combined payment is one transaction that pays several orders.
 
+use database::Purpose;
+use store::RemoteOrderTable;
 use tests::{World, scanned_by};
 
-use crate::rows::{arrange, assert_rows, assert_table};
+use crate::payment_helpers::payment;
+use crate::rows::{arrange, assert_rows, assert_table, id};
 
 #[tokio::test]
 async fn transaction_is_counted_if_another_trade_of_the_order_has_it_at_the_same_gateway() {
@@ -112,5 +115,44 @@ async fn a_new_transaction_is_checked_without_reading_all_payments() {
     assert_eq!(scanned, 0);
 
     transaction.rollback().await.unwrap();
+    world.close().await;
+}
+
+#[tokio::test]
+async fn an_accepted_transaction_is_neither_refunded_nor_partly_returned() {
+    let world = World::without_broker().await;
+    let rows = "
+        insert into refunds (refund_no, kind, order_id, gateway, trade_no, transaction_id, went_back, reason,
+                             state, succeeded_at, resolution)
+        select kind, kind, 'a', 'wechat', 'a', 't-1', true, 'x', 'succeeded', now(), 'accepted'
+        from unnest(array['unmatched', 'disputed']) kind";
+    arrange(&world, rows).await;
+
+    let uses = "select is_refunded, is_partly_returned from overdue_transaction_use('a', 'wechat', 'a', 't-1', false)";
+    assert_table(&world, uses, &[["false", "false"]]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_transaction_of_another_order_is_shared_unless_it_is_the_joint_payment_of_this_trade() {
+    let world = World::without_broker().await;
+    // The three reported transactions already pay other orders. Only `joint/1` does so under the reported trade number.
+    // The other two trades have a payment too, but it is another transaction or is not combined.
+    let rows = "
+        insert into payments (order_id, trade_no, transaction_id, combined, gateway, state)
+        select *, 'paid' from (values
+            ('o-1', 'joint/1', 'joint/1', true, 'wechat'),
+            ('o-2', 'elsewhere', 'other-transaction/1', true, 'wechat'),
+            ('o-3', 'other-transaction/1', 't-2', true, 'wechat'),
+            ('o-4', 'elsewhere', 'single/1', true, 'wechat'),
+            ('single', 'single/1', 'single/1', false, 'wechat')
+        ) cases";
+    arrange(&world, rows).await;
+    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+
+    let reported = ["joint", "other-transaction", "single"].map(|order| payment(order, 1));
+    let shared = table.refunded_or_shared(&reported).await.unwrap();
+
+    assert_eq!(shared, [id("other-transaction"), id("single")].into());
     world.close().await;
 }
