@@ -31,6 +31,8 @@ fn check_command(settings: &[(&str, String)], changes: &[(&str, &str)]) -> Comma
     command
         .args(["gateway", "check", "--gateway-call-timeout", "30s"])
         .env_clear()
+        // `make guards` controls its switches in the program through this variable.
+        .envs(std::env::vars_os().filter(|(name, _)| name == "GUARDS_FOLDER"))
         .envs(settings.to_vec())
         .envs(changes.iter().map(|(name, value)| (format!("OVERDUE_{name}"), value)));
     command
