@@ -46,6 +46,8 @@ mod returned_payments;
 mod row_security;
 mod rows;
 mod sessions;
+mod shop_catalog;
+mod stock_samples;
 mod timer_functions;
 mod trades;
 mod transaction_use;

@@ -89,3 +89,20 @@ async fn minute_is_totalled_only_when_no_heartbeat_can_add_to_it() {
     assert_rows(&world, lag_of_totals, &["00:02:00"]).await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn an_order_with_a_payment_under_way_counts_as_overdue_only_once_the_payment_has_arrived() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a", "pending", "-1 hour").await;
+    let trade = "insert into payments (order_id, gateway, trade_no, under_way_at) values ('a', 'stripe', 'a', now())";
+    arrange(&world, trade).await;
+    assert_eq!(overview(&world).await.overdue.count.number, 0);
+
+    let arrival = "
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id)
+        values ('a', 'stripe', 't-1', 'stripe', 'a')";
+    arrange(&world, arrival).await;
+
+    assert_eq!(overview(&world).await.overdue.count.number, 1);
+    world.close().await;
+}

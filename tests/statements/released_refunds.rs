@@ -181,3 +181,30 @@ async fn trigger_reclassifies_a_disputed_payment_that_becomes_a_refund() {
     assert_classified_as(&world, "overdue-5", ["refund", "second_payment", "null"]).await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn trigger_keeps_the_classification_that_a_current_version_writes() {
+    let world = World::without_broker().await;
+    insert_legacy_refunds(&world).await;
+
+    let decide = "
+        update refunds set refund_no = refund_as, kind = 'refund', cause = 'late'
+        where refund_no = 'disputed-overdue-5'";
+    world.execute(decide).await;
+
+    assert_classified_as(&world, "overdue-5", ["refund", "late", "null"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn trigger_sets_an_obstacle_only_for_a_refund_whose_payment_pays_the_order() {
+    let world = World::without_broker().await;
+    insert_legacy_refunds(&world).await;
+
+    let report = "update refunds set problem = 'the order is paid with this payment' where refund_no = 'overdue-1'";
+    world.execute(report).await;
+
+    let obstacles = "select refund_no, obstacle from refunds where obstacle is not null";
+    assert_table(&world, obstacles, &[["overdue-1", "paid_after_close"]]).await;
+    world.close().await;
+}

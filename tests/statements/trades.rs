@@ -255,3 +255,27 @@ async fn waiting_unmatched_payment_is_updated_only_if_more_of_it_was_refunded() 
     assert_table(&world, entries, &expected).await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn a_pending_order_is_swept_only_if_its_payment_is_undecided_or_under_way_past_the_deadline() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "under-way-overdue", "pending", "-1 hour").await;
+    insert_orders(&world, "under-way-not-due undecided decided", "pending", "1 hour").await;
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, created_at, ask_at, under_way_at)
+        select id, 'stripe', id, created_at, now(), case when id like 'under-way%' then now() end from orders;
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id, decide_by) values
+            ('undecided', 'stripe', 't-1', 'stripe', 'undecided', now()),
+            ('decided', 'stripe', 't-2', 'stripe', 'decided', null)";
+    arrange(&world, rows).await;
+
+    let mut queried = world.store().ended_with_open_payments(100).await.unwrap();
+
+    queried.sort();
+    assert_eq!(queried, [id("undecided"), id("under-way-overdue")]);
+
+    // A payment that has been under way for a day is queried every six hours.
+    let postponed = "select order_id from payments where ask_at > now() + interval '5 hours'";
+    assert_rows(&world, postponed, &["under-way-overdue"]).await;
+    world.close().await;
+}

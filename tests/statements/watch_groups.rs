@@ -179,6 +179,7 @@ async fn order_counts_as_undecided_after_ten_minutes_of_unexplained_delay() {
         ("undecided", ""),
         ("ended", "status = 'paid'"),
         ("decided", "decision = 'close'"),
+        ("payment-under-way", "under_way_at = now()"),
         ("with-a-problem", "problem_kind = 'gateway'"),
         ("on-hold", "payment_deadline = now() - interval '4 hours'"),
         ("just-due", "payment_deadline = now() - interval '9 minutes'"),

@@ -333,6 +333,22 @@ async fn payment_of_an_ended_order_needs_an_operator_if_it_cannot_be_refunded_or
     world.close().await;
 }
 
+#[tokio::test]
+async fn payment_of_a_cancelled_order_needs_no_operator_if_it_came_later_or_had_paid_the_order() {
+    let world = World::without_broker().await;
+    // All payments are made at 12:00.
+    let rows = "
+        insert into order_book (is_elsewhere, place) values (true, 'shop.orders');
+        insert into watched_orders (order_id, status, was_paid, ended_at) values
+            ('cancelled-before', 'cancelled', false, '2024-01-01 11:00Z'),
+            ('cancelled-after', 'cancelled', false, '2024-01-01 13:00Z'),
+            ('seen-paid', 'cancelled', true, '2024-01-01 13:00Z')";
+    arrange(&world, rows).await;
+
+    assert_eq!(record_all_payments(&world).await, ["cancelled-after"]);
+    world.close().await;
+}
+
 /// Records a payment for every watched order, and returns the orders that then need an operator.
 async fn record_all_payments(world: &World) -> Vec<String> {
     let log = watch_log(world);

@@ -122,3 +122,20 @@ async fn payment_of_an_order_ended_by_the_shop_needs_an_operator() {
         world.close().await;
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_payment_is_refunded_if_the_view_shows_that_the_shop_closed_its_order_earlier() {
+    let world = shop_with_views().await;
+    let closed_by_shop = "
+        create or replace view orders as
+        select *, 1999 as amount_minor, 'CNY' as currency, now() - interval '1 day' as created_at,
+            null::timestamptz as paid_at, now() - interval '1 hour' as closed_at, null as transaction_id
+        from shop.orders;
+        update shop.orders set status = 'closed'";
+    world.execute(closed_by_shop).await;
+
+    record_payment(&world, "late").await.unwrap();
+
+    assert_eq!(world.query_i64(AUTOMATIC_REFUNDS).await, 1);
+    world.close().await;
+}

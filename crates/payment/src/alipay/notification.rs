@@ -96,6 +96,7 @@ mod tests {
     #[test]
     fn forms_are_decoded_with_their_charset() {
         assert_eq!(subject(b"subject=%E8%8C%B6+1").unwrap(), "茶 1");
+        assert_eq!(subject(b"charset=&subject=%E8%8C%B6+1").unwrap(), "茶 1");
         assert_eq!(subject(b"charset=utf-8&subject=%E8%8C%B6+1").unwrap(), "茶 1");
         assert_eq!(subject(b"charset=GBK&subject=%B2%E8+1").unwrap(), "茶 1");
         assert_eq!(subject(b"charset=gb2312&subject=%B2%E8+1").unwrap(), "茶 1");

@@ -77,3 +77,25 @@ fn validate(value: &str, variable: &str, prefixes: &[&str]) -> Result<SecretStri
         prefixes.join(" or ")
     )))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn error_for(value: &str, prefixes: &[&str]) -> String {
+        validate(value, "VARIABLE", prefixes).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn a_key_with_a_space_or_an_ellipsis_is_rejected() {
+        for key in ["sk_live_1 2", "sk_live_…1234"] {
+            assert!(error_for(key, &KEY_PREFIXES).contains("copy it again"), "{key}");
+        }
+    }
+
+    #[test]
+    fn an_api_key_is_called_misplaced_only_in_another_setting() {
+        assert!(error_for("sk_live_1", &["whsec_"]).contains("is an API key"));
+        assert!(!error_for("sk_org_1", &KEY_PREFIXES).contains("is an API key"));
+    }
+}

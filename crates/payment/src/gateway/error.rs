@@ -140,4 +140,17 @@ mod tests {
             assert_eq!(error.to_string().contains("NTP"), has_hint, "{skew_s} s: {error}");
         }
     }
+
+    #[test]
+    fn an_insufficient_balance_is_recognized_at_every_gateway() {
+        let rejected = |code: &str| GatewayError::Rejected {
+            code: code.to_owned(),
+            detail: String::new(),
+        };
+
+        for code in ["NOT_ENOUGH", "ACQ.SELLER_BALANCE_NOT_ENOUGH", "balance_insufficient"] {
+            assert!(rejected(code).is_insufficient_balance(), "{code}");
+        }
+        assert!(!rejected("charge_disputed").is_insufficient_balance());
+    }
 }

@@ -8,9 +8,10 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::amount::{from_stripe, to_stripe};
+use super::objects::PaymentIntent;
 use super::{Stripe, StripeSettings, webhook};
 use crate::fakes::{FakeGateway, map_err_kind, refund_request};
-use crate::{LastRequest, Notification, PaymentGateway, Phase, RefundState, TradeReport};
+use crate::{LastRequest, Notification, PaymentGateway, Phase, PhaseAction, RefundState, TradeReport};
 
 fn client(gateway: &Arc<FakeGateway>) -> Stripe {
     let settings = StripeSettings {
@@ -307,5 +308,61 @@ fn other_events_and_the_shops_own_refunds_are_ignored() {
             matches!(webhook::parse(event.to_string().as_bytes()), Ok(Notification::Other(_))),
             "{event}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_cancelled_authorization_is_reported_only_if_a_close_may_have_caused_it() {
+    let reported = Some(PhaseAction::ReportCancelledAuthorization);
+
+    for (reason, last_request, expected) in [
+        ("abandoned", LastRequest::None, reported),
+        ("duplicate", LastRequest::Close, reported),
+        ("duplicate", LastRequest::None, None),
+        ("expired", LastRequest::Close, None),
+    ] {
+        let mut intent = charged_intent("canceled");
+        intent["cancellation_reason"] = reason.into();
+
+        let action = report(&intent).await.action(last_request, false);
+        assert_eq!(action, expected, "{reason} after {last_request:?}");
+    }
+}
+
+#[test]
+fn a_transfer_on_the_charge_alone_blocks_an_automatic_refund() {
+    let mut intent = charged_intent("succeeded");
+    intent["latest_charge"]["transfer_group"] = "group_1".into();
+
+    let intent: PaymentIntent = serde_json::from_value(intent).unwrap();
+
+    assert!(intent.refund_blocker().unwrap().contains("Connect"));
+}
+
+#[tokio::test]
+async fn an_unpaid_intent_is_reported_without_a_lookup_of_its_session() {
+    // The gateway responds to every request with the intent, so that a lookup would fail.
+    let report = report(&intent("requires_payment_method")).await;
+
+    assert_eq!(report.trade.state, TradeState::NotPaid);
+}
+
+#[tokio::test]
+async fn a_later_manual_refund_counts_only_if_it_has_succeeded_and_ours_has_failed() {
+    let request = refund_request();
+
+    for (ours, manual, expected) in [
+        ("failed", "succeeded", RefundState::Succeeded),
+        ("failed", "pending", RefundState::Abnormal),
+        ("pending", "succeeded", RefundState::Processing),
+    ] {
+        let refunds = json!({ "has_more": false, "data": [
+            { "id": "re_2", "amount": 1999, "status": manual },
+            { "id": "re_1", "amount": 1999, "status": ours, "metadata": { "overdue_refund_no": request.refund_no } },
+        ] });
+        let stripe = client(&FakeGateway::returning(response(200, &refunds)));
+
+        let refund = stripe.query_refund(&request).await.unwrap();
+        assert_eq!(refund.state, expected, "ours {ours}, manual {manual}");
     }
 }

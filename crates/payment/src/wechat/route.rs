@@ -69,3 +69,31 @@ fn permanence(error: &GatewayError) -> u8 {
         _ => 3,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn other_routes_are_not_called_if_the_first_finds_the_trade() {
+        let call = async |route: &'static str| {
+            assert_eq!(route, "first");
+            Ok(Some(route))
+        };
+
+        assert_eq!(search(vec![call("first"), call("second")]).await, Ok(Some("first")));
+    }
+
+    #[test]
+    fn an_insufficient_balance_is_reported_before_a_permanent_error() {
+        let permanent = GatewayError::Misconfigured("wrong application".to_owned());
+        let low_balance = GatewayError::Rejected {
+            code: "NOT_ENOUGH".to_owned(),
+            detail: String::new(),
+        };
+
+        let result = first_found::<()>(vec![Err(permanent), Err(low_balance.clone())]);
+
+        assert_eq!(result, Err(low_balance));
+    }
+}
