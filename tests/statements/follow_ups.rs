@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use store::{FollowUps, Refunds};
-use tests::World;
+use tests::{World, read_by};
 
 use crate::rows::{HOUR, arrange, assert_rows, insert_orders};
 
@@ -119,5 +119,24 @@ async fn only_a_due_refund_that_the_gateway_has_made_is_claimed_for_confirmation
 
     assert_eq!(claim().await, ["due"]);
     assert!(claim().await.is_empty());
+    world.close().await;
+}
+
+#[tokio::test]
+async fn confirmations_are_claimed_without_reading_final_refunds() {
+    let world = World::without_broker().await;
+    let final_refunds = "
+        insert into refunds (refund_no, order_id, trade_no, gateway, reason, state, succeeded_at, next_attempt_at)
+        select n, n, n, 'wechat', 'late', 'succeeded', now(), '9000-01-01Z' from generate_series(1, 3000) n;
+        analyze refunds";
+    arrange(&world, final_refunds).await;
+    let client = world.client(1, Purpose::Settle);
+    let follow_ups = Refunds::new(client.clone()).follow_ups();
+
+    let claim = async { follow_ups.claim_confirmations("wechat", HOUR, 10).await.unwrap() };
+    let reads = read_by(&client, "refunds", claim).await;
+
+    assert_eq!(reads.scanned_rows, 0);
+    assert!(reads.index_entries < 100, "{}", reads.index_entries);
     world.close().await;
 }

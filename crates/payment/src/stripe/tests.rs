@@ -341,10 +341,12 @@ fn a_transfer_on_the_charge_alone_blocks_an_automatic_refund() {
 
 #[tokio::test]
 async fn an_unpaid_intent_is_reported_without_a_lookup_of_its_session() {
-    // The gateway responds to every request with the intent, so that a lookup would fail.
-    let report = report(&intent("requires_payment_method")).await;
+    let gateway = FakeGateway::returning(response(200, &intent("requires_payment_method")));
+
+    let report = client(&gateway).report("pi_1", LastRequest::None).await.unwrap();
 
     assert_eq!(report.trade.state, TradeState::NotPaid);
+    assert_eq!(*gateway.paths.lock(), ["/v1/payment_intents/pi_1"]);
 }
 
 #[tokio::test]
