@@ -25,7 +25,7 @@ pub(crate) struct CreateOrder {
     /// ISO 4217 code of the currency: three capital letters.
     #[cfg_attr(test, schema(pattern = "^[A-Z]{3}$"))]
     pub(crate) currency: String,
-    /// Payment gateway of the order, such as `wechat`. If it is missing, the shop itself marks the order as paid.
+    /// Payment gateway of the order, such as `wechat`. If it is missing, Overdue queries the default gateway, if any.
     pub(crate) gateway: Option<String>,
     /// Time until the payment deadline, in seconds: at most ten years, and 30 minutes by default.
     #[cfg_attr(test, schema(minimum = 1, maximum = 315619200))]
