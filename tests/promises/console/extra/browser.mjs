@@ -201,18 +201,19 @@ const scenarios = {
     await context.close();
   },
 
-  // Pictures for the manual.
+  // Pictures for the manual. A name may end in a locale, as in `overview.zh-CN`.
   async pictures(browser) {
-    const context = await open(browser, { colorScheme: "light", viewport: { width: 1280, height: 800 } });
-    const page = await context.newPage();
     const heights = { overview: 1236, orders: 640, order: 2000 };
     for (const [name, path] of Object.entries(JSON.parse(process.env.CONSOLE_SHOTS))) {
+      const [subject, locale = "en-GB"] = name.split(".");
+      const context = await open(browser, { colorScheme: "light", locale });
+      const page = await context.newPage();
       await page.goto(`${base}${path}?every=0`);
       await page.locator("h1").waitFor();
       await page.evaluate(() => document.fonts.ready);
-      await page.screenshot({ path: `${process.env.CONSOLE_PICTURES}/${name}.png`, fullPage: true, clip: { x: 0, y: 0, width: 1280, height: heights[name] } });
+      await page.screenshot({ path: `${process.env.CONSOLE_PICTURES}/${name}.png`, fullPage: true, clip: { x: 0, y: 0, width: 1280, height: heights[subject] } });
+      await context.close();
     }
-    await context.close();
     must(true, "the pictures are made");
   },
 };

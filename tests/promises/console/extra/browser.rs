@@ -239,7 +239,7 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
     world.close().await;
 }
 
-/// Regenerates the screenshots in `docs/console.md` and the README. `make test-console` runs it.
+/// Regenerates the screenshots in `docs/console.md` and both READMEs. `make test-console` runs it.
 #[tokio::test(flavor = "multi_thread")]
 async fn screenshots_for_the_manual_are_generated() {
     if !is_full_run() {
@@ -254,6 +254,7 @@ async fn screenshots_for_the_manual_are_generated() {
     let shots = json!({
         "order": refunded_order_path(&world).await,
         "overview": "/console",
+        "overview.zh-CN": "/console",
         "orders": "/console/orders",
     });
     let folder = repository("docs/console");
