@@ -1,0 +1,51 @@
+-- A small shop on PostgreSQL, for docs/existing-shop.md. The two procedures stand in for the shop's application.
+
+create table skus (
+    id integer primary key,
+    name text not null,
+    price numeric(10, 2) not null,
+    stock integer not null
+);
+
+create table orders (
+    id bigint generated always as identity primary key,
+    status text not null default 'new',
+    total numeric(10, 2) not null,
+    created_at timestamptz not null default now(),
+    paid_at timestamptz,
+    closed_at timestamptz
+);
+create index on orders (status, created_at);
+
+create table order_lines (
+    id bigint generated always as identity primary key,
+    order_id bigint not null references orders,
+    sku_id integer not null references skus,
+    quantity integer not null
+);
+create index on order_lines (order_id);
+
+insert into skus values (1, 'tea', 16.00, 100);
+
+-- Orders two packs of tea, and does not pay.
+create procedure place_order() language sql as $$
+    with placed as (
+        insert into orders (total) select 2 * price from skus where id = 1 returning id
+    )
+    insert into order_lines (order_id, sku_id, quantity) select id, 1, 2 from placed;
+
+    update skus set stock = stock - 2 where id = 1;
+$$;
+
+-- The job that Overdue replaces. It ignores the age of the orders, so that the reader need not wait.
+create procedure close_unpaid_orders() language sql as $$
+    with closed as (
+        update orders set status = 'closed', closed_at = now() where status = 'new' returning id
+    ), released as (
+        select sku_id, sum(quantity) as quantity
+        from order_lines
+        where order_id in (select id from closed)
+        group by sku_id
+    )
+    update skus set stock = stock + released.quantity from released where skus.id = released.sku_id;
+$$;
