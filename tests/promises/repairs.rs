@@ -3,13 +3,20 @@
 use std::time::Duration;
 
 use sqlx::AssertSqlSafe;
-use tests::manual::{code_blocks, section};
+use tests::manual::{code_blocks, section, statements};
 use tests::{Stock, World, eventually};
 
-/// Returns the commands in a section of the runbook.
+/// Returns the CLI commands and SQL statements in a section of the runbook.
 fn commands(heading: &str) -> Vec<String> {
-    let blocks = code_blocks(&section("docs/runbook.md", heading), "").concat();
-    let commands: Vec<String> = blocks.lines().map(str::to_owned).collect();
+    let mut commands = Vec::new();
+    for block in code_blocks(&section("docs/runbook.md", heading), "") {
+        if block.starts_with("overdue ") {
+            commands.extend(block.lines().map(str::to_owned));
+        } else {
+            commands.extend(statements(&block));
+        }
+    }
+
     assert!(!commands.is_empty(), "{heading}");
     commands
 }
