@@ -7,7 +7,7 @@ use super::{daily_use, mall};
 
 /// Runs the documented commands: install, setup, doctor, watch and go-live. Returns a summary for the test report.
 pub(crate) async fn five_commands() -> String {
-    let page = code_blocks(&section("docs/deploy.md", "One machine"), "sh").remove(0);
+    let page = code_blocks(&section("docs/install.md", "One machine"), "sh").remove(0);
     let [install, setup, doctor, watch, go_live] = page.lines().collect::<Vec<_>>()[..] else {
         panic!("{page}")
     };

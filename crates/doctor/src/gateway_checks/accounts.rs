@@ -46,7 +46,7 @@ impl Accounts {
                     evidence.failed.push(finding(advice));
                 }
                 _ => {
-                    let advice = "compare keys and IDs with the gateway's back office (docs/payments.md)";
+                    let advice = "compare keys and IDs with the gateway's back office (docs/gateway.md)";
                     evidence.failed.push(finding(advice));
                 }
             }

@@ -68,7 +68,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     for variable in env::ignored() {
         tracing::warn!(
             variable,
-            "this variable has no effect; docs/operations.md lists the supported ones"
+            "this variable has no effect; docs/configuration.md lists the supported ones"
         );
     }
 

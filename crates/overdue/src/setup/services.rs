@@ -25,7 +25,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 pub(super) fn check_systemd() -> Result<()> {
     systemctl(&["show", "--property=Version"])
         .map(drop)
-        .context("systemd does not run on this machine; docs/deploy.md has the steps for other systems")
+        .context("systemd does not run on this machine; docs/install.md has the steps for other systems")
 }
 
 /// Gives every role the credentials folder, and its own login at each managed server.

@@ -161,7 +161,7 @@ impl Check<'_> {
             }
 
             let (problem, fix) = if supported.contains(&name.as_str()) {
-                let fix = "configure it as for `overdue run` (docs/payments.md)".to_owned();
+                let fix = "configure it as for `overdue run` (docs/gateway.md)".to_owned();
                 ("which is not configured here", fix)
             } else {
                 let fix = format!("correct it to one of {}", supported.join(", "));

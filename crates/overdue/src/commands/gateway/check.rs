@@ -14,7 +14,7 @@ pub(super) async fn run(settings: &GatewaySettings, paid_trades: &[String]) -> R
     let gateways = gateways(settings)?;
     if gateways.names().is_empty() {
         return Err(Failure::settings(
-            "no gateway is configured; see docs/payments.md#credentials",
+            "no gateway is configured; see docs/gateway.md#credentials",
         ));
     }
 
