@@ -1,5 +1,8 @@
 //! The documentation agrees with the code: settings, events, exit codes, links and test names.
 
+mod links;
+mod translations;
+
 use std::cell::RefCell;
 use std::collections::{BTreeSet, HashMap};
 use std::path::{Path, PathBuf};
@@ -7,8 +10,8 @@ use std::path::{Path, PathBuf};
 use order::{EventKind, ParkReason, TimeoutKind};
 use regex::Regex;
 use serde_json::Value;
-use tests::manual::{anchors, code_blocks, section};
-use tests::{World, read, repository, run_script};
+use tests::manual::section;
+use tests::{World, read, repository};
 
 use crate::commands::assert_success;
 
@@ -146,9 +149,16 @@ async fn every_setting_is_in_the_manual_with_its_default() {
     }
     let known = captures(r"\[env: (OVERDUE_[A-Z0-9_]+)", &help);
 
-    let page = ["operations", "payments", "wechat-pay", "alipay", "stripe", "dev"]
-        .map(|name| read(&format!("docs/{name}.md")))
-        .concat();
+    let page = [
+        "configuration",
+        "payment-service",
+        "wechat-pay",
+        "alipay",
+        "stripe",
+        "dev",
+    ]
+    .map(|name| read(&format!("docs/{name}.md")))
+    .concat();
     let mut documented = captures(r"`(OVERDUE_[A-Z0-9_]+)`", &page);
     documented.retain(|name| !name.starts_with("OVERDUE_PREVIOUS_"));
     assert_eq!(documented, known);
@@ -287,10 +297,10 @@ async fn exit_codes_and_commands_are_the_same_in_help_and_page() {
     let help = String::from_utf8(world.run_cli(&["--help"]).await.stdout).unwrap();
 
     let codes_in_help = captures_in_order(r"(?m)^ {1,2}(\d+) {2}", &help);
-    let table = section("docs/operations.md", "Exit codes");
+    let table = section("docs/commands.md", "Exit codes");
     assert_eq!(captures_in_order(r"(?m)^\| (\d+) \|", &table), codes_in_help);
 
-    let page = read("docs/operations.md");
+    let page = read("docs/commands.md");
     let (_, after_heading) = help.split_once("Commands:\n").unwrap();
     let command_list = after_heading.split("\n\n").next().unwrap();
     let commands = captures(r"(?m)^  ([a-z][a-z-]*) ", command_list);
@@ -358,49 +368,6 @@ fn the_source_files_that_the_architecture_names_exist() {
     }
 }
 
-/// The manual in the package and the image is a subset of the repository, so this checks the links in both.
-#[tokio::test]
-async fn every_link_into_the_shipped_manual_resolves() {
-    let manual = std::env::temp_dir().join(format!("overdue-manual-{}", std::process::id()));
-    run_script("manual", &[manual.to_str().unwrap()]).await;
-
-    // Relative Markdown links: `](path#anchor)`.
-    let link = Regex::new(r"\]\(([^)#:]*)(?:#([^)]*))?\)").unwrap();
-    for page in pages() {
-        let text = std::fs::read_to_string(manual.join(&page)).unwrap();
-        for found in link.captures_iter(&text) {
-            let path = match &found[1] {
-                "" => manual.join(&page),
-                link => manual.join(&page).parent().unwrap().join(link),
-            };
-            assert!(path.exists(), "{page} links to {}", &found[1]);
-            assert!(
-                found.get(2).is_none_or(|anchor| has_heading(&path, anchor.as_str())),
-                "{page}: {}",
-                &found[0]
-            );
-        }
-    }
-
-    // References in code, scripts and examples.
-    for folder in ["crates", "deploy", "examples", "scripts"] {
-        for name in referenced_docs(&repository(folder)) {
-            let (file, anchor) = name.split_once('#').unwrap_or((&name, ""));
-            let path = manual.join(file);
-            assert!(path.exists(), "{folder} names {name}");
-            assert!(anchor.is_empty() || has_heading(&path, anchor), "{folder} names {name}");
-        }
-    }
-
-    std::fs::remove_dir_all(manual).unwrap();
-}
-
-fn has_heading(page: &Path, anchor: &str) -> bool {
-    anchors(&std::fs::read_to_string(page).unwrap())
-        .iter()
-        .any(|known| known == anchor)
-}
-
 #[test]
 fn no_page_or_target_assumes_where_cargo_builds() {
     for file in pages()
@@ -413,27 +380,6 @@ fn no_page_or_target_assumes_where_cargo_builds() {
             "{file}: use `make -s program`"
         );
     }
-}
-
-#[test]
-fn both_readmes_have_the_same_commands_links_and_figures() {
-    let english = read("README.md");
-    let chinese = read("README.zh-CN.md");
-
-    let shell_comment = Regex::new(" +#.*").unwrap();
-    let commands = |page: &str| {
-        shell_comment
-            .replace_all(&code_blocks(page, "").concat(), "")
-            .into_owned()
-    };
-    assert_eq!(commands(&english), commands(&chinese));
-
-    // Targets that start with `R` are skipped, because each README links to the other.
-    let link = r"\]\(([^R)][^)]*)\)";
-    assert_eq!(captures(link, &english), captures(link, &chinese));
-
-    let figure = r"(\d+(?:[.,]\d+)+)";
-    assert_eq!(captures(figure, &english), captures(figure, &chinese));
 }
 
 /// Returns the paths of the manual's pages.
@@ -457,19 +403,6 @@ fn pages() -> Vec<String> {
     ];
 
     others.into_iter().map(str::to_owned).chain(docs).collect()
-}
-
-/// Returns the paths in `docs` and `rabbitmq` that the text files in this folder mention, with their anchors.
-fn referenced_docs(folder: &Path) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    for (_, text) in text_files(folder) {
-        // Paths such as /etc/rabbitmq/rabbitmq.conf are not files of the repository.
-        for start in [r"\b(docs", r"[ `\x22(](rabbitmq"] {
-            let file = r"/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)";
-            names.extend(captures(&format!("{start}{file}"), &text));
-        }
-    }
-    names
 }
 
 /// Returns the path and content of this file, or of each file under this folder. Binary files are skipped.
