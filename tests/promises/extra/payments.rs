@@ -394,6 +394,12 @@ async fn gateway_calls_run_concurrently_up_to_the_limit() {
         let body = format!(r#"{{"v":1,"orders":[{}]}}"#, entries.join(","));
         scene.amqp.publish_due(body.as_bytes()).await;
     }
+
+    // No order of a batch closes until two thirds of its calls are made, so the calls show progress first.
+    wait_for_zero("all calls are made", async || {
+        (3 * u64::from(count)).saturating_sub(scene.worker.counters().gateway_calls)
+    })
+    .await;
     wait_for_zero("all orders are closed", async || {
         u64::from(count) - scene.worker.counters().closed
     })
