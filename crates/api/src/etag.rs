@@ -1,4 +1,6 @@
 //! Headers for caches: entity tags, so that a client does not receive the same response again, and `Cache-Control`.
+//!
+//! Overdue itself caches no orders: that would save little, and could show a paid order as unpaid.
 
 use axum::response::{IntoResponse, Response};
 use data_encoding::HEXLOWER;

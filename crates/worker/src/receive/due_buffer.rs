@@ -87,7 +87,8 @@ pub(crate) struct SessionBuffer {
     has_settled: Arc<Notify>,
 }
 
-/// Orders that fall due within the same slot are settled together at its end.
+/// Orders that fall due within the same slot are settled together at its end. Longer slots would make batches
+/// larger and cheaper, but would delay every order.
 const SLOT: Duration = Duration::from_millis(10);
 
 /// Number of orders from which the buffer counts as full.

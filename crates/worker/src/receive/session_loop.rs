@@ -42,7 +42,7 @@ pub(crate) enum SessionResult {
 /// its cost.
 const BUSY_MESSAGES: usize = 128;
 
-/// Time that a batch waits for further messages.
+/// Time that a batch waits for further messages. Waiting longer does not make a burst faster.
 const LINGER: Duration = Duration::from_millis(20);
 
 /// Number of batches per session that are received ahead into the shared buffer. The broker sends all available
