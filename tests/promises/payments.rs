@@ -4,6 +4,7 @@
 //! Tests force each interleaving with a plan: `(Query(1), InjectedFault::PayBefore)` makes the customer pay just before
 //! the trade's first query.
 
+mod backlog;
 mod responses;
 
 use std::time::Duration;

@@ -43,8 +43,8 @@ pub(crate) enum Outcome {
     Unchanged,
     /// The deadline lies ahead, so the order or timer waits for it.
     Waiting(Deadline),
-    /// The gateway must be queried, which is the task of other pipelines.
-    HandedOver(Deadline),
+    /// These gateways must be queried, which is the task of other pipelines.
+    HandedOver { deadline: Deadline, gateways: Vec<String> },
     /// The gateway gave no clear response, for this reason. It is queried again later.
     Retried(RetryReason),
     /// A payment is under way or authorized. The sweep queries it until that ends, so it needs no message.

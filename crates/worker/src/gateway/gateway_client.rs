@@ -12,8 +12,9 @@ use payment::{GatewayError, PaymentGateway};
 use store::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
 use support::retry::{Delays, Policy};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
+use super::backlog::Backlog;
 use super::circuit_breaker::CircuitBreaker;
 use super::gateway_settings::GatewaySettings;
 use crate::metrics::WorkerMetrics;
@@ -26,9 +27,12 @@ pub(crate) struct GatewayClient {
     /// Times of the close protocol, with the gateway's own minimum age of trades.
     pub(crate) rules: CloseRules,
     pub(crate) settings: GatewaySettings,
+    pub(crate) backlog: Backlog,
     in_flight: Semaphore,
     /// Permits for runs of the close protocol.
     protocols: Semaphore,
+    /// Permits for trades that bypass the gateway queue.
+    bypasses: Arc<Semaphore>,
     limiter: Option<DefaultDirectRateLimiter>,
     /// Circuit breakers in the order of [`CallKind`].
     circuit_breakers: Vec<CircuitBreaker>,
@@ -74,6 +78,12 @@ fn burst(rate: NonZeroU32) -> NonZeroU32 {
     NonZeroU32::new((rate.get() / 5).min(10)).unwrap_or(NonZeroU32::MIN)
 }
 
+/// Returns the number of trades that may bypass the gateway queue at the same time: at most a batch, and what the rate
+/// limit serves in nine seconds, at three calls each. Their messages follow after ten.
+fn bypasses_max(calls_per_second: usize) -> usize {
+    calls_per_second.saturating_mul(3).min(1024)
+}
+
 impl GatewayClient {
     pub(crate) fn new(
         name: &str,
@@ -92,6 +102,7 @@ impl GatewayClient {
             .chain(gateway.capabilities().calls_per_second_max)
             .min();
         let quota = rate.map(|rate| Quota::per_second(rate).allow_burst(burst(rate)));
+        let calls_per_second = rate.map_or(Semaphore::MAX_PERMITS, |rate| rate.get() as usize);
 
         let circuit_breaker =
             |kind: &CallKind| CircuitBreaker::new(name, kind.into(), metrics.gateway_circuits_open.clone());
@@ -104,8 +115,10 @@ impl GatewayClient {
                 ..settings.rules
             },
             settings: settings.clone(),
+            backlog: Backlog::new(settings.calls_in_flight_max.min(calls_per_second)),
             in_flight: Semaphore::new(settings.calls_in_flight_max),
-            protocols: Semaphore::new(rate.map_or(Semaphore::MAX_PERMITS, |rate| rate.get() as usize)),
+            protocols: Semaphore::new(calls_per_second),
+            bypasses: Arc::new(Semaphore::new(bypasses_max(calls_per_second))),
             limiter: quota.map(RateLimiter::direct),
             circuit_breakers: CallKind::VARIANTS.iter().map(circuit_breaker).collect(),
             pause: Mutex::new(Pause {
@@ -121,6 +134,11 @@ impl GatewayClient {
     /// Otherwise each close would wait behind the queries of a whole backlog, and act on an outdated response.
     pub(crate) async fn acquire_protocol_permit(&self) -> Option<SemaphorePermit<'_>> {
         self.protocols.acquire().await.ok()
+    }
+
+    /// Returns a permit for a trade to bypass the gateway queue, unless too many do so already.
+    pub(crate) fn try_bypass_permit(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.bypasses).try_acquire_owned().ok()
     }
 
     /// Makes `call` as soon as the limits permit. `reference` is the number of its trade or refund.

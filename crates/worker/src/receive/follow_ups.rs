@@ -76,7 +76,7 @@ pub(crate) fn follow_ups<'a>(
     for (id, outcome) in outcomes {
         match outcome {
             Outcome::Waiting(deadline) => waiting.push((id.clone(), *deadline)),
-            Outcome::HandedOver(deadline) => handed_over.push((id.clone(), *deadline)),
+            Outcome::HandedOver { deadline, .. } => handed_over.push((id.clone(), *deadline)),
             Outcome::ReloadLater { attempts, when } => {
                 to_reload.insert(id, (attempts, *when));
             }

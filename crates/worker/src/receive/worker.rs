@@ -17,6 +17,7 @@ use super::receipt_log::ReceiptLog;
 use crate::call::retry_until::RetryUntil;
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateways::Gateways;
+use crate::resolve::gateway_bypass::GatewayBypass;
 use crate::resolve::handler::{Context, Handler};
 use crate::resolve::order_source::OrderSource;
 use crate::resolve::resolver::Resolver;
@@ -92,10 +93,10 @@ impl Worker {
     /// Returns all pipelines for one kind of timeout.
     fn pipelines(&self, kind: TimeoutKind, retry_until: &RetryUntil) -> Vec<Pipeline> {
         let (count, handler) = match kind {
-            TimeoutKind::Payment => (self.settings.pipelines, self.resolver(OrderSource::PaymentQueue)),
+            TimeoutKind::Payment => (self.settings.pipelines, self.payment_handler()),
             TimeoutKind::Gateway => (
                 self.settings.gateway_pipelines,
-                self.resolver(OrderSource::GatewayQueue),
+                Arc::new(self.resolver(OrderSource::GatewayQueue)) as _,
             ),
             TimeoutKind::Timer => (self.settings.timer_pipelines, Arc::new(self.timers.clone()) as _),
         };
@@ -133,13 +134,16 @@ impl Worker {
         pipelines
     }
 
-    fn resolver(&self, source: OrderSource) -> Arc<dyn Handler> {
-        Arc::new(Resolver::new(
-            &self.store,
-            &self.gateways,
-            source,
-            self.settings.unknown,
+    fn payment_handler(&self) -> Arc<dyn Handler> {
+        Arc::new(GatewayBypass::new(
+            self.resolver(OrderSource::PaymentQueue),
+            self.resolver(OrderSource::GatewayQueue),
+            self.gateways.clone(),
         ))
+    }
+
+    fn resolver(&self, source: OrderSource) -> Resolver {
+        Resolver::new(&self.store, &self.gateways, source, self.settings.unknown)
     }
 
     fn processor(

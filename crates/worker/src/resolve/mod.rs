@@ -4,6 +4,7 @@
 
 pub(crate) mod batch_progress;
 pub(crate) mod fire_timers;
+pub(crate) mod gateway_bypass;
 pub(crate) mod handler;
 pub(crate) mod order_source;
 pub(crate) mod passive_close;

@@ -278,7 +278,10 @@ impl OrderPlanner<'_> {
                 .collect();
             self.plan.queries.push((self.id.clone(), queries));
         } else {
-            self.set_outcome(Outcome::HandedOver(self.order.facts.deadline));
+            self.set_outcome(Outcome::HandedOver {
+                deadline: self.order.facts.deadline,
+                gateways: trades.iter().map(|trade| trade.gateway.clone()).collect(),
+            });
         }
     }
 

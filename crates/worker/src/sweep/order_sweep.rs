@@ -100,7 +100,7 @@ impl OrderSweep {
             self.park_unreadable(&outcomes).await;
 
             for (id, outcome) in outcomes {
-                if matches!(outcome, Outcome::HandedOver(_)) && at_gateway.len() < self.gateway_orders_max {
+                if matches!(outcome, Outcome::HandedOver { .. }) && at_gateway.len() < self.gateway_orders_max {
                     at_gateway.push(id);
                 }
             }
@@ -195,7 +195,7 @@ impl OrderSweep {
         let now = Instant::now();
         for (id, outcome) in outcomes {
             match outcome {
-                Outcome::HandedOver(_) => {}
+                Outcome::HandedOver { .. } => {}
                 Outcome::Retried(_) | Outcome::Deferred(_) | Outcome::ReloadLater { .. } | Outcome::Parked { .. } => {
                     self.back_off.delay(id, now);
                 }

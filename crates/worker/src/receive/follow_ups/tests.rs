@@ -49,7 +49,11 @@ fn waiting_orders_with_close_deadlines_share_a_message() {
 
 #[test]
 fn orders_are_handed_over_in_small_messages() {
-    let settled = batch_outcome((0..200).map(|number| (format!("o-{number}"), Outcome::HandedOver(deadline(0)))));
+    let handed_over = Outcome::HandedOver {
+        deadline: deadline(0),
+        gateways: vec!["wechat".to_owned()],
+    };
+    let settled = batch_outcome((0..200).map(|number| (format!("o-{number}"), handed_over.clone())));
 
     let sizes: Vec<usize> = follow_ups(&[], &settled, Vec::new(), WINDOW, now())
         .iter()

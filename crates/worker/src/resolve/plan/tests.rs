@@ -343,9 +343,13 @@ fn orders_of_gateways_are_queried_or_handed_over_depending_on_the_source() {
         assert_eq!(query.payment, payment_facts());
     }
 
+    let handed_over = Outcome::HandedOver {
+        deadline: deadline(),
+        gateways: vec!["wechat".to_owned()],
+    };
     for source in [OrderSource::PaymentQueue, OrderSource::Sweep] {
         let plan = plan(source, &loaded(overdue_at_gateway()), 0, None);
-        assert_eq!(only_outcome(&plan), &Outcome::HandedOver(deadline()), "{source:?}");
+        assert_eq!(only_outcome(&plan), &handed_over, "{source:?}");
         assert!(plan.queries.is_empty());
     }
 }

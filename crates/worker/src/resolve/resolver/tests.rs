@@ -55,7 +55,10 @@ async fn each_order_of_a_batch_has_its_own_outcome() {
 
     assert_eq!(settled.outcomes[&id("due")], Outcome::Closed);
     assert_eq!(settled.outcomes[&id("paid")], Outcome::Unchanged);
-    assert!(matches!(settled.outcomes[&id("at-gateway")], Outcome::HandedOver(_)));
+    assert!(matches!(
+        settled.outcomes[&id("at-gateway")],
+        Outcome::HandedOver { .. }
+    ));
     assert!(matches!(settled.outcomes[&id("unknown")], Outcome::ReloadLater { .. }));
     assert_eq!(store.status("at-gateway"), OrderStatus::Pending);
 
