@@ -112,16 +112,16 @@ test-servers: build ## test with the servers of another Debian release: DEBIAN=f
 test-rabbitmq-4: ## same as `make test-servers DEBIAN=trixie`
 	$(MAKE) test-servers DEBIAN=trixie
 
-bench: ## measure speed beside the limits of the servers; table, JSON and plots in bench/results/
+bench: ## measure every figure of the manual (35 minutes); table, JSON and plot in bench/results/
 	@$(BENCH)
 
-bench-more: ## measure slow parts: hot SKU, paid orders, partitions, old orders, backlog, gateway, scale, shop files
-	@$(BENCH) --only relay,hot,paid,partitioned,pruning,backlog,gateway,scale,shop-burst,shop-odd,shop-customers,shop-compare,shop-postgres --out bench/results/more
+bench-more: ## measure what the manual does not quote, such as hot SKUs, partitions and webhooks (hours)
+	@$(BENCH) --more --out bench/results/more
 
-bench-alternatives: ## measure other ways to close orders, and caches (half an hour; installs redis-server)
-	@$(BENCH) --only alternatives,hops,reads --out bench/results/alternatives
+bench-alternatives: ## measure only the comparison with other ways to close orders
+	@$(BENCH) --only alternatives --out bench/results/alternatives
 
-bench-quick: ## measure the main parts in six minutes
+bench-quick: ## as `make bench`, with fewer orders and one run of each
 	@$(BENCH) --quick
 
 # Clippy runs twice, because --all-targets skips the tests that have `test = false`.

@@ -11,7 +11,7 @@ use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
 
 /// Key in [`Run::extra`]: memory of the queues per pending order.
-pub(crate) const MEMORY: &str = "broker memory B/order";
+pub(crate) const MEMORY: &str = "broker memory per order (bytes)";
 
 /// Prefix of the measurements' names. The number of pending orders follows.
 pub(crate) const NAME_PREFIX: &str = "backlog_";

@@ -11,7 +11,7 @@ use crate::servers::Servers;
 use crate::stage::{Orders, Stage, SweepWork};
 
 /// Key in [`Run::extra`]: Overdue's share of the CPU time that it, the broker and the database used together.
-pub(crate) const SHARE: &str = "overdue's share of the CPU %";
+pub(crate) const SHARE: &str = "Overdue's share of the CPU (%)";
 
 /// Parameters of a burst.
 #[derive(Clone)]
@@ -26,8 +26,6 @@ pub(crate) struct Burst {
     pub(crate) partitioned: bool,
     pub(crate) workers: usize,
     pub(crate) pipelines: usize,
-    /// Whether a relay publishes the events concurrently.
-    pub(crate) relay: bool,
     /// Whether the orders are overdue already when the worker starts.
     pub(crate) cold: bool,
     pub(crate) sweep: SweepWork,
@@ -55,7 +53,6 @@ impl Burst {
             partitioned: false,
             workers: 1,
             pipelines: limits::CONNECTIONS,
-            relay: false,
             cold: false,
             sweep: SweepWork::default(),
             limit: Some(Limit::Settle),
@@ -79,7 +76,7 @@ impl Burst {
 
         let baseline = match self.limit {
             None => "",
-            Some(Limit::Settle) => "the settle statement in a loop",
+            Some(Limit::Settle) => "the SQL that closes orders, in a loop",
             Some(Limit::Load) => "the load query in a loop",
         };
         Ok(Measurement::new(self.name.clone(), self.description.clone(), runs).compared_with(baseline))
@@ -154,9 +151,8 @@ impl Burst {
         stage.publish_timeouts().await;
         stage.vacuum_and_checkpoint().await?;
 
-        let only = if self.relay { "relay,worker" } else { "worker" };
         let pipelines = self.pipelines.to_string();
-        let arguments = [self.sweep.arguments(only), vec!["--pipelines", &pipelines]].concat();
+        let arguments = [self.sweep.arguments("relay,worker"), vec!["--pipelines", &pipelines]].concat();
         let mut running = stage.start(&arguments, self.workers, "consuming").await?;
         stage.warm_up(&mut running).await?;
         if stage.ensure_before(deadline).await.is_err() {
@@ -174,7 +170,7 @@ impl Burst {
             ..Run::default()
         };
         run.lateness = Some(stage.lateness("o").await?);
-        self.record_table_statistics(&stage, &mut run).await;
+        self.record_table_size(&stage, &mut run).await;
         run.extra.insert(SHARE, cpu.overdue / cpu.total() * 100.0);
 
         if self.sweep.old_orders > 0 {
@@ -183,26 +179,22 @@ impl Burst {
                 stage.deleted_old_orders(self.sweep.old_orders).await,
             );
         }
-        if self.relay {
-            stage.wait_until_outbox_empty().await;
-            let sent = stage.now().await? - deadline;
-            run.extra.insert("events sent after s", sent.as_seconds_f64());
-        }
+
+        stage.wait_until_outbox_empty().await;
+        let sent = stage.now().await? - deadline;
+        run.extra
+            .insert("last event published after (s)", sent.as_seconds_f64());
 
         stage.close(Some(running)).await?;
         Ok(Some(run))
     }
 
-    async fn record_table_statistics(&self, stage: &Stage, run: &mut Run) {
-        let query = "select (100 * n_tup_hot_upd / greatest(n_tup_upd, 1))::bigint from pg_stat_user_tables
-                     where relname = 'inventory'";
-        let hot_percent = stage.world.query_i64(query).await as f64;
-        run.extra.insert("HOT updates of stock %", hot_percent);
-
+    async fn record_table_size(&self, stage: &Stage, run: &mut Run) {
         let query = "select sum(pg_total_relation_size(relid))::bigint from pg_stat_user_tables
                      where relname similar to '(orders|order_items|order_log|idempotency_keys)%'";
         let bytes = stage.world.query_i64(query).await as f64;
-        run.extra.insert("database B/order", bytes / f64::from(self.orders));
+        run.extra
+            .insert("database bytes per order", bytes / f64::from(self.orders));
     }
 
     /// Returns the orders per second of the bare operation, on the same orders.

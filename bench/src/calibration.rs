@@ -18,10 +18,7 @@ const SLOWDOWN_MAX: f64 = 1.15;
 /// A run also counts as disturbed if the hypervisor stole more than this share of the CPU time.
 const STOLEN_MAX: f64 = 0.03;
 
-const ATTEMPTS_MAX: usize = 3;
-
-/// Key in [`Run::extra`]: the slowdown of the fixed workload before or after the run, whichever is worse.
-pub(crate) const SLOWDOWN: &str = "calibration %";
+const ATTEMPTS_MAX: usize = 2;
 
 impl Calibration {
     pub(crate) fn new() -> Self {
@@ -38,7 +35,7 @@ impl Calibration {
 
             let stolen = CpuTicks::read().stolen_share_since(&ticks_before);
             let slowdown = slowdown_before.max(self.slowdown().await);
-            measured.extra.insert(SLOWDOWN, (slowdown - 1.0) * 100.0);
+            measured.slowdown = Some(slowdown);
 
             let is_undisturbed = slowdown <= SLOWDOWN_MAX && stolen <= STOLEN_MAX;
             if is_undisturbed || attempt == ATTEMPTS_MAX {

@@ -22,13 +22,13 @@ use crate::stage::{Orders, Stage, SweepWork};
 const TICK: Duration = Duration::from_millis(10);
 
 /// Key in [`Run::extra`]: database lookups per order.
-pub(crate) const LOOKUPS: &str = "looks an order";
+pub(crate) const LOOKUPS: &str = "lookups per order";
 
 /// Key in [`Run::extra`]: publishes per order, by the relay and from lane to lane.
-pub(crate) const HOPS: &str = "hops an order";
+pub(crate) const HOPS: &str = "publishes per order";
 
 /// Key in [`Run::extra`]: CPU time of Overdue and both servers per order, including its creation.
-pub(crate) const CPU: &str = "CPU µs an order";
+pub(crate) const CPU: &str = "CPU per order (µs)";
 
 /// Orders that are created at a constant rate.
 #[derive(Clone)]

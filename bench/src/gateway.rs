@@ -1,119 +1,131 @@
-//! Throughput when every close needs calls to a payment gateway.
+//! A burst of orders with open payments at a rate-limited gateway, and the latency of other orders during it.
 
-use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use futures_util::StreamExt;
-use futures_util::stream;
-use payment::PaymentGateway;
-use tests::{simulator, wechat, wechat_environment};
+use gateway_sim::Simulator;
+use tests::{alipay_environment, simulator, wechat_environment};
 use time::OffsetDateTime;
+use worker::GatewaySettings;
 
+use crate::bursts::lead_s;
 use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
 
+// Keys in `Run::extra`.
+pub(crate) const WITHOUT_PAYMENT: &str = "p99 of orders without a payment (ms)";
+pub(crate) const AT_OTHER_GATEWAY: &str = "p99 of orders at another gateway (ms)";
+
 /// How long the simulator takes for a call.
 const CALL_LATENCY: Duration = Duration::from_millis(20);
 
-/// Maximum number of concurrent calls.
-const IN_FLIGHT: usize = 128;
+/// Query, close, and query again.
+const CALLS_PER_ORDER: f64 = 3.0;
 
-/// Measures a burst of orders with open trades. The limit is the rate of the bare gateway calls.
+/// Time between the deadlines of the other orders. It is prime, so that they do not align with the worker's time slots.
+const SPACING: Duration = Duration::from_millis(97);
+
+/// Period before the burst in which only the other gateway has orders. Their latency is the baseline.
+const CALM: Duration = Duration::from_secs(10);
+
+/// Measures one process with default settings. The limit is what the default rate limit allows.
 pub(crate) async fn measure(
     servers: &Servers,
     calibration: &Calibration,
     orders: u32,
     runs: usize,
 ) -> Result<Measurement> {
-    let run = async || {
-        let mut run = run_overdue(servers, orders).await?;
-        run.limit = Some(bare_call_rate(orders).await?);
-        Ok(run)
-    };
-    let runs = calibration.repeat(runs, run).await?;
+    let calls_per_second = GatewaySettings::default().calls_per_second_max;
+    let limit = f64::from(calls_per_second.context("no default rate limit")?.get()) / CALLS_PER_ORDER;
+    let runs = calibration
+        .repeat(runs, async || run(servers, orders, limit).await)
+        .await?;
 
     let description = format!(
-        "{orders} orders at a gateway that takes {} ms per call, {IN_FLIGHT} calls at a time",
+        "{orders} orders due at one instant, each with an open payment; a gateway call takes {} ms",
         CALL_LATENCY.as_millis()
     );
-    Ok(Measurement::new("gateway", description, runs).compared_with("the calls alone"))
+    Ok(
+        Measurement::new("gateway", description, runs)
+            .compared_with("the default rate limit, at three calls per order"),
+    )
 }
 
-async fn run_overdue(servers: &Servers, orders: u32) -> Result<Run> {
+async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
     let stage = Stage::new(servers).await;
-    let simulator = simulator().await;
-    simulator.set_delay(CALL_LATENCY);
+    let wechat = simulator().await;
+    let alipay = simulator().await;
 
-    let due = Orders::due_at(stage.seconds_from_now(-1.0).await?, orders);
-    stage.seed(due).await?;
-    stage
-        .world
-        .execute("insert into payments (order_id, gateway, prepay) select id, 'wechat', 'created' from orders")
-        .await;
-    for number in 1..=orders {
-        simulator.ledger().open(&due.id(number), 1999, "CNY");
-    }
+    let start = stage.seconds_from_now(lead_s(orders)).await?;
+    let deadline = start + CALM + Duration::from_secs(1);
+    let shortest = Duration::from_secs_f64(f64::from(orders) / limit);
+
+    seed_with_payments(&stage, spread("calm", start, CALM), "alipay", &alipay).await?;
+    seed_with_payments(&stage, Orders::due_at(deadline, orders), "wechat", &wechat).await?;
+    seed_with_payments(&stage, spread("alipay", deadline, shortest), "alipay", &alipay).await?;
+    stage.seed(spread("plain", deadline, shortest)).await?;
     stage.vacuum_and_checkpoint().await?;
 
-    let in_flight = IN_FLIGHT.to_string();
-    let mut environment = wechat_environment(&simulator);
-    environment.push(("OVERDUE_GATEWAY_CALLS_IN_FLIGHT_MAX", in_flight));
-    environment.push(("OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX", "100000".to_owned()));
+    let environment = [wechat_environment(&wechat), alipay_environment(&alipay)].concat();
+    let running = stage.start_with(&[], 1, "consuming", &environment).await?;
+    stage.wait_until_timeouts_published().await;
+    stage.ensure_before(start).await?;
 
-    let started = OffsetDateTime::now_utc();
-    let running = stage
-        .start_with(
-            &["--report-every", "20ms", "--only", "relay,worker"],
-            1,
-            "consuming",
-            &environment,
-        )
-        .await?;
+    stage.sleep_until(deadline + shortest).await?;
     stage.wait_until_all_closed().await;
 
-    let elapsed_s = (OffsetDateTime::now_utc() - started).as_seconds_f64();
-    let cpu = stage.cpu_used(&running)?;
-    let mut run = Run {
-        rate: Some(f64::from(orders) / elapsed_s),
-        cpu: Some(cpu),
+    let last_close = "select max(closed_at) from orders where id like 'o%'";
+    let elapsed = stage.query_time(last_close).await? - deadline;
+    let calls = wechat.statistics().calls as f64 / f64::from(orders);
+    ensure!(calls >= CALLS_PER_ORDER, "only {calls} calls per order");
+
+    let run = Run {
+        rate: Some(f64::from(orders) / elapsed.as_seconds_f64()),
+        limit: Some(limit),
+        lateness: Some(stage.lateness("o").await?),
+        cpu: Some(stage.cpu_used(&running)?),
+        extra: [
+            ("gateway calls per order", calls),
+            (WITHOUT_PAYMENT, stage.lateness("plain").await?.p99_ms),
+            (
+                "p99 of orders at another gateway before the burst (ms)",
+                stage.lateness("calm").await?.p99_ms,
+            ),
+            (AT_OTHER_GATEWAY, stage.lateness("alipay").await?.p99_ms),
+        ]
+        .into(),
         ..Run::default()
     };
-
-    let calls = simulator.statistics().calls;
-    ensure!(calls >= 3 * u64::from(orders), "only {calls} calls");
-    run.extra.insert("calls an order", calls as f64 / f64::from(orders));
 
     stage.close(Some(running)).await?;
     Ok(run)
 }
 
-/// Makes the three calls of a close (query, close, query) for each trade. Returns trades per second.
-async fn bare_call_rate(orders: u32) -> Result<f64> {
-    let simulator = simulator().await;
-    simulator.set_delay(CALL_LATENCY);
-    let due = Orders::due_at(OffsetDateTime::now_utc(), orders);
-    for number in 1..=orders {
-        simulator.ledger().open(&due.id(number), 1999, "CNY");
+/// Returns orders that fall due one after another during this period.
+fn spread(prefix: &str, start: OffsetDateTime, period: Duration) -> Orders<'_> {
+    Orders {
+        prefix,
+        spacing: SPACING,
+        ..Orders::due_at(start, period.div_duration_f64(SPACING) as u32)
     }
+}
 
-    let client = Arc::new(wechat(&simulator));
-    let started = Instant::now();
-    let trades = stream::iter(1..=orders)
-        .map(|number| {
-            let client = Arc::clone(&client);
-            let trade = due.id(number);
-            async move {
-                client.query(&trade).await.ok().context("query")?;
-                client.close(&trade).await.ok().context("close")?;
-                client.query(&trade).await.ok().context("query")?;
-                anyhow::Ok(())
-            }
-        })
-        .buffer_unordered(IN_FLIGHT);
-    trades.for_each(async |_| {}).await;
+async fn seed_with_payments(stage: &Stage, orders: Orders<'_>, gateway: &str, simulator: &Simulator) -> Result<()> {
+    stage.seed(orders).await?;
 
-    Ok(f64::from(orders) / started.elapsed().as_secs_f64())
+    let prefix = orders.prefix;
+    let payments = format!(
+        "insert into payments (order_id, gateway, prepay)
+         select id, '{gateway}', 'created' from orders where id like '{prefix}%';
+         analyze payments"
+    );
+    stage.world.execute(&payments).await;
+
+    simulator.set_delay(CALL_LATENCY);
+    for number in 1..=orders.count {
+        simulator.ledger().open(&orders.id(number), 1999, "CNY");
+    }
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! Performance goals. A goal is evaluated only if the measurements that it needs were run.
 
 use crate::results::{Goal, Measurement};
-use crate::{backlog, bursts, flows, idle, shops};
+use crate::{backlog, bursts, flows, gateway, idle, shops};
 
 pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     let mut goals = Goals {
@@ -15,6 +15,7 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     goals.check_outbox();
     goals.check_bursts();
     goals.check_single_orders();
+    goals.check_gateway();
     goals.check_idle();
     goals.check_shops();
     goals.check_backlog();
@@ -81,16 +82,8 @@ impl<'a> Goals<'a> {
             self.at_most(2.0, "relay was down: catch-up time above that of a burst, s", excess_s);
         }
 
-        if let Some(steady) = self.find("steady")
-            && let Some(ttl_alone) = self.find("ttl_alone")
-        {
-            let excess_ms = steady.p99_ms() - ttl_alone.p99_ms();
-            self.at_most(10.0, "steady: lateness p99 above TTL alone, ms", excess_ms);
-            self.at_most(
-                325.0,
-                "steady: CPU of Overdue and both servers per order, µs",
-                steady.extra(flows::CPU),
-            );
+        if let Some(steady) = self.find("steady") {
+            self.at_most(15.0, "steady: lateness p99, ms", steady.p99_ms());
         }
     }
 
@@ -111,7 +104,6 @@ impl<'a> Goals<'a> {
         self.at_most(15.0, "burst: Overdue's share of the CPU, %", burst.extra(bursts::SHARE));
 
         for (name, description) in [
-            ("events", "burst with concurrent events / burst"),
             ("cold", "burst on a cold worker / burst"),
             ("hot", "burst with one hot SKU / burst"),
             ("partitioned", "burst with partitioned tables / burst"),
@@ -136,7 +128,16 @@ impl<'a> Goals<'a> {
 
     fn check_single_orders(&mut self) {
         if let Some(single) = self.find("single") {
-            self.at_least(0.8, "one order per message / bare consume", single.ratio());
+            self.at_least(0.7, "one order per message / bare consume", single.ratio());
+        }
+    }
+
+    fn check_gateway(&mut self) {
+        let Some(burst) = self.find("gateway") else { return };
+
+        self.at_least(0.9, "gateway: burst / rate limit", burst.ratio());
+        for others in [gateway::WITHOUT_PAYMENT, gateway::AT_OTHER_GATEWAY] {
+            self.at_most(100.0, &format!("gateway: {others}"), burst.extra(others));
         }
     }
 

@@ -10,10 +10,10 @@ use crate::servers::Servers;
 use crate::stage::Stage;
 
 // Keys in `Run::extra`.
-pub(crate) const CPU: &str = "CPU of a core %";
-pub(crate) const MEMORY: &str = "memory MB";
+pub(crate) const CPU: &str = "CPU (% of a core)";
+pub(crate) const MEMORY: &str = "memory (MB)";
 pub(crate) const CONNECTIONS: &str = "database connections";
-const TRANSACTIONS: &str = "transactions/s";
+const TRANSACTIONS: &str = "transactions per second";
 
 const DURATION: Duration = Duration::from_secs(20);
 
@@ -54,7 +54,10 @@ pub(crate) async fn measure(servers: &Servers, calibration: &Calibration, runs: 
     };
     let runs = calibration.repeat(runs, run).await?;
 
-    let description = format!("idle: all roles in one process, for {} s", DURATION.as_secs());
+    let description = format!(
+        "idle: relay, worker, sweep and API in one process, for {} s",
+        DURATION.as_secs()
+    );
     Ok(Measurement::new("idle", description, runs))
 }
 

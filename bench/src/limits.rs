@@ -11,10 +11,10 @@ use futures_util::future::try_join_all;
 use lapin::options::{BasicAckOptions, BasicConsumeOptions, BasicPublishOptions, BasicQosOptions};
 use lapin::types::FieldTable;
 use lapin::{BasicProperties, Confirmation};
-use order::{Deadline, OrderId};
+use order::OrderId;
 use sqlx::postgres::PgPoolOptions;
 use sqlx::{Connection as _, PgConnection};
-use store::{Actor, CloseRequest, ItemReply};
+use store::{Actor, ItemReply};
 use time::OffsetDateTime;
 
 use crate::amqp::{PERSISTENT, REPLY_SUCCESS, channel};
@@ -33,29 +33,16 @@ pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let started = Instant::now();
     let connection = async || {
         while let Some(batch) = next_batch(&next, &orders) {
-            let deadline = Deadline::at(orders.deadline);
-            let request = |number| {
-                let id = OrderId::new(&orders.id(number))?;
-                Ok(CloseRequest {
-                    id,
-                    deadline,
-                    revision: None,
-                    payments: Vec::new(),
-                    recheck: None,
-                })
-            };
-            let requests: Vec<CloseRequest> = batch.map(request).collect::<Result<_, order::BadOrderId>>()?;
+            let ids = batch
+                .map(|number| OrderId::new(&orders.id(number)))
+                .collect::<Result<Vec<_>, _>>()?;
+            let replies = store.close_due(&ids, &actor, None).await?.items;
 
-            let replies = store.settle(&requests, &actor, None).await?.items;
             let closed = replies
                 .values()
                 .filter(|item| matches!(item, ItemReply::Done(_)))
                 .count();
-            ensure!(
-                closed == requests.len(),
-                "only {closed} of {} were closed",
-                requests.len()
-            );
+            ensure!(closed == ids.len(), "only {closed} of {} were closed", ids.len());
         }
         Ok(())
     };

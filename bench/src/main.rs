@@ -1,5 +1,5 @@
 //! Benchmarks Overdue on this machine, and compares it with the limits of its database and broker. The results are
-//! written as a Markdown table, JSON and charts. A run whose final audit fails has no result, and fails the benchmark.
+//! written as a Markdown table, JSON and a chart. A run whose final audit fails has no result, and fails the benchmark.
 //!
 //! `parts` lists what can be measured, `stage` sets up each run, and `goals` evaluates the results.
 
@@ -52,9 +52,12 @@ struct Settings {
     /// Use smaller sizes and a single run: for a first impression, not for comparisons
     #[arg(long)]
     quick: bool,
-    /// Run only these parts; those marked "(more)" run only if they are named
+    /// Run only these parts, instead of those that the manual quotes
     #[arg(long, value_delimiter = ',', value_name = "PART,...")]
     only: Vec<Part>,
+    /// Run the parts marked "(more)", which the manual does not quote
+    #[arg(long, conflicts_with = "only")]
+    more: bool,
     /// Directory for the results
     #[arg(long, default_value = "bench/results", value_name = "DIRECTORY")]
     out: PathBuf,
@@ -65,7 +68,7 @@ struct Settings {
 impl Settings {
     fn selects(&self, part: Part) -> bool {
         if self.only.is_empty() {
-            part.runs_by_default()
+            part.is_quoted() != self.more
         } else {
             self.only.contains(&part)
         }
@@ -120,7 +123,8 @@ async fn main() -> Result<()> {
         write_results(&settings.out, &machine, &measurements)?;
     }
 
-    results::print(&tables(&measurements));
+    results::print(&results::table(&measurements));
+    results::print(&results::goals_table(&goals(&measurements)));
     eprintln!(
         "{:>4} s  done; results are in {}",
         started.elapsed().as_secs(),
@@ -145,19 +149,16 @@ async fn describe(servers: &Servers) -> Result<Value> {
 fn write_results(out: &Path, machine: &Value, measurements: &[Measurement]) -> Result<()> {
     std::fs::create_dir_all(out).with_context(|| format!("creating {}", out.display()))?;
 
-    let json = results::json(machine, measurements, &goals(measurements));
+    let json = results::json(machine, measurements);
     std::fs::write(out.join("results.json"), format!("{json:#}\n"))?;
 
-    let page = format!("{}\n\n{}", results::machine_line(machine), tables(measurements));
+    let page = format!(
+        "# Benchmark results\n\n{}\n\n{}\n\n{}",
+        results::machine_line(machine),
+        results::table(measurements),
+        include_str!("legend.md")
+    );
     std::fs::write(out.join("results.md"), page)?;
 
     plots::write(out, measurements)
-}
-
-fn tables(measurements: &[Measurement]) -> String {
-    format!(
-        "{}\n\n{}\n",
-        results::table(measurements),
-        results::goals_table(&goals(measurements))
-    )
 }

@@ -34,8 +34,8 @@ pub(crate) async fn measure(
     } else {
         format!("single_{shards}_shards")
     };
-    let description = format!("one order per message: {orders} orders due at one instant, {shards} shards");
-    Ok(Measurement::new(name, description, runs).compared_with("bare consume through the same lane"))
+    let description = format!("one order per message: {orders} orders due at one instant, shards: {shards}");
+    Ok(Measurement::new(name, description, runs).compared_with("a consumer that discards the same messages"))
 }
 
 /// Returns the due queues for messages of foreign publishers, one per shard.

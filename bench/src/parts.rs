@@ -20,29 +20,29 @@ use crate::{
 pub(crate) enum Part {
     /// Orders due at one instant
     Burst,
-    /// A burst while a relay publishes its events
-    Events,
-    /// A burst that is already overdue when the worker starts
+    /// A burst that is already overdue when the worker starts (more)
     Cold,
     /// One order per message
     Single,
-    /// One transaction per order, without Overdue
+    /// One transaction per order, without Overdue (more)
     OneByOne,
     /// A steady flow of orders
     Steady,
-    /// A steady flow with random deadlines
+    /// A steady flow with random deadlines (more)
     Odd,
-    /// A steady flow with one common deadline
+    /// A steady flow with one common deadline (more)
     ClockTime,
-    /// Recovery after the relay was down
+    /// Recovery after the relay was down (more)
     CatchUp,
-    /// Many clients that arm orders
+    /// Many clients that arm orders (more)
     Arming,
-    /// The outbox while an old transaction is open
+    /// The outbox while an old transaction is open (more)
     Snapshot,
-    /// Timers: due at one instant, and at arbitrary times
+    /// Timers due at one instant
     Timers,
-    /// Webhooks: a backlog, with a dead endpoint, and at a steady rate
+    /// Timers due at arbitrary times (more)
+    TimersOdd,
+    /// Webhooks: a backlog, with a dead endpoint, and at a steady rate (more)
     Webhooks,
     /// An idle process
     Idle,
@@ -58,7 +58,7 @@ pub(crate) enum Part {
     Pruning,
     /// A burst with millions of other orders pending (more)
     Backlog,
-    /// A burst that needs calls to a payment gateway (more)
+    /// A burst at a rate-limited payment gateway, and other orders during it
     Gateway,
     /// A burst with different numbers of workers and pipelines (more)
     Scale,
@@ -66,19 +66,21 @@ pub(crate) enum Part {
     Anatomy,
     /// Cost of moving a message between delay queues (more)
     Hops,
-    /// Other ways to close orders (more)
+    /// Other ways to close orders
     Alternatives,
     /// Order lookups, with and without a cache (more)
     Reads,
-    /// Orders in a shop's own MariaDB, due at one instant (more)
+    /// A burst in a shop's own MariaDB, and in its own PostgreSQL
+    Shops,
+    /// Bursts in other setups of a shop's own MariaDB (more)
     ShopBurst,
-    /// The same, due at arbitrary times (more)
+    /// Orders in a shop's own MariaDB, due at arbitrary times (more)
     ShopOdd,
     /// Customers of the shop while orders close (more)
     ShopCustomers,
     /// `overdue shop compare` in a large shop (more)
     ShopCompare,
-    /// Orders in a shop's own PostgreSQL, due at one instant and at arbitrary times (more)
+    /// A shop's own PostgreSQL: orders due at arbitrary times, and a burst with a trigger (more)
     ShopPostgres,
 }
 
@@ -89,23 +91,18 @@ impl Part {
             .unwrap_or_default()
     }
 
-    pub(crate) fn runs_by_default(self) -> bool {
+    /// Returns true if the manual quotes the part. `make bench` runs these.
+    pub(crate) fn is_quoted(self) -> bool {
         matches!(
             self,
             Self::Burst
-                | Self::Events
-                | Self::Cold
                 | Self::Single
-                | Self::OneByOne
                 | Self::Steady
-                | Self::Odd
-                | Self::ClockTime
-                | Self::CatchUp
-                | Self::Arming
-                | Self::Snapshot
                 | Self::Timers
-                | Self::Webhooks
                 | Self::Idle
+                | Self::Gateway
+                | Self::Alternatives
+                | Self::Shops
         )
     }
 }
@@ -118,21 +115,23 @@ pub(crate) async fn measure(
 ) -> Result<Vec<Measurement>> {
     let Sizes {
         runs,
-        shop_runs,
+        burst_runs,
         steady_s,
         short_s,
         ..
     } = *sizes;
 
     let measurements = match part {
-        Part::Burst | Part::Hot | Part::Paid | Part::Events | Part::Cold | Part::Partitioned => {
+        Part::Burst | Part::Hot | Part::Paid | Part::Cold | Part::Partitioned => {
             vec![burst_for(part, sizes).measure(servers, calibration).await?]
         }
         Part::Pruning => pruning::measure(servers, calibration, &Burst::new(sizes.orders, runs), steady_s).await?,
         Part::Single => {
             let mut measured = Vec::new();
             for &shards in sizes.single_shards {
-                measured.push(one_order_per_message::measure(servers, calibration, sizes.single, runs, shards).await?);
+                measured.push(
+                    one_order_per_message::measure(servers, calibration, sizes.single, burst_runs, shards).await?,
+                );
             }
             measured
         }
@@ -150,10 +149,8 @@ pub(crate) async fn measure(
         Part::CatchUp => vec![flows::catch_up(servers, calibration, runs, CATCH_UP_PER_SECOND, sizes.down_s).await?],
         Part::Arming => vec![arming::measure(servers, calibration, runs).await?],
         Part::Snapshot => vec![arming::snapshot(servers, calibration, runs, sizes.relay).await?],
-        Part::Timers => vec![
-            timers::burst(servers, calibration, sizes.timers, runs).await?,
-            timers::odd(servers, calibration, ODD_PER_SECOND, steady_s, runs).await?,
-        ],
+        Part::Timers => vec![timers::burst(servers, calibration, sizes.timers, runs).await?],
+        Part::TimersOdd => vec![timers::odd(servers, calibration, ODD_PER_SECOND, steady_s, runs).await?],
         Part::Webhooks => vec![
             webhooks::backlog(servers, calibration, sizes.webhooks, 0, runs).await?,
             webhooks::backlog(servers, calibration, sizes.webhooks, sizes.webhooks_dead, runs).await?,
@@ -171,11 +168,15 @@ pub(crate) async fn measure(
         Part::Hops => hops::measure(servers, calibration, runs, short_s).await?,
         Part::Alternatives => alternatives::measure(servers, calibration, runs, sizes.alternatives, short_s).await?,
         Part::Reads => reads::measure(servers, calibration, runs, sizes.reads, short_s).await?,
-        Part::ShopBurst => shops::bursts(servers, calibration, shop_runs).await?,
-        Part::ShopOdd => shops::odd(servers, calibration, shop_runs, steady_s).await?,
-        Part::ShopCustomers => shops::customers(servers, calibration, shop_runs, steady_s).await?,
-        Part::ShopPostgres => shops::postgres::measure(servers, calibration, shop_runs, steady_s).await?,
-        Part::ShopCompare => shops::comparisons(calibration, shop_runs).await?,
+        Part::Shops => vec![
+            shops::mall_burst(servers, calibration, runs).await?,
+            shops::postgres::batched_burst(servers, calibration, runs).await?,
+        ],
+        Part::ShopBurst => shops::bursts(servers, calibration, runs).await?,
+        Part::ShopOdd => shops::odd(servers, calibration, runs, steady_s).await?,
+        Part::ShopCustomers => shops::customers(servers, calibration, runs, steady_s).await?,
+        Part::ShopPostgres => shops::postgres::measure(servers, calibration, runs, steady_s).await?,
+        Part::ShopCompare => shops::comparisons(calibration, runs).await?,
         Part::Anatomy => anatomy::measure(servers, sizes.scale, runs).await?,
     };
 
@@ -184,7 +185,7 @@ pub(crate) async fn measure(
 
 /// Returns the variant of the standard burst that a part measures.
 fn burst_for(part: Part, sizes: &Sizes) -> Burst {
-    let standard = Burst::new(sizes.orders, sizes.runs);
+    let standard = Burst::new(sizes.orders, sizes.burst_runs);
     let variant = |name: &str, description: &str| Burst {
         name: name.to_owned(),
         description: description.to_owned(),
@@ -194,26 +195,21 @@ fn burst_for(part: Part, sizes: &Sizes) -> Burst {
     match part {
         Part::Hot => Burst {
             hot: true,
-            ..variant("hot", "the same, one SKU in every order")
+            ..variant("hot", "burst: one SKU in every order")
         },
         Part::Paid => Burst {
             paid_percent: 70,
             limit: Some(Limit::Load),
-            ..variant("paid", "the same, 70 % paid before the deadline")
-        },
-        Part::Events => Burst {
-            relay: true,
-            limit: None,
-            ..variant("events", "the same, while a relay publishes the events")
+            ..variant("paid", "burst: 70 % paid before the deadline")
         },
         Part::Cold => Burst {
             cold: true,
             limit: None,
-            ..variant("cold", "the same, overdue already when the worker starts")
+            ..variant("cold", "burst: overdue already when the worker starts")
         },
         Part::Partitioned => Burst {
             partitioned: true,
-            ..variant("partitioned", "the same, tables in 8 hash partitions")
+            ..variant("partitioned", "burst: tables in 8 hash partitions")
         },
         _ => standard,
     }

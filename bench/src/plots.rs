@@ -1,106 +1,75 @@
-//! Bar charts of the measured rates.
+//! The bar chart of the manual: the rate of each kind of burst next to its limit.
 
 use std::path::Path;
 
 use anyhow::{Result, anyhow};
 use plotters::prelude::*;
 
-use crate::backlog;
-use crate::results::Measurement;
+use crate::results::{Measurement, with_commas};
 
-const SIZE: (u32, u32) = (900, 480);
+/// Names of the plotted measurements, with their labels.
+const BARS: [(&str, &str); 5] = [
+    ("burst", "Overdue's tables"),
+    ("single", "One order per message"),
+    ("shop_burst", "Shop file, PostgreSQL"),
+    ("mall_burst", "Shop file, MariaDB"),
+    ("gateway", "An open payment each"),
+];
+
+// Layout, in pixels.
+const WIDTH: u32 = 820;
+const MARGIN: i32 = 16;
+const ROW_HEIGHT: i32 = 46;
+const BAR_LEFT: i32 = 190;
+const BAR_HEIGHT: i32 = 16;
+const BAR_WIDTH_MAX: f64 = 540.0;
+
 const RATE_COLOR: RGBColor = RGBColor(37, 99, 175);
 const LIMIT_COLOR: RGBColor = RGBColor(190, 190, 190);
 
-/// Writes an SVG file for each chart that has measurements.
+/// Writes `rates.svg`, unless none of its bursts was measured.
 pub(crate) fn write(directory: &Path, measurements: &[Measurement]) -> Result<()> {
-    // Names with an underscore are variants, and the rate of `steady` is an input rather than a result.
-    let headline: Vec<&Measurement> = measurements
-        .iter()
-        .filter(|measurement| {
-            !measurement.rate().is_nan() && !measurement.name.contains('_') && measurement.name != "steady"
-        })
+    let find = |name| measurements.iter().find(|measurement| measurement.name == name);
+    let rows: Vec<_> = BARS
+        .into_iter()
+        .filter_map(|(name, label)| Some((label, find(name)?)))
         .collect();
-    write_chart(
-        &directory.join("rates.svg"),
-        "orders per second (grey: the limit)",
-        &headline,
-    )?;
-
-    let scale: Vec<&Measurement> = measurements
-        .iter()
-        .filter(|measurement| measurement.name.starts_with("scale_"))
-        .collect();
-    write_chart(
-        &directory.join("scale.svg"),
-        "orders per second, by workers and pipelines",
-        &scale,
-    )?;
-
-    let backlog: Vec<&Measurement> = measurements
-        .iter()
-        .filter(|measurement| measurement.name.starts_with(backlog::NAME_PREFIX))
-        .collect();
-    write_chart(
-        &directory.join("backlog.svg"),
-        "orders per second, by backlog size",
-        &backlog,
-    )
-}
-
-fn write_chart(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<()> {
-    if measurements.is_empty() {
+    if rows.is_empty() {
         return Ok(());
     }
 
-    draw(path, title, measurements).map_err(|error| anyhow!("drawing {}: {error}", path.display()))
+    let path = directory.join("rates.svg");
+    draw(&path, &rows).map_err(|error| anyhow!("drawing {}: {error}", path.display()))
 }
 
-fn draw(path: &Path, title: &str, measurements: &[&Measurement]) -> Result<(), Box<dyn std::error::Error>> {
-    let highest = measurements
+fn draw(path: &Path, rows: &[(&str, &Measurement)]) -> Result<(), Box<dyn std::error::Error>> {
+    let highest = rows
         .iter()
-        .flat_map(|measurement| [measurement.rate(), measurement.limit()])
-        .filter(|value| !value.is_nan())
+        .map(|(_, row)| row.rate().max(row.limit()))
         .fold(0.0, f64::max);
+    let height = (rows.len() as u32 + 1) * ROW_HEIGHT.unsigned_abs();
+    let font = ("sans-serif", 17).into_font();
 
-    let area = SVGBackend::new(path, SIZE).into_drawing_area();
+    let area = SVGBackend::new(path, (WIDTH, height)).into_drawing_area();
     area.fill(&WHITE)?;
+    let title = "Orders closed per second in a burst (blue), and the limit (grey)";
+    area.draw(&Text::new(title, (BAR_LEFT, MARGIN), font.clone()))?;
 
-    let count = measurements.len() as f64;
-    let mut chart = ChartBuilder::on(&area)
-        .caption(title, ("sans-serif", 18))
-        .margin(12)
-        .x_label_area_size(30)
-        .y_label_area_size(70)
-        .build_cartesian_2d(0.0..count, 0.0..highest * 1.1)?;
-    chart
-        .configure_mesh()
-        .disable_x_mesh()
-        .x_labels(0)
-        .y_label_formatter(&|value| format!("{value:.0}"))
-        .draw()?;
+    for (number, (label, row)) in (1..).zip(rows) {
+        let top = number * ROW_HEIGHT;
+        area.draw(&Text::new(*label, (MARGIN, top + BAR_HEIGHT / 2), font.clone()))?;
 
-    // Each measurement gets one unit of the x axis, in which the bar of its rate overlaps that of its limit.
-    for (index, measurement) in measurements.iter().enumerate() {
-        let left = index as f64;
-        if !measurement.limit().is_nan() {
-            chart.draw_series([Rectangle::new(
-                [(left + 0.1, 0.0), (left + 0.5, measurement.limit())],
-                LIMIT_COLOR.filled(),
-            )])?;
+        for (value, top, color) in [
+            (row.rate(), top, RATE_COLOR),
+            (row.limit(), top + BAR_HEIGHT, LIMIT_COLOR),
+        ] {
+            let right = BAR_LEFT + (value / highest * BAR_WIDTH_MAX).ceil() as i32;
+            area.draw(&Rectangle::new(
+                [(BAR_LEFT, top), (right, top + BAR_HEIGHT)],
+                color.filled(),
+            ))?;
+            area.draw(&Text::new(with_commas(value), (right + 6, top + 2), font.clone()))?;
         }
-        chart.draw_series([Rectangle::new(
-            [(left + 0.3, 0.0), (left + 0.8, measurement.rate())],
-            RATE_COLOR.filled(),
-        )])?;
-
-        let name = measurement
-            .name
-            .trim_start_matches("scale_")
-            .trim_start_matches(backlog::NAME_PREFIX)
-            .to_owned();
-        let style = ("sans-serif", 13).into_font();
-        chart.draw_series([Text::new(name, (left + 0.1, highest * 1.07), style)])?;
     }
 
     area.present()?;

@@ -44,6 +44,8 @@ pub(crate) struct Run {
     pub(crate) limit: Option<f64>,
     pub(crate) lateness: Option<Lateness>,
     pub(crate) cpu: Option<Cpu>,
+    /// Time of the calibration around this run, relative to its best time.
+    pub(crate) slowdown: Option<f64>,
     /// Further values, by a label that includes their unit.
     #[serde(rename = "more")]
     pub(crate) extra: BTreeMap<&'static str, f64>,
@@ -63,9 +65,8 @@ pub(crate) struct Measurement {
 }
 
 /// A measured value and the bound that it should meet.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone)]
 pub(crate) struct Goal {
-    #[serde(rename = "what")]
     pub(crate) description: String,
     pub(crate) value: f64,
     /// Exactly one of `at_least` and `at_most` is set.
@@ -170,12 +171,12 @@ impl Measurement {
             return String::new();
         };
 
-        let values: Vec<String> = first
+        let baseline = (!self.baseline.is_empty()).then(|| format!("limit: {}", self.baseline));
+        let values = first
             .extra
             .keys()
-            .map(|name| format!("{name}: {}", format_number(self.extra(name))))
-            .collect();
-        values.join(", ")
+            .map(|name| format!("{name}: {}", format_number(self.extra(name))));
+        baseline.into_iter().chain(values).collect::<Vec<_>>().join("; ")
     }
 }
 
@@ -205,19 +206,21 @@ pub(crate) fn table(measurements: &[Measurement]) -> String {
     let mut table = Table::new();
     table.load_preset(presets::ASCII_MARKDOWN);
     table.set_header([
-        "what",
-        "orders/s",
-        "limit/s",
-        "ratio",
-        "late p50/p99/max ms",
-        "CPU s overdue/broker/db",
-        "besides",
+        "Measurement",
+        "Runs",
+        "Per second",
+        "Limit",
+        "Ratio",
+        "Latency (ms)",
+        "CPU (s)",
+        "Details",
     ]);
 
     for measurement in measurements {
         let ratio = measurement.ratio();
         table.add_row([
             Cell::new(&measurement.description),
+            Cell::new(measurement.runs.len()),
             Cell::new(measurement.spread(|run| run.rate)).set_alignment(CellAlignment::Right),
             Cell::new(measurement.spread(|run| run.limit)).set_alignment(CellAlignment::Right),
             Cell::new(if ratio.is_nan() {
@@ -257,23 +260,21 @@ pub(crate) fn goals_table(goals: &[Goal]) -> String {
     table.to_string()
 }
 
-pub(crate) fn json(machine: &Value, measurements: &[Measurement], goals: &[Goal]) -> Value {
-    json!({ "machine": machine, "measurements": measurements, "goals": goals })
+pub(crate) fn json(machine: &Value, measurements: &[Measurement]) -> Value {
+    json!({ "machine": machine, "measurements": measurements })
 }
 
-/// Formats a number with fewer decimals the larger it is: `1.23`, `12.3`, `1,234`.
+/// Formats a number with decimals only if it is small and has any: `1.23`, `3`, `1,234`.
 fn format_number(value: f64) -> String {
-    if value.abs() >= 100.0 {
+    if value.abs() >= 10.0 || value.fract() == 0.0 {
         with_commas(value)
-    } else if value.abs() >= 10.0 {
-        format!("{value:.1}")
     } else {
         format!("{value:.2}")
     }
 }
 
 /// Rounds to an integer with thousands separators: `12,345`.
-fn with_commas(value: f64) -> String {
+pub(crate) fn with_commas(value: f64) -> String {
     let digits = format!("{:.0}", value.abs());
     let mut text = String::new();
     for (index, digit) in digits.chars().enumerate() {

@@ -11,6 +11,8 @@ pub(crate) struct Sizes {
     pub(crate) orders: u32,
     /// Runs per measurement, of which the median is reported.
     pub(crate) runs: usize,
+    /// Runs of the bursts in Overdue's tables, which are short and therefore vary most.
+    pub(crate) burst_runs: usize,
     /// Orders in the burst with one order per message.
     pub(crate) single: u32,
     /// Shard counts with which that burst is measured.
@@ -37,19 +39,18 @@ pub(crate) struct Sizes {
     pub(crate) gateway: u32,
     /// Orders in the parts `scale` and `anatomy`.
     pub(crate) scale: u32,
-    /// Orders in the burst of each alternative scheduler.
+    /// Orders in the burst of an alternative scheduler that closes them one by one.
     pub(crate) alternatives: u32,
     /// Orders in the table during lookups.
     pub(crate) reads: u32,
-    /// Runs per measurement with a shop's own database.
-    pub(crate) shop_runs: usize,
     /// Duration of the flows in the parts `hops`, `alternatives` and `reads`.
     pub(crate) short_s: u32,
 }
 
 pub(crate) const FULL: Sizes = Sizes {
-    orders: 60_000,
+    orders: 100_000,
     runs: 3,
+    burst_runs: 5,
     single: 20_000,
     single_shards: &[1],
     backlog_orders: 100_000,
@@ -61,17 +62,17 @@ pub(crate) const FULL: Sizes = Sizes {
     webhooks: 60_000,
     webhooks_dead: 100_000,
     backlog: &[0, 100_000, 1_000_000, 3_000_000],
-    gateway: 4_000,
+    gateway: 20_000,
     scale: 50_000,
-    alternatives: 6_000,
+    alternatives: 3_000,
     reads: 1_000_000,
-    shop_runs: 5,
-    short_s: 5,
+    short_s: 4,
 };
 
 pub(crate) const QUICK: Sizes = Sizes {
     orders: 30_000,
     runs: 1,
+    burst_runs: 1,
     single: 20_000,
     backlog_orders: 20_000,
     one_by_one: 2_000,
@@ -82,11 +83,9 @@ pub(crate) const QUICK: Sizes = Sizes {
     webhooks: 10_000,
     webhooks_dead: 30_000,
     backlog: &[0, 50_000],
-    gateway: 1_000,
+    gateway: 3_000,
     scale: 20_000,
-    alternatives: 4_000,
+    alternatives: 2_000,
     reads: 50_000,
-    shop_runs: 1,
-    short_s: 4,
     ..FULL
 };

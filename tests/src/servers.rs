@@ -160,8 +160,9 @@ pub(crate) fn with_path(url: &str, path: &str) -> String {
 pub(crate) fn install() {
     let _ = rustls::crypto::ring::default_provider().install_default();
 
-    let filter =
-        tracing_subscriber::EnvFilter::new("info,overdue_worker=debug,overdue_relay=debug,lapin=off,sqlx=warn");
+    let filter = tracing_subscriber::EnvFilter::new(
+        "info,overdue_worker=debug,overdue_relay=debug,lapin=off,sqlx=warn,sqlx::query=error",
+    );
     let _ = tracing_subscriber::fmt()
         .with_env_filter(filter)
         .with_test_writer()

@@ -48,7 +48,7 @@ impl Client {
 
         Ok(match kind {
             None => Self::Outbox(PgConnection::connect(&world.database_url).await?),
-            Some(Kind::Scan) => Self::Nothing,
+            Some(Kind::Scan | Kind::BatchScan) => Self::Nothing,
             Some(Kind::TtlQueue) => {
                 plain::declare(&world.amqp_url).await?;
                 let (connection, channel) = channel(&world.amqp_url).await?;
@@ -58,7 +58,7 @@ impl Client {
                 }
             }
             Some(Kind::Redis) => Self::SortedSet(redis.connection().await?),
-            Some(Kind::Memory | Kind::MemoryRefilled) => {
+            Some(Kind::Memory) => {
                 let port = port.context("the scheduler is not running")?;
                 let socket = TcpStream::connect(("127.0.0.1", port)).await?;
                 socket.set_nodelay(true)?;

@@ -1,4 +1,4 @@
-//! The scenarios that every scheduler runs: arming, a burst, steady flows, a crash and downtime.
+//! The scenarios that every scheduler runs: arming, a burst, steady flows and a crash.
 //!
 //! Throughout this module, a `kind` of `None` means Overdue itself.
 
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use futures_util::future::try_join_all;
 use sqlx::{Connection as _, PgConnection};
@@ -15,7 +15,7 @@ use time::OffsetDateTime;
 use crate::alternatives::arming::{Armed, Client};
 use crate::alternatives::redis_server::RedisServer;
 use crate::alternatives::scheduler::{Kind, LISTENING_ON, READY};
-use crate::flows::{create_orders_sql, paced};
+use crate::flows::{CPU, create_orders_sql, paced};
 use crate::results::{Lateness, Run};
 use crate::servers::{Cpu, Servers};
 use crate::stage::{Orders, Running, Stage};
@@ -28,16 +28,8 @@ pub(crate) struct Contest<'a> {
     running: Option<Running>,
 }
 
-/// Sizes of the scenarios.
-#[derive(Clone, Copy)]
-pub(crate) struct Amounts {
-    /// Orders in the burst.
-    pub(crate) burst: u32,
-    /// Orders in the burst during which the scheduler is killed.
-    pub(crate) killed: u32,
-    /// Duration of each flow.
-    pub(crate) seconds: u32,
-}
+/// Schedulers that close in batches get this many times the orders, so that all bursts last a few seconds.
+const BATCHED_FACTOR: u32 = 20;
 
 const PER_SECOND: u32 = 300;
 
@@ -48,8 +40,8 @@ const ARMING_DURATION: Duration = Duration::from_secs(2);
 /// If no order closes for this long, the remaining orders count as lost.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// During the burst, every nth order gets a concurrent payment.
-const PAID_ONE_IN: u32 = 20;
+/// Orders of a burst that get a concurrent payment.
+const PAYMENTS: u32 = 100;
 
 const PENDING: &str = "select count(*) from orders where status = 'pending'";
 
@@ -73,9 +65,21 @@ const PAY: &str = "
 impl<'a> Contest<'a> {
     async fn new(kind: Option<Kind>, servers: &Servers, redis: &'a RedisServer) -> Result<Self> {
         redis.flush_all().await?;
+        let stage = Stage::new(servers).await;
+
+        // A shop without Overdue does not have its triggers, which would slow the other schedulers down.
+        if kind.is_some() {
+            for table in ["orders", "order_items", "order_log", "inventory", "outbox"] {
+                stage
+                    .world
+                    .execute(&format!("alter table {table} disable trigger user"))
+                    .await;
+            }
+        }
+
         Ok(Self {
             kind,
-            stage: Stage::new(servers).await,
+            stage,
             redis,
             running: None,
         })
@@ -168,7 +172,7 @@ impl<'a> Contest<'a> {
 
     /// Starts the scheduler and arms `count` orders with the same deadline, which it returns.
     async fn prepare_burst(&mut self, count: u32) -> Result<OffsetDateTime> {
-        let deadline = self.stage.seconds_from_now(4.0 + f64::from(count) / 4_000.0).await?;
+        let deadline = self.stage.seconds_from_now(3.0 + f64::from(count) / 10_000.0).await?;
         let orders = Orders::due_at(deadline, count).unarmed();
         self.stage.seed(orders).await?;
         self.start().await?;
@@ -187,7 +191,7 @@ impl<'a> Contest<'a> {
     }
 
     /// Creates orders at a steady rate. Overdue is armed in the order's transaction, and the others after its commit.
-    async fn create_orders(&self, seconds: u32, due_after: &str, client: &mut Option<Client>) -> Result<()> {
+    async fn create_orders(&self, seconds: u32, due_after: &str, client: &mut Client) -> Result<()> {
         let final_statement = match self.kind {
             None => {
                 "insert into outbox (order_id, due_at) select id, payment_deadline from created
@@ -204,9 +208,9 @@ impl<'a> Contest<'a> {
                 .fetch_all(&self.stage.world.pool)
                 .await?;
 
-            match client {
-                Some(client) if self.kind.is_some() => client.arm(&orders).await,
-                _ => Ok(()),
+            match self.kind {
+                Some(_) => client.arm(&orders).await,
+                None => Ok(()),
             }
         })
         .await
@@ -214,27 +218,34 @@ impl<'a> Contest<'a> {
     }
 }
 
-/// Runs every scenario once.
-pub(crate) async fn run(kind: Option<Kind>, servers: &Servers, redis: &RedisServer, amounts: Amounts) -> Result<Run> {
+/// Runs every scenario once. `orders` is the size of an unbatched burst, and `seconds` the length of a flow.
+pub(crate) async fn run(
+    kind: Option<Kind>,
+    servers: &Servers,
+    redis: &RedisServer,
+    orders: u32,
+    seconds: u32,
+) -> Result<Run> {
+    let is_batched = matches!(kind, None | Some(Kind::BatchScan));
+    let orders = if is_batched { orders * BATCHED_FACTOR } else { orders };
     let mut run = Run::default();
     let extra = &mut run.extra;
 
-    if kind != Some(Kind::Scan) {
-        extra.insert("arming/s", arming(kind, servers, redis).await?);
+    if !matches!(kind, Some(Kind::Scan | Kind::BatchScan)) {
+        extra.insert("timeouts created per second", arming(kind, servers, redis).await?);
     }
-    run.rate = Some(burst(kind, servers, redis, amounts.burst, extra).await?);
+    run.rate = Some(burst(kind, servers, redis, orders).await?);
+    extra.insert("orders in the burst", orders.into());
 
-    let (lateness, cpu_us) = flow(kind, servers, redis, amounts.seconds, "interval '3 seconds'").await?;
+    let (lateness, cpu_us) = flow(kind, servers, redis, seconds, "interval '2 seconds'").await?;
     run.lateness = Some(lateness);
-    extra.insert("CPU µs an order", cpu_us);
+    extra.insert(CPU, cpu_us);
 
-    let random_delay = "(2 + 4 * random()) * interval '1 second'";
-    let (odd, _) = flow(kind, servers, redis, amounts.seconds, random_delay).await?;
-    extra.insert("odd deadlines p50 ms", odd.p50_ms);
-    extra.insert("odd deadlines p99 ms", odd.p99_ms);
+    let random_delay = "(1 + 3 * random()) * interval '1 second'";
+    let (mixed, _) = flow(kind, servers, redis, seconds, random_delay).await?;
+    extra.insert("p99 with mixed timeouts (ms)", mixed.p99_ms);
 
-    killed(kind, servers, redis, amounts.killed, extra).await?;
-    downtime(kind, servers, redis, amounts.seconds, extra).await?;
+    killed(kind, servers, redis, orders / 2, extra).await?;
     Ok(run)
 }
 
@@ -261,14 +272,8 @@ async fn arming(kind: Option<Kind>, servers: &Servers, redis: &RedisServer) -> R
     Ok(rate)
 }
 
-/// Returns the closes per second in a burst, and records whether concurrent payments were overwritten.
-async fn burst(
-    kind: Option<Kind>,
-    servers: &Servers,
-    redis: &RedisServer,
-    count: u32,
-    extra: &mut BTreeMap<&'static str, f64>,
-) -> Result<f64> {
+/// Returns the closes per second in a burst with concurrent payments. Fails if orders or stock end up wrong.
+async fn burst(kind: Option<Kind>, servers: &Servers, redis: &RedisServer, count: u32) -> Result<f64> {
     let mut contest = Contest::new(kind, servers, redis).await?;
     let deadline = contest.prepare_burst(count).await?;
     contest.stage.sleep_until(deadline).await?;
@@ -277,7 +282,7 @@ async fn burst(
         let mut connection = PgConnection::connect(&contest.stage.world.database_url).await?;
         let mut paid = Vec::new();
         let orders = Orders::due_at(deadline, count);
-        for number in (1..=count).rev().step_by(PAID_ONE_IN as usize) {
+        for number in (1..=count).rev().step_by((count / PAYMENTS) as usize) {
             let order: Option<String> = sqlx::query_scalar(PAY)
                 .bind(orders.id(number))
                 .fetch_optional(&mut connection)
@@ -294,15 +299,14 @@ async fn burst(
         .bind(&paid)
         .fetch_one(&contest.stage.world.pool)
         .await?;
-    extra.insert("paid meanwhile", paid.len() as f64);
-    extra.insert("of these not paid any more", overwritten as f64);
-    extra.insert(
-        "SKUs with wrong stock",
-        contest.stage.world.query_i64(WRONG_STOCK).await as f64,
-    );
+    let wrong_stock = contest.stage.world.query_i64(WRONG_STOCK).await;
     contest.close().await;
 
-    let closed = f64::from(count) - paid.len() as f64 - remaining as f64;
+    ensure!(overwritten == 0, "{overwritten} paid orders were closed");
+    ensure!(wrong_stock == 0, "{wrong_stock} SKUs have the wrong stock");
+    ensure!(remaining == 0, "{remaining} orders stayed open");
+
+    let closed = f64::from(count) - paid.len() as f64;
     Ok(closed / (last - deadline).as_seconds_f64())
 }
 
@@ -319,7 +323,7 @@ async fn flow(
     contest.stage.seed_stock().await?;
 
     let before = contest.cpu()?;
-    let mut client = Some(contest.client().await?);
+    let mut client = contest.client().await?;
     contest.create_orders(seconds, due_after, &mut client).await?;
 
     let last = contest
@@ -344,8 +348,6 @@ async fn killed(
     extra: &mut BTreeMap<&'static str, f64>,
 ) -> Result<()> {
     let mut contest = Contest::new(kind, servers, redis).await?;
-    // Overdue needs more orders, or it would finish before it can be killed.
-    let count = if kind.is_none() { count * 8 } else { count };
     let deadline = contest.prepare_burst(count).await?;
     contest.stage.sleep_until(deadline).await?;
 
@@ -358,36 +360,7 @@ async fn killed(
     contest.start().await?;
     let (remaining, _) = contest.wait_until_finished().await?;
     extra.insert("pending at kill -9", at_kill as f64);
-    extra.insert("left after kill -9", remaining as f64);
-    contest.close().await;
-    Ok(())
-}
-
-/// Creates orders while the scheduler is down, then starts it and records how it catches up.
-async fn downtime(
-    kind: Option<Kind>,
-    servers: &Servers,
-    redis: &RedisServer,
-    seconds: u32,
-    extra: &mut BTreeMap<&'static str, f64>,
-) -> Result<()> {
-    let mut contest = Contest::new(kind, servers, redis).await?;
-    contest.stage.seed_stock().await?;
-
-    // An in-memory scheduler is unreachable while it is down, so its orders are never armed.
-    let mut client = contest.client().await.ok();
-    contest
-        .create_orders(seconds, "interval '1 second'", &mut client)
-        .await?;
-
-    let restarted_at = contest.stage.now().await?;
-    contest.start().await?;
-    let (remaining, last) = contest.wait_until_finished().await?;
-
-    extra.insert("left after downtime", remaining as f64);
-    if remaining == 0 {
-        extra.insert("caught up after s", (last - restarted_at).as_seconds_f64());
-    }
+    extra.insert("never closed after kill -9", remaining as f64);
     contest.close().await;
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Compares Overdue with other common ways to close orders at their deadline.
 
 mod arming;
+mod batch_scan;
 mod contest;
 mod plain;
 pub(crate) mod redis_server;
@@ -8,7 +9,6 @@ mod scheduler;
 
 use anyhow::Result;
 
-use crate::alternatives::contest::Amounts;
 use crate::alternatives::redis_server::RedisServer;
 use crate::alternatives::scheduler::Kind;
 use crate::calibration::Calibration;
@@ -24,11 +24,17 @@ struct Candidate {
     description: &'static str,
 }
 
+/// Overdue comes first, because the others are compared with it.
 const CANDIDATES: [Candidate; 6] = [
     Candidate {
         kind: None,
         name: "overdue",
         description: "Overdue, relay and worker in one process",
+    },
+    Candidate {
+        kind: Some(Kind::BatchScan),
+        name: "batch_scan",
+        description: "a scan of the table every 100 ms, closing in batches",
     },
     Candidate {
         kind: Some(Kind::Scan),
@@ -48,15 +54,11 @@ const CANDIDATES: [Candidate; 6] = [
     Candidate {
         kind: Some(Kind::Memory),
         name: "memory",
-        description: "a delay queue in memory, closing one by one",
-    },
-    Candidate {
-        kind: Some(Kind::MemoryRefilled),
-        name: "memory_refilled",
-        description: "the same, filled from the table at its start",
+        description: "a delay queue in memory that is filled from the table at its start, closing one by one",
     },
 ];
 
+/// Runs the candidates in turns, so that a slow minute of the machine does not fall on all runs of one.
 pub(crate) async fn measure(
     servers: &Servers,
     calibration: &Calibration,
@@ -65,24 +67,26 @@ pub(crate) async fn measure(
     seconds: u32,
 ) -> Result<Vec<Measurement>> {
     let redis = RedisServer::start().await?;
-    let amounts = Amounts {
-        burst,
-        killed: burst / 2,
-        seconds,
-    };
+    let mut measurements = CANDIDATES.map(|Candidate { name, description, .. }| {
+        Measurement::new(
+            format!("alternative_{name}"),
+            format!("comparison: {description}"),
+            Vec::new(),
+        )
+    });
 
-    let mut measurements = Vec::new();
-    for Candidate {
-        kind,
-        name,
-        description,
-    } in CANDIDATES
-    {
-        let run = async || contest::run(kind, servers, &redis, amounts).await;
-        let runs = calibration.repeat(runs, run).await?;
+    for _ in 0..runs {
+        let mut overdue_rate = None;
+        for (candidate, measurement) in CANDIDATES.iter().zip(&mut measurements) {
+            let contest = async || contest::run(candidate.kind, servers, &redis, burst, seconds).await;
+            let mut run = calibration.run_undisturbed(contest).await?;
 
-        measurements.push(Measurement::new(format!("alternative_{name}"), description, runs));
+            let rate = run.rate.unwrap_or_default();
+            run.extra
+                .insert("rate relative to Overdue", rate / *overdue_rate.get_or_insert(rate));
+            measurement.runs.push(run);
+        }
     }
 
-    Ok(measurements)
+    Ok(measurements.into())
 }

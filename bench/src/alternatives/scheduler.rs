@@ -1,5 +1,5 @@
-//! The alternative schedulers, implemented in the usual way. Each runs as a child process of the benchmark, and closes
-//! one order per transaction.
+//! The alternative schedulers, implemented in the usual way. Each runs as a child process of the benchmark. All but
+//! the batch scan close one order per transaction.
 
 use std::io::Write as _;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -17,7 +17,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio_util::time::DelayQueue;
 
-use crate::alternatives::plain;
+use crate::alternatives::{batch_scan, plain};
 use crate::amqp::channel;
 use crate::limits::{CONNECTIONS, close_one};
 
@@ -26,14 +26,14 @@ use crate::limits::{CONNECTIONS, close_one};
 pub(crate) enum Kind {
     /// A query for overdue orders, every second
     Scan,
+    /// A statement that closes overdue orders in batches, every 100 ms
+    BatchScan,
     /// A queue with message TTL, a dead-letter exchange and a consumer
     TtlQueue,
     /// A sorted set, popped by a script every 100 ms
     Redis,
-    /// A delay queue in the memory of the process
+    /// A delay queue in the memory of the process, filled from the table when it starts
     Memory,
-    /// The same, filled from the table when it starts
-    MemoryRefilled,
 }
 
 /// Runs an alternative scheduler until it is killed.
@@ -55,6 +55,7 @@ pub(crate) const LISTENING_ON: &str = "listening on port ";
 
 /// Pauses after a poll that did not return a full batch.
 const SCAN_EVERY: Duration = Duration::from_secs(1);
+const BATCH_SCAN_EVERY: Duration = Duration::from_millis(100);
 const POP_EVERY: Duration = Duration::from_millis(100);
 
 /// Batch sizes.
@@ -76,9 +77,10 @@ impl Scheduler {
     pub(crate) async fn run(&self) -> Result<()> {
         match self.kind {
             Kind::Scan => self.scan_table().await,
+            Kind::BatchScan => self.scan_in_batches().await,
             Kind::TtlQueue => self.consume_queue().await,
             Kind::Redis => self.poll_redis().await,
-            Kind::Memory | Kind::MemoryRefilled => self.serve_from_memory().await,
+            Kind::Memory => self.serve_from_memory().await,
         }
     }
 
@@ -106,6 +108,19 @@ impl Scheduler {
             if ids.len() < SCAN_MAX as usize {
                 tokio::time::sleep(SCAN_EVERY).await;
             }
+        }
+    }
+
+    async fn scan_in_batches(&self) -> Result<()> {
+        let mut connections = self.connections().await?;
+        for connection in &mut connections {
+            sqlx::raw_sql(batch_scan::SETTINGS).execute(connection).await?;
+        }
+        announce(READY);
+
+        loop {
+            try_join_all(connections.iter_mut().map(batch_scan::close_due_orders)).await?;
+            tokio::time::sleep(BATCH_SCAN_EVERY).await;
         }
     }
 
@@ -157,9 +172,7 @@ impl Scheduler {
         let (timeout_sender, timeouts) = mpsc::unbounded_channel();
         let (due_sender, mut due_orders) = mpsc::unbounded_channel();
 
-        if self.kind == Kind::MemoryRefilled {
-            self.load_pending(&timeout_sender).await?;
-        }
+        self.load_pending(&timeout_sender).await?;
         tokio::spawn(delay_until_due(timeouts, due_sender));
 
         let mut connections = self.connections().await?;

@@ -88,7 +88,11 @@ pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -
         }
         Ok(())
     };
-    let (checkouts, ()) = tokio::try_join!(customers(rounds * ROUND_S).order(shop), switching)?;
+    let result = tokio::try_join!(customers(rounds * ROUND_S).order(shop), switching);
+
+    // After an error, later parts must not be measured without `fsync`.
+    set_fsync(&stage, true).await?;
+    let (checkouts, ()) = result?;
 
     stage.wait_for_settled(&running, closing.into()).await?;
     let mut run = Run {

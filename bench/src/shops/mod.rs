@@ -19,7 +19,7 @@ use self::busy_shop::CLOSED_PER_SECOND;
 pub(crate) use self::busy_shop::{DEADLOCKS, SLOWDOWN};
 use self::closing_loop::ClosingLoop;
 use self::customers::Customers;
-use self::setup::{LEAD_S, close_burst, deadline, start, wait_for_first_search};
+use self::setup::{BASELINE, LEAD_S, close_burst, deadline, start, wait_for_first_search};
 use self::shop_sql::{LITEMALL, MALL, PENDING, ShopSql};
 use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
@@ -54,17 +54,35 @@ const UNBATCHED_MALL: Subject = Subject {
     variant: Variant::Unbatched,
 };
 
-/// Measures a burst, and compares it with a bare loop that closes the same orders.
-pub(crate) async fn bursts(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
-    let description = format!("{PENDING} orders due at one instant");
-    let baseline = "the same statements in a loop that knows all rows";
-    let run = async |shop: &BenchShop| burst(servers, shop).await;
-    let shops = [INDEXED_MALL, INDEXED_LITEMALL, UNINDEXED_MALL, UNBATCHED_MALL];
+/// Measures a burst in mall, set up as `overdue shop check` advises.
+pub(crate) async fn mall_burst(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Measurement> {
+    Ok(bursts_in(&[INDEXED_MALL], servers, calibration, runs).await?.remove(0))
+}
 
-    let measured = each_shop(&shops, calibration, runs, "burst", &description, run).await?;
+/// Measures a burst in each of the other setups.
+pub(crate) async fn bursts(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Vec<Measurement>> {
+    bursts_in(
+        &[INDEXED_LITEMALL, UNINDEXED_MALL, UNBATCHED_MALL],
+        servers,
+        calibration,
+        runs,
+    )
+    .await
+}
+
+async fn bursts_in(
+    shops: &[Subject],
+    servers: &Servers,
+    calibration: &Calibration,
+    runs: usize,
+) -> Result<Vec<Measurement>> {
+    let description = format!("{PENDING} orders due at one instant");
+    let run = async |shop: &BenchShop| burst(servers, shop).await;
+
+    let measured = each_shop(shops, calibration, runs, "burst", &description, run).await?;
     Ok(measured
         .into_iter()
-        .map(|measurement| measurement.compared_with(baseline))
+        .map(|measurement| measurement.compared_with(BASELINE))
         .collect())
 }
 

@@ -10,6 +10,9 @@ use crate::stage::{Running, Stage};
 /// Seconds that Overdue gets to find the orders and publish their timeouts.
 pub(super) const LEAD_S: f64 = 14.0;
 
+/// Describes the limit of a burst.
+pub(super) const BASELINE: &str = "the same statements in a loop that knows all rows";
+
 /// Starts Overdue with the settings of a shop.
 pub(super) async fn start(stage: &Stage, environment: &[(&'static str, String)]) -> Result<Running> {
     stage

@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::Result;
 use tests::{World, repository};
 
-use super::setup::{LEAD_S, close_burst, deadline, start, wait_for_first_search};
+use super::setup::{BASELINE, LEAD_S, close_burst, deadline, start, wait_for_first_search};
 use super::shop_sql::PENDING;
 use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
@@ -19,25 +19,22 @@ const TRIGGER: &str = "
     create function shop.touch() returns trigger language plpgsql as 'begin new.updated_at = now(); return new; end';
     create trigger touch before update on shop.orders for each row execute function shop.touch()";
 
-/// Measures a burst and a steady flow, in a shop without a trigger and in one with a trigger.
+/// Measures a burst in a shop without a trigger.
+pub(crate) async fn batched_burst(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Measurement> {
+    bursts("shop", "", servers, calibration, runs).await
+}
+
+/// Measures a burst in a shop with a trigger, and a steady flow with and without it.
 pub(crate) async fn measure(
     servers: &Servers,
     calibration: &Calibration,
     runs: usize,
     seconds: u32,
 ) -> Result<Vec<Measurement>> {
-    let mut measured = Vec::new();
+    let mut measured = vec![bursts("shop_unbatched", TRIGGER, servers, calibration, runs).await?];
 
     for (name, additions) in [("shop", ""), ("shop_unbatched", TRIGGER)] {
-        let shop = World::without_broker().await;
-        shop.execute(&[include_str!("fill.sql"), additions].concat()).await;
-        shop.execute("vacuum analyze").await;
-
-        let bursts = calibration.repeat(runs, async || burst(servers, &shop).await).await?;
-        let description = format!("{name} in PostgreSQL: {PENDING} orders due at one instant");
-        let baseline = "the same statements in a loop that knows all rows";
-        measured.push(Measurement::new(format!("{name}_burst"), description, bursts).compared_with(baseline));
-
+        let shop = open_shop(additions).await;
         let flows = calibration
             .repeat(runs, async || flow(servers, &shop, seconds).await)
             .await?;
@@ -47,6 +44,29 @@ pub(crate) async fn measure(
         shop.close().await;
     }
     Ok(measured)
+}
+
+/// Creates and fills the shop's tables, and runs the SQL `additions`.
+async fn open_shop(additions: &str) -> World {
+    let shop = World::without_broker().await;
+    shop.execute(&[include_str!("fill.sql"), additions].concat()).await;
+    shop.execute("vacuum analyze").await;
+    shop
+}
+
+async fn bursts(
+    name: &str,
+    additions: &str,
+    servers: &Servers,
+    calibration: &Calibration,
+    runs: usize,
+) -> Result<Measurement> {
+    let shop = open_shop(additions).await;
+    let runs = calibration.repeat(runs, async || burst(servers, &shop).await).await?;
+    shop.close().await;
+
+    let description = format!("{name} in PostgreSQL: {PENDING} orders due at one instant");
+    Ok(Measurement::new(format!("{name}_burst"), description, runs).compared_with(BASELINE))
 }
 
 async fn burst(servers: &Servers, shop: &World) -> Result<Run> {
