@@ -1,5 +1,6 @@
 //! The documentation agrees with the code: settings, events, exit codes, links and test names.
 
+mod figures;
 mod links;
 mod translations;
 
