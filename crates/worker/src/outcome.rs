@@ -43,7 +43,7 @@ pub(crate) enum Outcome {
     Unchanged,
     /// The deadline lies ahead, so the order or timer waits for it.
     Waiting(Deadline),
-    /// These gateways must be queried, which is the task of other pipelines.
+    /// The order's gateways must be queried, which is the task of other pipelines.
     HandedOver { deadline: Deadline, gateways: Vec<String> },
     /// The gateway gave no clear response, for this reason. It is queried again later.
     Retried(RetryReason),

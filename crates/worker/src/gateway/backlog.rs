@@ -67,7 +67,7 @@ impl Backlog {
 
 impl Drop for BacklogEntry<'_> {
     fn drop(&mut self) {
-        // This starts the cool-down, even if nobody has asked while the close was waiting.
+        // The check starts the cool-down, even if nobody has asked while the close was waiting.
         self.backlog.check_behind(0, Instant::now());
         self.backlog.state.lock().started.remove(&self.number);
     }
