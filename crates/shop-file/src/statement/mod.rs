@@ -1,5 +1,6 @@
 //! SQL statements of a shop file. The server runs their original text; the syntax tree only supplies facts about them.
 
+mod index_advice;
 mod keyed_update;
 mod outline;
 mod parser;

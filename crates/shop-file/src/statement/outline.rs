@@ -20,8 +20,8 @@ pub(crate) struct Outline {
     pub(crate) inserted: Vec<HashMap<String, String>>,
     /// Comparisons with a parameter that every row of the outermost `where` must meet.
     pub(crate) filters: Vec<Filter>,
-    /// Columns by which rows are looked up or joined; those that are compared with a parameter come first.
-    pub(crate) lookups: Vec<ColumnRef>,
+    /// Columns by which rows are looked up or joined.
+    pub(crate) lookups: Vec<Lookup>,
     /// Leading result columns by name, with the table column that each returns unchanged.
     pub(crate) outputs: Vec<(String, Option<ColumnRef>)>,
     /// Plain columns of the outermost `group by`, if there is one.
@@ -77,6 +77,21 @@ pub(crate) struct ColumnRef {
 pub(crate) struct Filter {
     pub(crate) column: ColumnRef,
     pub(crate) parameter: String,
+}
+
+/// Comparison by which rows may be found.
+#[derive(Debug, Clone)]
+pub(crate) struct Lookup {
+    pub(crate) column: ColumnRef,
+    pub(crate) by: LookupValue,
+}
+
+/// Value with which a column is compared.
+#[derive(Debug, Clone)]
+pub(crate) enum LookupValue {
+    Parameter,
+    Subquery,
+    Column(ColumnRef),
 }
 
 impl TableUse {

@@ -8,7 +8,7 @@ use sqlparser::ast::{
 };
 use sqlparser::tokenizer::Location;
 
-use super::outline::{Action, ColumnRef, Filter, Outline, TableUse};
+use super::outline::{Action, ColumnRef, Filter, Lookup, LookupValue, Outline, TableUse};
 use crate::catalog::TableName;
 use crate::syntax::Syntax;
 
@@ -131,7 +131,7 @@ impl Visitor for Collector<'_> {
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
         if let Some(filter) = filter_of(expr) {
-            self.outline.lookups.insert(0, filter.column);
+            self.add_lookup(filter.column, LookupValue::Parameter);
         }
 
         match expr {
@@ -147,7 +147,8 @@ impl Visitor for Collector<'_> {
                 right,
             } => {
                 if let (Some(left), Some(right)) = (column_of(left), column_of(right)) {
-                    self.outline.lookups.extend([left, right]);
+                    self.add_lookup(left.clone(), LookupValue::Column(right.clone()));
+                    self.add_lookup(right, LookupValue::Column(left));
                 }
             }
             Expr::In {
@@ -156,7 +157,9 @@ impl Visitor for Collector<'_> {
                 negated: false,
                 ..
             } => {
-                self.outline.lookups.extend(column_of(expr));
+                if let Some(column) = column_of(expr) {
+                    self.add_lookup(column, LookupValue::Subquery);
+                }
             }
             _ => {}
         }
@@ -172,6 +175,10 @@ impl Collector<'_> {
             Action::Select => self.scopes.len() == 1,
             _ => self.scopes.is_empty(),
         }
+    }
+
+    fn add_lookup(&mut self, column: ColumnRef, by: LookupValue) {
+        self.outline.lookups.push(Lookup { column, by });
     }
 
     fn add_call(&mut self, name: &ObjectName, has_arguments: bool) {

@@ -51,21 +51,6 @@ impl Statement {
             .collect()
     }
 
-    /// Returns a column by which the statement searches this table, and with which no index starts.
-    pub fn unindexed_column<'a>(&self, table: &TableUse, catalog: &'a Catalog) -> Option<&'a Column> {
-        let definition = catalog.get(&table.name)?;
-        let is_indexed = |name| {
-            definition
-                .indexes
-                .iter()
-                .any(|index| index.columns.first() == Some(name))
-        };
-
-        let mut lookups = self.outline.as_ref()?.lookups.iter();
-        let column = lookups.find(|column| table.may_have(column, catalog) && !is_indexed(&column.name))?;
-        definition.column(&column.name)
-    }
-
     /// Returns a query for these columns of the rows that an `update` or `delete` matches. Returns `None` for other
     /// statements, and if evaluating the condition once more could have side effects.
     pub fn select_matched(&self, columns: &str, parameters: Parameters<'_>) -> Option<Query> {

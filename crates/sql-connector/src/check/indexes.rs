@@ -46,7 +46,9 @@ impl Check<'_> {
         let problem = format!("the query reads all of {}", describe(read, statement));
         let advice = match self.missing_index(read, statement) {
             Some(index) => format!("it works, but an index makes closes much faster:\n     {index}"),
-            None => "it works, but closes are much faster if its condition can use an index".to_owned(),
+            None => "it works, but closes are much faster if its condition can use an index; a partial index serves \
+                     only queries that repeat its condition"
+                .to_owned(),
         };
 
         self.report.note(Some(statement.line), problem, advice);
