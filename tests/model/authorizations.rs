@@ -119,13 +119,20 @@ impl Authorizations {
             },
             Worker::Query { loaded, last } => self.after_query(report, loaded, last),
             Worker::Send { loaded, request } => {
-                state.intent = match (state.intent, request) {
+                let before = state.intent;
+                state.intent = match (before, request) {
                     (Intent::Open, _) => Intent::Cancelled,
                     (Intent::Authorized, LastRequest::Close) => Intent::Raced,
                     (Intent::Authorized, _) => Intent::Released,
                     (unchanged, _) => unchanged,
                 };
-                Worker::Query { loaded, last: request }
+
+                // The response to a successful close replaces the next query.
+                if request == LastRequest::Close && state.intent != before {
+                    self.after_query(&self.report(state.intent), loaded, request)
+                } else {
+                    Worker::Query { loaded, last: request }
+                }
             }
             Worker::Report(verdict) => {
                 state.is_operator_notified = true;

@@ -13,7 +13,7 @@ use time::OffsetDateTime;
 
 pub use self::error::GatewayError;
 use crate::capabilities::Capabilities;
-use crate::report::{LastRequest, TradeReport};
+use crate::report::{CloseReport, LastRequest, TradeReport};
 
 /// Client for a payment gateway. Every call may be repeated without harm: queries change nothing, a trade can be closed
 /// only once, and a refund is identified by its number.
@@ -89,6 +89,11 @@ pub trait PaymentGateway: Send + Sync {
     /// Asks the gateway to close a trade, so that it can never be paid. The outcome proves nothing; query the trade
     /// again.
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError>;
+
+    /// As [`Self::close`], with the final state of the trade if the response has it.
+    async fn close_with_report(&self, trade_no: &str) -> Result<CloseReport, GatewayError> {
+        Ok(self.close(trade_no).await?.into())
+    }
 
     /// Asks the gateway to release an authorization that it has reported as [`Phase::Authorized`](crate::Phase).
     async fn release(&self, _transaction_id: &str) -> Result<CloseOutcome, GatewayError> {

@@ -28,7 +28,7 @@ pub use gateway::{
 pub use keys::{BadKey, Certificate, KeyFile, PrivateKey, PublicKey};
 pub use refund_number::{legacy_refund_no, refund_no};
 pub use renewed_gateway::RenewedGateway;
-pub use report::{LastRequest, Phase, PhaseAction, TradeReport};
+pub use report::{CloseReport, LastRequest, Phase, PhaseAction, TradeReport};
 pub use signed_http::{SignedHttp, SignedHttpSettings};
 pub use stripe::{Stripe, StripeSettings};
 pub use verify::{ProbeTrades, verify};

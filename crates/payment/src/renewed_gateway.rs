@@ -15,8 +15,8 @@ use support::finding::Evidence;
 use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 
 use crate::{
-    Acknowledgement, Capabilities, GatewayError, Language, LastRequest, Notification, PaymentGateway, Refund,
-    RefundRequest, TradeReport,
+    Acknowledgement, Capabilities, CloseReport, GatewayError, Language, LastRequest, Notification, PaymentGateway,
+    Refund, RefundRequest, TradeReport,
 };
 
 type Gateway = Arc<dyn PaymentGateway>;
@@ -168,6 +168,11 @@ impl PaymentGateway for RenewedGateway {
 
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
         self.call(|gateway| async move { gateway.close(trade_no).await }).await
+    }
+
+    async fn close_with_report(&self, trade_no: &str) -> Result<CloseReport, GatewayError> {
+        self.call(|gateway| async move { gateway.close_with_report(trade_no).await })
+            .await
     }
 
     async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayError> {

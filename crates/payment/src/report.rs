@@ -4,7 +4,7 @@
 //! again. After each query, [`TradeReport::action`] handles these special cases, and `order::next_step` all others.
 //! This file does no I/O, so that the worker and the model checker can share it.
 
-use order::Trade;
+use order::{CloseOutcome, Trade};
 
 /// A trade with the details that only some gateways report.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +15,15 @@ pub struct TradeReport {
     pub other_ids: Vec<String>,
     /// Phase of a payment that the customer has started, but whose funds have not arrived.
     pub phase: Option<Phase>,
+}
+
+/// Response to a request that closes a trade.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CloseReport {
+    /// Outcome of the request, which by itself proves nothing.
+    pub outcome: CloseOutcome,
+    /// The trade, if the response shows that it is closed for good. No further query is needed then.
+    pub closed: Option<TradeReport>,
 }
 
 /// Phase of a payment whose funds have not arrived.
@@ -66,6 +75,12 @@ impl TradeReport {
                 (by_close || last == LastRequest::Close).then_some(PhaseAction::ReportCancelledAuthorization)
             }
         }
+    }
+}
+
+impl From<CloseOutcome> for CloseReport {
+    fn from(outcome: CloseOutcome) -> Self {
+        Self { outcome, closed: None }
     }
 }
 

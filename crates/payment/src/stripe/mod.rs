@@ -26,7 +26,7 @@ use self::client::Client;
 use crate::capabilities::Capabilities;
 use crate::gateway::parse::invalid;
 use crate::gateway::{GatewayError, Notification, PaymentGateway, Refund, RefundRequest};
-use crate::report::{LastRequest, TradeReport};
+use crate::report::{CloseReport, LastRequest, TradeReport};
 
 const TRADE_NO_PATTERN: &str = "^(?!.*_secret_)(pi|cs)_[A-Za-z0-9_]{1,252}$";
 const TRADE_NO_RULE: &str = "a trade number at Stripe is the ID of a PaymentIntent (pi_…) or Checkout Session (cs_…), \
@@ -155,6 +155,10 @@ impl PaymentGateway for Stripe {
     }
 
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
+        Ok(self.close_with_report(trade_no).await?.outcome)
+    }
+
+    async fn close_with_report(&self, trade_no: &str) -> Result<CloseReport, GatewayError> {
         trades::close(&self.client, trade_no).await
     }
 

@@ -329,6 +329,27 @@ async fn a_cancelled_authorization_is_reported_only_if_a_close_may_have_caused_i
     }
 }
 
+#[tokio::test]
+async fn the_response_to_a_close_is_final_only_if_it_shows_the_whole_closed_trade() {
+    let mut unexpanded = intent("canceled");
+    unexpanded["latest_charge"] = "ch_1".into();
+
+    for (id, object, is_final) in [
+        ("pi_1", intent("canceled"), true),
+        ("cs_1", session("expired", "unpaid", &Value::Null), true),
+        ("pi_2", intent("canceled"), false),
+        ("cs_2", session("expired", "unpaid", &Value::Null), false),
+        ("pi_1", intent("processing"), false),
+        ("pi_1", unexpanded, false),
+        ("cs_1", session("expired", "unpaid", &intent("processing")), false),
+        ("cs_1", session("expired", "unpaid", &"pi_1".into()), false),
+    ] {
+        let stripe = client(&FakeGateway::returning(response(200, &object)));
+        let report = stripe.close_with_report(id).await.unwrap();
+        assert_eq!(report.closed.is_some(), is_final, "{id}: {object}");
+    }
+}
+
 #[test]
 fn a_transfer_on_the_charge_alone_blocks_an_automatic_refund() {
     let mut intent = charged_intent("succeeded");

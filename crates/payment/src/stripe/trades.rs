@@ -2,13 +2,28 @@
 
 use http::StatusCode;
 use order::{CloseOutcome, TradeState};
+use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use super::client::{ApiError, Client, Page, Reply};
 use super::objects::{CLOSE_REASON, PaymentIntent, Session};
 use crate::gateway::GatewayError;
 use crate::gateway::parse::check_number;
-use crate::report::{LastRequest, TradeReport};
+use crate::report::{CloseReport, LastRequest, TradeReport};
+
+/// Parameters that include the charge in a response. Only the charge shows refunds and cancelled authorizations.
+const EXPAND_INTENT: (&str, &str) = ("expand[]", "latest_charge");
+const EXPAND_SESSION: (&str, &str) = ("expand[]", "payment_intent.latest_charge");
+
+/// Object in the response to a successful cancel or expire.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Ended {
+    Session(Session<PaymentIntent>),
+    Intent(PaymentIntent),
+    /// The object lacks details, for example because its charge is not expanded.
+    Incomplete(IgnoredAny),
+}
 
 /// Queries an intent or a session.
 pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply<TradeReport> {
@@ -35,7 +50,7 @@ pub(super) async fn query(client: &Client, id: &str, last: LastRequest) -> Reply
 
 pub(super) async fn intent(client: &Client, id: &str) -> Reply<PaymentIntent> {
     let reply = client
-        .get::<PaymentIntent>(&["payment_intents", id], &[("expand[]", "latest_charge")])
+        .get::<PaymentIntent>(&["payment_intents", id], &[EXPAND_INTENT])
         .await?;
     if let Ok(intent) = &reply {
         check_number(&intent.id, id, "PaymentIntent")?;
@@ -46,13 +61,13 @@ pub(super) async fn intent(client: &Client, id: &str) -> Reply<PaymentIntent> {
 
 /// Cancels an intent or expires a session. The requests have no idempotency key, because Stripe would repeat a stored
 /// rejection for a day.
-pub(super) async fn close(client: &Client, id: &str) -> Result<CloseOutcome, GatewayError> {
+pub(super) async fn close(client: &Client, id: &str) -> Result<CloseReport, GatewayError> {
     if is_session(id) {
         return expire(client, id).await;
     }
 
-    let mut reply = cancel(client, id, &[("cancellation_reason", CLOSE_REASON)]).await?;
-    // Emulators such as localstripe reject this optional parameter.
+    let mut reply = cancel(client, id, &[("cancellation_reason", CLOSE_REASON), EXPAND_INTENT]).await?;
+    // Emulators such as localstripe reject these optional parameters.
     if reply
         .as_ref()
         .is_err_and(|error| error.message.contains("cancellation_reason"))
@@ -67,12 +82,13 @@ pub(super) async fn close(client: &Client, id: &str) -> Result<CloseOutcome, Gat
         return expire(client, &session).await;
     }
 
-    outcome(reply)
+    close_report(id, reply)
 }
 
 /// Cancels an authorized intent, which Stripe also allows if it belongs to a session.
 pub(super) async fn release(client: &Client, intent_id: &str) -> Result<CloseOutcome, GatewayError> {
-    outcome(cancel(client, intent_id, &[]).await?)
+    let reply = cancel(client, intent_id, &[]).await?;
+    Ok(close_report(intent_id, reply)?.outcome)
 }
 
 fn is_session(id: &str) -> bool {
@@ -80,9 +96,8 @@ fn is_session(id: &str) -> bool {
 }
 
 async fn query_session(client: &Client, id: &str) -> Reply<TradeReport> {
-    let expand = [("expand[]", "payment_intent.latest_charge")];
     let reply = client
-        .get::<Session<PaymentIntent>>(&["checkout", "sessions", id], &expand)
+        .get::<Session<PaymentIntent>>(&["checkout", "sessions", id], &[EXPAND_SESSION])
         .await?;
 
     if let Ok(session) = &reply {
@@ -111,21 +126,29 @@ async fn session_of(client: &Client, intent_id: &str) -> Result<Option<String>, 
     Ok(owner.map(|session| session.id))
 }
 
-async fn cancel(client: &Client, id: &str, form: &[(&str, &str)]) -> Reply<IgnoredAny> {
+async fn cancel(client: &Client, id: &str, form: &[(&str, &str)]) -> Reply<Ended> {
     client.post(&["payment_intents", id, "cancel"], form, None).await
 }
 
-async fn expire(client: &Client, id: &str) -> Result<CloseOutcome, GatewayError> {
-    outcome(client.post(&["checkout", "sessions", id, "expire"], &[], None).await?)
+async fn expire(client: &Client, id: &str) -> Result<CloseReport, GatewayError> {
+    let path = ["checkout", "sessions", id, "expire"];
+    close_report(id, client.post(&path, &[EXPAND_SESSION], None).await?)
 }
 
-fn outcome(reply: Result<IgnoredAny, ApiError>) -> Result<CloseOutcome, GatewayError> {
-    match reply {
-        Ok(_) => Ok(CloseOutcome::Accepted),
-        // The trade may be closed, paid or under way. The query after every close finds out which.
-        Err(error) if is_wrong_state(&error) => Ok(CloseOutcome::AlreadyClosed),
-        Err(error) => Err(error.into()),
-    }
+fn close_report(id: &str, reply: Result<Ended, ApiError>) -> Result<CloseReport, GatewayError> {
+    let report = match reply {
+        Ok(Ended::Session(session)) if session.id == id => Some(session.report()),
+        Ok(Ended::Intent(intent)) if intent.id == id => Some(intent.report()),
+        Ok(_) => None,
+        // The trade may be closed, paid or under way. The next query finds out which.
+        Err(error) if is_wrong_state(&error) => return Ok(CloseOutcome::AlreadyClosed.into()),
+        Err(error) => return Err(error.into()),
+    };
+
+    Ok(CloseReport {
+        outcome: CloseOutcome::Accepted,
+        closed: report.filter(|report| report.trade.state == TradeState::Closed),
+    })
 }
 
 fn is_wrong_state(error: &ApiError) -> bool {

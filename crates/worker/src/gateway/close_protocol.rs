@@ -8,7 +8,7 @@ use order::{
     CloseOutcome, GatewayAnswer, OrderId, ParkReason, PaymentFacts, Prepay, RetryReason, Step, Trade, TradeState,
     Verdict, next_step,
 };
-use payment::{GatewayError, LastRequest, Phase, PhaseAction, TradeReport};
+use payment::{CloseReport, GatewayError, LastRequest, Phase, PhaseAction, TradeReport};
 use store::{OrderStep, ServerTime};
 use support::retry::Policy;
 
@@ -134,7 +134,8 @@ impl Run<'_> {
                 Step::Conclude(verdict) => return Ok(verdict),
                 Step::Query => {
                     queried_at = time.now();
-                    self.query_step(&mut last).await?
+                    let report = query_trade(client, &query.id, trade_no, last).await?;
+                    self.step_after_report(&report, &mut last).await?
                 }
                 Step::Close if !query.closes => {
                     return Ok(Verdict::Later {
@@ -148,18 +149,24 @@ impl Run<'_> {
                     return Ok(Verdict::Unpaid);
                 }
                 Step::Close => {
-                    let outcome = self.request("close", client.gateway.close(trade_no)).await?;
+                    let CloseReport { outcome, closed } = self
+                        .request("close", client.gateway.close_with_report(trade_no))
+                        .await?;
                     last = LastRequest::Close;
-                    self.step_after(&GatewayAnswer::Close { outcome, queried_at })
+
+                    // The gateway notifies the shop of the close, so the order should close before the shop reacts.
+                    match closed {
+                        Some(report) => self.step_after_report(&report, &mut last).await?,
+                        None => self.step_after(&GatewayAnswer::Close { outcome, queried_at }),
+                    }
                 }
             };
         }
     }
 
-    /// Queries the trade, acts on the phase of its payment, and returns the next step.
-    async fn query_step(&mut self, last: &mut LastRequest) -> Result<Step, CallError> {
+    /// Acts on the phase of the reported payment, and returns the next step.
+    async fn step_after_report(&mut self, report: &TradeReport, last: &mut LastRequest) -> Result<Step, CallError> {
         let Self { client, query, .. } = *self;
-        let report = query_trade(client, &query.id, &query.payment.trade_no, *last).await?;
         let trade = &report.trade;
 
         if trade.state != TradeState::NotFound {
@@ -198,13 +205,14 @@ impl Run<'_> {
     async fn request(
         &self,
         verb: &str,
-        call: impl Future<Output = Result<CloseOutcome, GatewayError>>,
-    ) -> Result<CloseOutcome, CallError> {
+        call: impl Future<Output = Result<impl Into<CloseReport>, GatewayError>>,
+    ) -> Result<CloseReport, CallError> {
         let trade_no = &self.payment.trade_no;
         let outcome = self
             .client
             .call(CallKind::Close, self.client.gateway.payment_no(trade_no), call)
-            .await;
+            .await
+            .map(Into::into);
 
         log_step(
             self.client,
@@ -278,8 +286,9 @@ pub(crate) fn describe_trade(trade: &Trade) -> String {
     format!("{state}{}", transaction.unwrap_or_default())
 }
 
-fn describe_close(outcome: &CloseOutcome) -> String {
-    let text = match outcome {
+fn describe_close(report: &CloseReport) -> String {
+    let text = match report.outcome {
+        CloseOutcome::Accepted if report.closed.is_some() => "accepted, closed",
         CloseOutcome::Accepted => "accepted",
         CloseOutcome::AlreadyClosed => "no longer open",
         CloseOutcome::AlreadyPaid => "too late, already paid",
