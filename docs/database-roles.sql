@@ -29,7 +29,7 @@ grant select on overdue_migrations to overdue_relay, overdue_worker, overdue_api
 grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_order_id, overdue_refuse_copy, overdue_require_stock_written
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
 grant execute on function overdue_decide_payment, overdue_payment_rules, overdue_payment_outcome, overdue_joint_amount, overdue_next_recheck,
-    overdue_transaction_key, overdue_transaction_named, overdue_trades_under_way to overdue_worker, overdue_operator;
+    overdue_transaction_key, overdue_transaction_named, overdue_trades_under_way, overdue_shop_status to overdue_worker, overdue_operator;
 
 -- Relay: publishes the outbox. It reads only the status and deadline of orders, for metrics.
 grant select, update (claimed_until, refused_type, events, data), delete on outbox to overdue_relay;
@@ -65,7 +65,8 @@ grant execute on function overdue_arm, overdue_cancel to overdue_worker;
 -- each. Only in that case, give their users this role as well: `grant overdue_mirror to worker_1`.
 grant insert (id, status, amount_minor, currency, payment_deadline, created_at, paid_at),
     update (amount_minor, currency, payment_deadline, created_at) on orders to overdue_mirror;
-grant select, insert, update, delete on shop_closes to overdue_mirror;
+grant select, insert, update, delete on shop_closes, shop_rechecks, trade_closes to overdue_mirror;
+grant select (id, idempotency_key) on order_log to overdue_mirror;
 grant update (searched_to, old_before, old_orders, shop_away_since, shop_problem, seen_until, has_recent_old_orders)
     on order_book to overdue_mirror;
 grant select on replaced_orders to overdue_mirror;
@@ -73,7 +74,9 @@ grant execute on function overdue_replace_order to overdue_mirror;
 -- Workers record when they first see a row of the shop, also during a watch.
 grant select, insert, update on shop_sightings to overdue_worker;
 grant update (clock_settings, clock_lags_s, fitting_time_zone) on order_book to overdue_worker;
-grant select on shop_sightings, replaced_orders to overdue_operator;
+grant select on shop_sightings, shop_closes, replaced_orders to overdue_operator;
+grant select on shop_closes, shop_rechecks to overdue_worker;
+grant select, delete on shop_rechecks, trade_closes to overdue_operator;
 
 -- Webhooks: reads which endpoints are stopped, stops those that answer 410, and publishes the event.
 grant select on overdue_migrations to overdue_webhooks;

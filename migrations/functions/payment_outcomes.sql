@@ -18,18 +18,19 @@ language sql immutable as $$
     (10, null,       '{wrong_amount}',    null,                null,          null,           'operator',     'wrong_amount'),
     (11, null,       null,                '{unknown}',         null,          null,           'operator',     'unknown_order'),
     (12, null,       null,                '{missed}',          null,          null,           'operator',     'missed_by_shop'),
-    (13, null,       null,                '{ended,revivable}', 'this',        null,           'left_to_shop', 'cancelled_after_payment'),
-    (14, null,       null,                null,                null,          'older',        'operator',     'older_than_order'),
-    (15, null,       null,                '{paid_late}',       null,          null,           'operator',     'paid_after_close'),
-    (16, null,       '{joint}',           null,                null,          null,           'operator',     'joint_payment'),
-    (17, null,       null,                '{paid}',            'unclear',     null,           'operator',     'unclear_surplus'),
-    (18, null,       null,                null,                null,          'before_start', 'operator',     'before_start'),
-    (19, null,       null,                '{paid}',            'unconfirmed', null,           'operator',     'other_payment'),
-    (20, null,       null,                '{ended}',           null,          'unclear',      'operator',     'cancelled_by_shop'),
-    (21, null,       '{valid}',           '{revivable}',       'none',        'current',      'applied',      'revived'),
-    (22, null,       '{valid}',           '{ended}',           'none',        'current',      'refunded',     'late'),
-    (23, null,       '{valid}',           '{paid}',            'other',       'current',      'refunded',     'second_payment'),
-    (24, null,       null,                null,                null,          null,           'operator',     'undecided')
+    (13, null,       null,                '{unclassified}',    null,          null,           'operator',     'unclassified_order'),
+    (14, null,       null,                '{ended,revivable}', 'this',        null,           'left_to_shop', 'cancelled_after_payment'),
+    (15, null,       null,                null,                null,          'older',        'operator',     'older_than_order'),
+    (16, null,       null,                '{paid_late}',       null,          null,           'operator',     'paid_after_close'),
+    (17, null,       '{joint}',           null,                null,          null,           'operator',     'joint_payment'),
+    (18, null,       null,                '{paid}',            'unclear',     null,           'operator',     'unclear_surplus'),
+    (19, null,       null,                null,                null,          'before_start', 'operator',     'before_start'),
+    (20, null,       null,                '{paid}',            'unconfirmed', null,           'operator',     'other_payment'),
+    (21, null,       null,                '{ended}',           null,          'unclear',      'operator',     'cancelled_by_shop'),
+    (22, null,       '{valid}',           '{revivable}',       'none',        'current',      'applied',      'revived'),
+    (23, null,       '{valid}',           '{ended}',           'none',        'current',      'refunded',     'late'),
+    (24, null,       '{valid}',           '{paid}',            'other',       'current',      'refunded',     'second_payment'),
+    (25, null,       null,                null,                null,          null,           'operator',     'undecided')
 $$;
 
 -- Returns the decision about a payment with these facts. PostgreSQL inlines this function and the table, because they have no settings.

@@ -111,7 +111,9 @@ create or replace function overdue_prunable(ids text[], before timestamptz) retu
            and not exists (select from parked k where k.orders @> array[w.id] and (k.state <> 'dropped') is true offset 0)
            and not exists (select from missing_stock m where m.order_id = w.id offset 0)
            and not exists (select from unreserved_orders u where u.order_id = w.id and u.is_due is true offset 0)
-           and not exists (select from shop_closes c where c.order_id = w.id offset 0))
+           and not exists (select from shop_closes c where c.order_id = w.id offset 0)
+           and not exists (select from shop_rechecks c where c.order_id = w.id offset 0)
+           and not exists (select from trade_closes c where c.order_id = w.id offset 0))
 $$;
 
 -- Deletes orders with their records, and returns the numbers of rows by table.

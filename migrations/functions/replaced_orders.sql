@@ -16,7 +16,7 @@ begin
     end if;
 
     perform set_config('overdue.keeps_attempt', 'on', true);
-    update orders set status = 'cancelled' where id = reused_id and status = 'pending';
+    update orders set status = 'cancelled' where id = reused_id and overdue_shop_status(id, status) in ('pending', 'unclassified');
     if found then
         insert into order_log (order_id, from_status, to_status, reason, actor)
         values (reused_id, 'pending', 'cancelled', 'the shop has given its ID to a new order', 'shop');
@@ -36,7 +36,7 @@ begin
     -- The sweep closes the open trades in its next round.
     update payments set order_id = kept_as, ask_at = clock_timestamp() where order_id = reused_id;
     update order_trail set subject = kept_as where subject = reused_id;
-    foreach name in array '{refunds, received_payments, order_items, order_options, shop_closes}'::text[] loop
+    foreach name in array '{refunds, received_payments, order_items, order_options, shop_closes, trade_closes}'::text[] loop
         execute format('update %I set order_id = $1 where order_id = $2', name) using kept_as, reused_id;
     end loop;
 

@@ -99,6 +99,10 @@ begin
         -- Finds the orders for which no stock is reserved.
         perform overdue_first_start();
     end if;
+    -- The search for new orders has passed these, and would not read them again.
+    insert into shop_rechecks (order_id)
+    select order_id from watched_orders where status = 'unclassified' and not was_paid
+    on conflict do nothing;
     update order_book
     set registered_at = now, switched_at = now, held_before = cut, old_before = case when place is not null then cut end, old_orders = null;
     update overdue_migrations set oldest_program = 18 where version = 29;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use connector::OrderLookup;
-use order::{OrderId, OrderStatus};
+use connector::{OrderLookup, ShopStatus};
+use order::OrderId;
 use store::ItemReply;
 use tests::{World, read};
 
@@ -37,13 +37,13 @@ fn differences(before: &Tables, after: &Tables, start: &str, end: &str) -> BTree
     changes
 }
 
-/// Tests the current and the released file of a shop.
-async fn assert_both_files_close(name: &'static str, table: &str, key: &str) {
-    for is_released in [false, true] {
+/// Tests the current and the released files of a shop.
+async fn assert_all_files_close(name: &'static str, table: &str, key: &str) {
+    for release in [None, Some(33), Some(38)] {
         let world = World::new().await;
         let shop = Shop::open(&world, name).await;
-        if is_released {
-            shop.use_released_file();
+        if let Some(schema) = release {
+            shop.use_released_file(schema);
         }
         assert_closes(world, shop, table, key).await;
     }
@@ -96,7 +96,7 @@ async fn describe_due_orders(shop: &Shop, ids: &[String]) -> Vec<String> {
         let OrderLookup::Order(order) = &orders[id] else {
             panic!("{id}: {:?}", orders[id])
         };
-        if order.status != OrderStatus::Pending || !order.deadline.is_past(now) {
+        if order.status != ShopStatus::Pending || !order.deadline.is_past(now) {
             continue;
         }
 
@@ -127,22 +127,22 @@ async fn publish_and_wait(world: &World, shop: &Shop, ids: &[String], due_count:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_of_mall_close_as_the_shop_closes_them() {
-    assert_both_files_close("mall", "oms_order", "id").await;
+    assert_all_files_close("mall", "oms_order", "id").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_of_yudao_close_as_the_shop_closes_them() {
-    assert_both_files_close("yudao", "trade_order", "id").await;
+    assert_all_files_close("yudao", "trade_order", "id").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_of_litemall_close_as_the_shop_closes_them() {
-    assert_both_files_close("litemall", "litemall_order", "id").await;
+    assert_all_files_close("litemall", "litemall_order", "id").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_of_mall4j_close_as_the_shop_closes_them() {
-    assert_both_files_close("mall4j", "tz_order", "order_id").await;
+    assert_all_files_close("mall4j", "tz_order", "order_id").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -156,7 +156,7 @@ async fn orders_that_close_together_record_a_running_points_balance() {
 async fn the_released_file_of_yudao_records_the_same_balances() {
     let world = World::new().await;
     let shop = Shop::open(&world, "yudao").await;
-    shop.use_released_file();
+    shop.use_released_file(33);
     assert_running_balance(world, shop).await;
 }
 

@@ -5,6 +5,7 @@ use order::{Deadline, Money, OrderStatus, Prepay};
 use store::{RemoteOrder, RemotePayment, ShopSearch};
 use tests::{World, read_by};
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::shop::{NOW, Shop};
 use crate::support::orders::{assert_done, id, load_for_close, settle};
@@ -122,7 +123,10 @@ async fn polls_by_a_numeric_time_share_their_prepared_statements() {
     shop.execute("truncate oms_order; alter table oms_order modify id bigint, modify create_time bigint")
         .await;
     let connector = shop.connector();
-    let mut search = connector.new_orders(Some("2026-01-01T00:00:00Z")).await.unwrap();
+    let position = (OffsetDateTime::now_utc() - time::Duration::HOUR)
+        .format(&Rfc3339)
+        .unwrap();
+    let mut search = connector.new_orders(Some(&position)).await.unwrap();
 
     for order in 1..=40 {
         // Each order is a minute newer than the last, so each poll starts from a different time.

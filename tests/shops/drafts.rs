@@ -47,6 +47,7 @@ async fn a_draft_shows_candidates_and_the_check_lists_its_blanks() {
         blank_keys,
         [
             "waiting",
+            "cancelled",
             "minutes",
             "amount_minor",
             "currency",

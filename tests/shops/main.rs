@@ -10,7 +10,7 @@
 //! - `oms_order 101 status 4`: table, primary key, column and new value. `now` means the time of the close, and a `+`
 //!   before the key marks a new row.
 //!
-//! `released` has the shop files of the first release with that format, which must keep producing the same results.
+//! `released` has the shop files of earlier releases, which must keep producing the same results.
 
 mod bulk_updates;
 mod checks;

@@ -263,12 +263,18 @@ async fn a_watch_reports_the_payments_that_would_park_their_orders() {
 
     // The shop uses a status for paid orders that the file does not define.
     update_and_reread(&world, &shop, "other-status", "order_status = 999").await;
-    wait_for_watched_order(&world, "trade_no = 'other-status' and problem like '%correct `paid`%'").await;
+    wait_for_watched_order(
+        &world,
+        "trade_no = 'other-status' and problem like '%correct the shop file%'",
+    )
+    .await;
 
-    // The notification reaches the shop after all.
+    // The shop records both payments after all.
     let mark_paid = format!("order_status = {PAID}, pay_time = {NOW}");
-    update_and_reread(&world, &shop, "missed", &mark_paid).await;
-    wait_for_watched_order(&world, "trade_no = 'missed' and problem is null").await;
+    for trade_no in ["missed", "other-status"] {
+        update_and_reread(&world, &shop, trade_no, &mark_paid).await;
+        wait_for_watched_order(&world, &format!("trade_no = '{trade_no}' and problem is null")).await;
+    }
 
     process.stop().await;
     world.close().await;

@@ -194,10 +194,10 @@ impl Shop {
         std::fs::write(self.file_path(), edited).unwrap();
     }
 
-    /// Switches to the file of the first release with shop files.
-    pub(crate) fn use_released_file(&self) {
+    /// Switches to the file of the release with this schema.
+    pub(crate) fn use_released_file(&self, schema: u32) {
         self.write_file(
-            &read(&format!("tests/shops/released/{}.toml", self.name)),
+            &read(&format!("tests/shops/released/schema-{schema}/{}.toml", self.name)),
             &WITHOUT_GATEWAYS,
         );
     }

@@ -91,14 +91,20 @@ async fn orders_of_a_shop_that_writes_utc_keep_their_time_and_the_right_zone_is_
     wait_for_rows(&world, 5, WITH_FULL_TIME).await;
     process.stop().await;
 
-    // With the right zone, deadlines follow the rows again. `UTC` works although the server has no time zone tables.
+    // With the right zone, new deadlines follow the rows. `UTC` works although the server has no time zone tables.
     shop.edit_file(&[("\"+08:00\"", "\"UTC\"")]);
     let process = start_overdue(&shop, &world, &[]).await;
-    let rows = "orders where status = 'pending' and payment_deadline = created_at + interval '2 h'";
-    wait_for_rows(&world, 5, rows).await;
+    place_orders(&shop, &[6], UTC_AGE_MINUTES).await;
+    wait_for_rows(
+        &world,
+        1,
+        "orders where id = '6' and payment_deadline = created_at + interval '2 h'",
+    )
+    .await;
+    wait_for_rows(&world, 6, WITH_FULL_TIME).await;
     let doctor = output_of(shop.command(&world, &["doctor"])).await;
     assert!(!doctor.contains("time_zone"), "{doctor}");
-    assert_eq!(world.query_i64("select count(*) from orders").await, 5);
+    assert_eq!(world.query_i64("select count(*) from orders").await, 6);
 
     process.stop().await;
     world.close().await;
@@ -129,7 +135,7 @@ async fn an_offset_below_the_timeout_is_detected_even_without_ascending_ids() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_a_confirmed_zone_orders_of_an_outage_and_reopened_ones_close_promptly() {
+async fn with_a_confirmed_zone_orders_of_an_outage_close_promptly_but_reopened_ones_wait() {
     let world = World::new().await;
     let shop = open_empty_mall(&world).await;
     place_orders(&shop, &[1], 20 * 60).await;
@@ -146,9 +152,9 @@ async fn with_a_confirmed_zone_orders_of_an_outage_and_reopened_ones_close_promp
 
     // The shop reopens the order.
     shop.execute("update oms_order set status = 0 where id = 3").await;
-    wait_for_rows(&world, 2, "order_log where order_id = '3' and to_status = 'closed'").await;
+    wait_for_rows(&world, 1, &format!("{WITH_FULL_TIME} and id = '3'")).await;
     let query = "select id from oms_order where status = 0 order by id";
-    assert_eq!(shop.query_column(query).await, ["1", "2"]);
+    assert_eq!(shop.query_column(query).await, ["1", "2", "3"]);
 
     process.stop().await;
     world.close().await;

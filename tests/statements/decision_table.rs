@@ -14,13 +14,13 @@ const ALL_DECISIONS: &str = "
     select history, report, state, recorded, timing, outcome, reason
     from unnest('{new, settled, released}'::text[]) history,
          unnest('{valid, joint, wrong_amount, invalid, shared, refunded, returned, outdated}'::text[]) report,
-         unnest('{pending, missed, paid, paid_late, ended, revivable, unknown}'::text[]) state,
+         unnest('{pending, missed, unclassified, paid, paid_late, ended, revivable, unknown}'::text[]) state,
          unnest('{none, this, other, unconfirmed, unclear}'::text[]) recorded,
          unnest('{current, older, before_start, unclear}'::text[]) timing,
          overdue_decide_payment(history, report, state, recorded, timing)";
 
 /// Product of the numbers of values that `ALL_DECISIONS` lists for each input.
-const COMBINATIONS: usize = 3 * 8 * 7 * 5 * 4;
+const COMBINATIONS: usize = 3 * 8 * 8 * 5 * 4;
 
 /// One combination of inputs, with the outcome and reason that the table returns for it.
 #[derive(Debug)]

@@ -47,6 +47,7 @@ mod row_security;
 mod rows;
 mod sessions;
 mod shop_catalog;
+mod shop_rechecks;
 mod stock_samples;
 mod timer_functions;
 mod trades;

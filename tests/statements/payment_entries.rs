@@ -64,7 +64,7 @@ async fn waiting_entry_becomes_a_refund_that_an_operator_can_resolve_permanently
     insert_orders(&world, "a", "pending", "-1 minute").await;
 
     let failed = ShopView {
-        status: Pending,
+        status: Pending.into(),
         record: Failed("no such column".into()),
     };
     record_together(&world, &[(&payment("a", 2), failed)], PaymentOutcome::Missed).await;
@@ -138,11 +138,11 @@ async fn the_entry_of_a_missed_joint_payment_covers_all_its_orders() {
 
     // The entry keeps waiting while the shop has marked only one of the two orders as paid.
     let missed = ShopView {
-        status: Pending,
+        status: Pending.into(),
         record: Unsupported,
     };
     let paid = ShopView {
-        status: Paid,
+        status: Paid.into(),
         record: Unknown,
     };
     let payments = [

@@ -46,7 +46,15 @@ pub(crate) async fn record_local(world: &World, payment: &Payment) {
 
 /// Records a payment of a remote order, with the status and the payment record that the shop has for the order.
 pub(crate) async fn record_remote(world: &World, payment: &Payment, status: OrderStatus, record: ShopRecord) {
-    record_twice(world, payment, Some(ShopView { status, record })).await;
+    record_twice(
+        world,
+        payment,
+        Some(ShopView {
+            status: status.into(),
+            record,
+        }),
+    )
+    .await;
 }
 
 /// Records a payment twice, so that every test also checks that a repeated report changes nothing.

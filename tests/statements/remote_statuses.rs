@@ -1,8 +1,8 @@
 //! `set_statuses.sql` and `record_payments.sql`: applying a shop's order statuses to Overdue's copies.
 
 use database::Purpose;
-use order::OrderStatus::{self, Cancelled, Closed, Paid, Pending};
 use order::Receipt;
+use store::ShopStatus::{self, Cancelled, Closed, Paid, Pending};
 use store::{Actor, ItemReply, Payment, RemoteOrderTable, ShopRecord, ShopView, StatusChange};
 use tests::{World, eventually};
 
@@ -36,7 +36,7 @@ fn payment(order: &str) -> Payment {
 }
 
 /// Records a payment for each of these orders, with the shop's view of it.
-async fn record_payments(world: &World, ids: &str, status: OrderStatus, record: ShopRecord) {
+async fn record_payments(world: &World, ids: &str, status: ShopStatus, record: ShopRecord) {
     let table = table(world);
     let actor = Actor::on_timeout("worker");
     let shop_view = ShopView { status, record };

@@ -36,7 +36,7 @@ async fn watched_where(world: &World, condition: &str) -> Vec<String> {
 fn reading(order: &str, status: OrderStatus, due_in_minutes: i64) -> OrderReading {
     OrderReading {
         id: id(order),
-        state: Some((status, Deadline::at(at_minute(due_in_minutes)))),
+        state: Some((status.into(), Deadline::at(at_minute(due_in_minutes)))),
         has_trades: true,
     }
 }

@@ -12,6 +12,7 @@ use crate::error::ConnectorError;
 use crate::orders::{MissedPayment, OrderLookup, Trade};
 use crate::outcome::{Outcome, Verdicts};
 use crate::report::Report;
+use crate::sample::{Sample, SampleDetail};
 use crate::search::{FoundOrders, OrderFeed, TablePart};
 
 /// Access to the orders in a shop's database. Every returned time is from the clock of that database.
@@ -51,6 +52,9 @@ pub trait Connector: Send + Sync + 'static {
     /// Returns those of these orders that still wait.
     async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, ConnectorError>;
 
+    /// Returns those of these orders that are paid.
+    async fn paid_among(&self, ids: &[OrderId]) -> Result<Vec<OrderId>, ConnectorError>;
+
     /// Returns the negative age of the newest order, if all recent orders are dated in the future.
     async fn lag_of_future_orders(&self) -> Result<Option<Duration>, ConnectorError>;
 
@@ -67,12 +71,15 @@ pub trait Connector: Send + Sync + 'static {
     /// Closes orders and rolls back, waits until the shop ends them itself, and compares the changes of both.
     async fn compare(&self, request: CompareRequest<'_>) -> Result<CloseComparison, ConnectorError>;
 
+    /// Returns the most recent orders with their statuses.
+    async fn sample(&self, detail: SampleDetail) -> Result<Sample, ConnectorError>;
+
     /// Returns the most recent paid orders.
     async fn newest_paid(&self, orders_max: usize) -> Result<Vec<OrderId>, ConnectorError>;
 }
 
 /// Settings of a connector.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Profile {
     /// Host, port and database, for messages.
     pub address: String,
@@ -80,6 +87,10 @@ pub struct Profile {
     pub table: String,
     /// Advice on turning off the shop's own timeout.
     pub own_timeout: Option<String>,
+    /// True if the shop file has the condition `cancelled`.
+    pub defines_cancelled: bool,
+    /// True if the shop returns the stock whenever it ends an order itself.
+    pub shop_returns_stock: bool,
     /// True if orders can have trades at gateways.
     pub has_trades: bool,
     /// Gateways whose payments only the shop's tables decide.
@@ -92,4 +103,12 @@ pub struct Profile {
     pub backdates: bool,
     /// Fingerprint of the settings that determine an order's time of creation. Deployments store this value.
     pub clock_settings: String,
+}
+
+impl Profile {
+    /// Returns true unless the shop file lists the trade's gateway as unqueried.
+    #[must_use]
+    pub fn queries(&self, trade: &Trade) -> bool {
+        !self.unqueried_gateways.contains(&trade.gateway)
+    }
 }

@@ -9,7 +9,9 @@ mod orders;
 mod outcome;
 mod report;
 mod row_change;
+mod sample;
 mod search;
+mod shop_status;
 mod shop_view;
 
 pub use self::comparison::{Agreement, CloseComparison, CloseDiff, CompareRequest};
@@ -20,5 +22,7 @@ pub use self::orders::{MissedPayment, OrderLookup, OrderTimes, TableOrder, Trade
 pub use self::outcome::{NoVerdict, Outcome, Verdicts};
 pub use self::report::{PlannedStatement, Report, Severity, Trial};
 pub use self::row_change::{ColumnChange, RowChange, RowChangeKind};
+pub use self::sample::{Sample, SampleDetail, SampledOrder, StatusColumn, is_unset};
 pub use self::search::{FoundOrder, FoundOrders, OrderFeed, OrderTerms, TablePart};
+pub use self::shop_status::ShopStatus;
 pub use self::shop_view::{ShopRecord, ShopView};

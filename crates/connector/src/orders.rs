@@ -1,13 +1,19 @@
 //! Orders, trades and payments, as a connector exchanges them.
 
-use order::{Deadline, Money, OrderId, OrderStatus};
+use order::{Deadline, Money, OrderId};
 use time::OffsetDateTime;
+
+use crate::shop_status::ShopStatus;
 
 /// Order as read from the shop's tables.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TableOrder {
-    /// Status of the order. Any order that has ended without a payment counts as closed.
-    pub status: OrderStatus,
+    /// Status of the order, according to its row alone.
+    pub status: ShopStatus,
+    /// True if the file's close may have produced this row.
+    pub may_be_closed: bool,
+    /// True if a trade of the order also belongs to an unclassified order.
+    pub is_linked_to_unclassified: bool,
     /// Payment deadline. Waiting orders with a common trade have the latest one among them.
     pub deadline: Deadline,
     /// Times of this order alone.
@@ -29,6 +35,24 @@ pub struct OrderTimes {
     pub repeated_at: Option<OffsetDateTime>,
     /// Payment deadline, counted from `created_at`.
     pub deadline: Deadline,
+}
+
+impl OrderTimes {
+    /// Returns the times of a row that does not wait and has no deadline, such as a cart.
+    #[must_use]
+    pub fn undated() -> Self {
+        Self {
+            created_at: OffsetDateTime::UNIX_EPOCH,
+            repeated_at: None,
+            deadline: Deadline::NEVER,
+        }
+    }
+
+    /// Returns the time of creation, unless the row is undated.
+    #[must_use]
+    pub fn creation(self) -> Option<OffsetDateTime> {
+        (self != Self::undated()).then_some(self.created_at)
+    }
 }
 
 /// Trade at a payment gateway, by which a customer may pay an order.

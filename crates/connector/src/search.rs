@@ -56,9 +56,9 @@ pub struct FoundOrders {
     pub now: OffsetDateTime,
     /// Orders that wait for their payment.
     pub waiting: Vec<FoundOrder>,
-    /// New orders that were paid or had ended before the search found them. They are listed only if the shop file has
-    /// `trades`, because they may then have payments at a gateway.
-    pub ended: Vec<OrderId>,
+    /// New orders that did not wait when the search found them. Paid ones and carts are listed only if the shop file
+    /// has `trades`, because they may then have payments at a gateway.
+    pub not_waiting: Vec<OrderId>,
 }
 
 /// Terms on which an order is to be paid.

@@ -1,13 +1,13 @@
 //! The shop's own record of the payment of a remote order. Overdue uses it to decide whether a payment that a gateway
 //! reports has paid the order, or is late or a duplicate.
 
-use order::OrderStatus;
+use crate::shop_status::ShopStatus;
 
 /// State of a remote order after the shop was offered a payment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShopView {
     /// Status of the order at the shop.
-    pub status: OrderStatus,
+    pub status: ShopStatus,
     /// Payment that the shop has recorded.
     pub record: ShopRecord,
 }

@@ -113,6 +113,21 @@ impl Console {
         self.context.shop.is_some()
     }
 
+    /// Corrects the statuses of unclassified orders, which are stored as cancelled. Each pair is an ID and its status.
+    pub(crate) async fn mark_unclassified(&self, orders: Vec<(&str, &mut String)>) -> Result<(), store::StoreError> {
+        if !self.has_remote_orders() {
+            return Ok(());
+        }
+
+        let ids: Vec<&str> = orders.iter().map(|(id, _)| *id).collect();
+        let unclassified = store::unclassified_among(&self.context.client, &ids).await?;
+
+        for (_, status) in orders.into_iter().filter(|(id, _)| unclassified.contains(*id)) {
+            store::ShopStatus::Unclassified.as_str().clone_into(status);
+        }
+        Ok(())
+    }
+
     /// Fails if the orders are stored in the shop's own service or database, because only the shop can change them
     /// there.
     pub(crate) fn check_orders_are_local(&self) -> anyhow::Result<()> {

@@ -2,7 +2,7 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 37] = [
+pub const TABLES: [&str; 39] = [
     "api_requests",
     "checks",
     "freed_stock",
@@ -32,8 +32,10 @@ pub const TABLES: [&str; 37] = [
     "reminders",
     "replaced_orders",
     "shop_closes",
+    "shop_rechecks",
     "shop_sightings",
     "timers",
+    "trade_closes",
     "unreserved_orders",
     "watch_history",
     "watch_mode",

@@ -34,7 +34,7 @@ pub enum InjectedFault {
     LoseResponse,
     /// The call is not handled, and the connection is closed after this number of milliseconds.
     Hang(u64),
-    /// The response is delayed by this number of milliseconds.
+    /// The call is handled after this number of milliseconds.
     Slow(u64),
     /// The body of the response is sent one byte at a time, with this number of milliseconds in between.
     Drip(u64),

@@ -16,6 +16,9 @@ pub struct Deadline(OffsetDateTime);
 pub struct BadDeadline(String);
 
 impl Deadline {
+    /// Deadline of an order that never falls due.
+    pub const NEVER: Self = Self(time::macros::datetime!(9000-01-01 0:00 UTC));
+
     /// Returns the deadline at `instant`, truncated to whole microseconds.
     #[must_use]
     pub fn at(instant: OffsetDateTime) -> Self {

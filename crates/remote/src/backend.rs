@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{Outcome, Verdicts};
-use order::{Deadline, Money, OrderId, OrderStatus};
+use order::{Deadline, Money, OrderId};
 use store::{
     Actor, CloseRequest, Creation, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision,
-    StoreError, TradeNote,
+    ShopStatus, StoreError, TradeCloseLog, TradeNote,
 };
 use time::OffsetDateTime;
 
@@ -41,10 +41,9 @@ pub trait OrderBackend: Send + Sync + 'static {
         true
     }
 
-    /// Returns true if a customer can start a payment while the order closes, so that the trades must be read once more
-    /// afterwards.
-    fn can_begin_payments_late(&self) -> bool {
-        false
+    /// Returns the log of attempts to close trades, as [`store::OrderStore::trade_close_log`] does.
+    fn trade_close_log(&self) -> Option<&dyn TradeCloseLog> {
+        None
     }
 
     /// Returns these requests, and further ones for orders that must close together with them, because they share a
@@ -98,9 +97,13 @@ pub enum LoadResult {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReportedOrder {
     /// Status of the order.
-    pub status: OrderStatus,
+    pub status: ShopStatus,
     /// Payment deadline.
     pub deadline: Deadline,
+    /// Deadline as the shop states it. `deadline` is later if Overdue protects the customer's time to pay.
+    pub stated_deadline: Deadline,
+    /// See [`store::LoadedOrder::trades_open_until`].
+    pub trades_open_until: Option<Deadline>,
     /// Values by which the shop detects that the order has changed since it was loaded, in its own form.
     pub revision: Revision,
     /// Amount to be paid.

@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use order::{OrderId, OrderStatus};
-use store::{CopiedOrder, ItemReply, LoadedOrder, ReusedIds, StoreError};
+use order::OrderId;
+use store::{CopiedOrder, ItemReply, LoadedOrder, ReusedIds, ShopStatus, StoreError};
 use time::{Duration, OffsetDateTime};
 
 use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
@@ -78,7 +78,12 @@ pub(crate) async fn separate_new_orders(
 /// the two share a trade, or the difference is a time zone offset.
 fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at: OffsetDateTime) -> Identity {
     // With an unchanged deadline, the copy's time is only a placeholder for one that the shop had not reported.
-    if (created_at - copy.created_at).abs() < Duration::SECOND || order.deadline == copy.deadline {
+    if (created_at - copy.created_at).abs() < Duration::SECOND || order.stated_deadline == copy.deadline {
+        return Identity::Same;
+    }
+
+    // A cart gets its time at the checkout.
+    if copy.status == ShopStatus::Unclassified && copy.deadline.is_never() {
         return Identity::Same;
     }
 
@@ -95,24 +100,25 @@ fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at:
     let shares_trade = copy.trade_nos.iter().any(|number| trade_nos.contains(&number.as_str()));
 
     if !shares_trade && !is_zone_shift(created_at, copy.created_at) {
-        // A pending copy without trades has nothing that the new order could inherit, so it is reused.
-        let is_blank = copy.status == OrderStatus::Pending && copy.trade_nos.is_empty();
+        // An open copy without trades has nothing that the new order could inherit, so it is reused.
+        let is_blank =
+            matches!(copy.status, ShopStatus::Pending | ShopStatus::Unclassified) && copy.trade_nos.is_empty();
         return if is_blank { Identity::Same } else { Identity::New };
     }
 
     // If both are paid by different trades, taking them for one order would refund the second payment.
     let has_other_trades = !shares_trade && !copy.trade_nos.is_empty() && !trade_nos.is_empty();
     match (copy.status, order.status) {
-        (OrderStatus::Paid, OrderStatus::Pending) => Identity::Unclear,
-        (OrderStatus::Paid, OrderStatus::Paid) if has_other_trades => Identity::Unclear,
+        (ShopStatus::Paid, ShopStatus::Pending) => Identity::Unclear,
+        (ShopStatus::Paid, ShopStatus::Paid) if has_other_trades => Identity::Unclear,
         _ => Identity::Same,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use order::OrderStatus::{Closed, Paid, Pending};
     use order::{Deadline, Money, Prepay};
+    use store::ShopStatus::{Closed, Paid, Pending, Unclassified};
     use store::{RemotePayment, Revision};
 
     use super::Identity::{New, Same, Unclear};
@@ -131,6 +137,13 @@ mod tests {
             ("whole days later", (Paid, None), (Pending, None), 6 * ZONE, New),
             ("open trade left", (Pending, Some("A")), (Pending, Some("B")), 77, New),
             ("extended", (Pending, None), (Pending, Some("A")), 77, Same),
+            (
+                "draft that was placed",
+                (Unclassified, None),
+                (Pending, Some("A")),
+                77,
+                Same,
+            ),
             ("reopened", (Closed, Some("A")), (Pending, Some("A")), 77, Same),
             ("other trade", (Paid, Some("A")), (Paid, Some("B")), 0, Same),
             ("other zone", (Paid, None), (Paid, None), -ZONE, Same),
@@ -175,6 +188,8 @@ mod tests {
             let order = ReportedOrder {
                 status,
                 deadline: Deadline::at(created_at + Duration::HOUR),
+                stated_deadline: Deadline::at(created_at + Duration::HOUR),
+                trades_open_until: None,
                 revision: Revision(String::new()),
                 amount: Money {
                     minor: 1999,

@@ -21,5 +21,5 @@ pub use remote_store::RemoteStore;
 pub use replies::reply_to_load;
 pub use search::OrderSearch;
 pub use service::{Feature, ServiceError, ShopService, ShopServiceSettings, verify};
-pub use tables::TableBackend;
+pub use tables::{TableBackend, store_error};
 pub use upcoming_orders::UpcomingOrders;

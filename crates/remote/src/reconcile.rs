@@ -5,16 +5,20 @@
 use std::collections::HashMap;
 
 use connector::Outcome;
-use order::{OrderId, OrderStatus};
+use order::OrderId;
 use store::{
-    Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, StatusChange, StoreError,
+    Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, ShopRechecks, ShopStatus,
+    StatusChange, StoreError, unclassified_among,
 };
 
 use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
-use crate::replies::{NO_RESPONSE_DELAY, close_request, reply_to_close, reply_to_load};
+use crate::replies::{NO_RESPONSE_DELAY, close_request, remote_order, reply_to_close, reply_to_load};
 
 /// Replies for the orders that must be loaded again, or need an operator.
 type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
+
+/// Statuses in Overdue's table.
+type Statuses = HashMap<OrderId, ShopStatus>;
 
 /// Updates Overdue's table from the state of orders at the shop.
 pub(crate) struct Reconciler<'a> {
@@ -33,20 +37,36 @@ impl Reconciler<'_> {
         reported: &HashMap<OrderId, ReportedOrder>,
         copies: &HashMap<OrderId, LoadedOrder>,
     ) -> Result<Replies, StoreError> {
+        let statuses = self.local_statuses(copies).await?;
+
+        let mut unclassified = Vec::new();
+        let mut overwritten = Vec::new();
         let mut pending_in_both = Vec::new();
         let mut closed_at_shop = Vec::new();
         let mut paid_or_cancelled_at_shop = Vec::new();
         let mut ended_locally = Vec::new();
 
         for (id, order) in reported {
-            let Some(copy) = copies.get(id) else { continue };
-            let local = copy.facts.status;
+            let Some(&local) = statuses.get(id) else { continue };
 
             match (local, order.status) {
-                (OrderStatus::Pending, OrderStatus::Pending) => pending_in_both.push(close_request(id, order)),
+                (ShopStatus::Pending, ShopStatus::Pending) => pending_in_both.push(close_request(id, order)),
                 (local, remote) if is_same_status(local, remote) => {}
-                (OrderStatus::Pending, OrderStatus::Closed) => closed_at_shop.push(id.clone()),
-                (OrderStatus::Pending, remote) => paid_or_cancelled_at_shop.push(StatusChange {
+                (ShopStatus::Pending | ShopStatus::Cancelled, ShopStatus::Unclassified) => {
+                    unclassified.push(StatusChange {
+                        id: id.clone(),
+                        from: local,
+                        to: order.status,
+                    })
+                }
+                // An unknown status does not undo a payment.
+                (ShopStatus::Paid, ShopStatus::Unclassified) => {}
+                // The stock has returned. The order stays closed here, so that an operator decides once it is paid.
+                (ShopStatus::Closed, ShopStatus::Paid | ShopStatus::Unclassified) if self.uses_shop_tables() => {
+                    overwritten.push(id)
+                }
+                (ShopStatus::Pending, ShopStatus::Closed) => closed_at_shop.push(id.clone()),
+                (ShopStatus::Pending, remote) => paid_or_cancelled_at_shop.push(StatusChange {
                     id: id.clone(),
                     from: local,
                     to: remote,
@@ -58,7 +78,7 @@ impl Reconciler<'_> {
         if let Some(begun) = self.begun {
             let not_closed: Vec<_> = reported
                 .iter()
-                .filter(|(_, order)| order.status != OrderStatus::Closed)
+                .filter(|(_, order)| order.status != ShopStatus::Closed)
                 .map(|(id, _)| id)
                 .collect();
             begun.forget_failed(&not_closed).await?;
@@ -69,11 +89,50 @@ impl Reconciler<'_> {
         self.table
             .set_statuses(&paid_or_cancelled_at_shop, "status reported by the shop")
             .await?;
+        self.table
+            .set_statuses(&unclassified, "neither waiting, paid nor cancelled in the shop")
+            .await?;
+        ShopRechecks::new(self.table.client().clone()).add(&overwritten).await?;
         if !ended_locally.is_empty() {
-            replies.extend(self.reload_ended(&ended_locally, copies).await?);
+            replies.extend(self.reload_ended(&ended_locally, &statuses).await?);
         }
 
         Ok(replies)
+    }
+
+    /// Cancels the open copies of orders that do not exist at the shop.
+    pub(crate) async fn cancel_deleted(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
+        for from in [ShopStatus::Pending, ShopStatus::Unclassified] {
+            let cancel = |&id: &&OrderId| StatusChange {
+                id: id.clone(),
+                from,
+                to: ShopStatus::Cancelled,
+            };
+            let changes: Vec<_> = ids.iter().map(cancel).collect();
+            self.table
+                .set_statuses(&changes, "the order has disappeared from the shop")
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the status of each copy. One that is stored as cancelled may be unclassified.
+    async fn local_statuses(&self, copies: &HashMap<OrderId, LoadedOrder>) -> Result<Statuses, StoreError> {
+        let cancelled: Vec<&str> = copies
+            .iter()
+            .filter(|(_, copy)| self.uses_shop_tables() && copy.shop_status() == ShopStatus::Cancelled)
+            .map(|(id, _)| id.as_str())
+            .collect();
+        let unclassified = unclassified_among(self.table.client(), &cancelled).await?;
+
+        let status = |id: &OrderId, copy: &LoadedOrder| {
+            if unclassified.contains(id.as_str()) {
+                ShopStatus::Unclassified
+            } else {
+                copy.shop_status()
+            }
+        };
+        Ok(copies.iter().map(|(id, copy)| (id.clone(), status(id, copy))).collect())
     }
 
     /// Returns true if the orders are in the shop's tables, and false if they are in its service.
@@ -81,21 +140,17 @@ impl Reconciler<'_> {
         self.begun.is_some()
     }
 
-    /// Handles orders that have ended in Overdue's table, but had another status at the shop. The shop's report may be
+    /// Handles orders that do not wait in Overdue's table, and had another status at the shop. The shop's report may be
     /// older than Overdue's row, so the orders are loaded from the shop again. If the difference remains, Overdue's
     /// table takes the shop's status, with the exceptions below.
-    async fn reload_ended(
-        &self,
-        ids: &[OrderId],
-        copies: &HashMap<OrderId, LoadedOrder>,
-    ) -> Result<Replies, StoreError> {
+    async fn reload_ended(&self, ids: &[OrderId], statuses: &Statuses) -> Result<Replies, StoreError> {
         let (_, mut reloaded) = self.shop.load(ids).await?;
 
         let mut status_changes = Vec::new();
         let mut pending = Vec::new();
+        let mut pending_copies = Vec::new();
         let mut replies = HashMap::new();
         for id in ids {
-            let Some(copy) = copies.get(id) else { continue };
             let order = match reloaded.remove(id) {
                 Some(Ok(LoadResult::Order(order))) => order,
                 verdict => {
@@ -104,18 +159,23 @@ impl Reconciler<'_> {
                 }
             };
 
-            let local = copy.facts.status;
+            let local = statuses[id];
             match order.status {
                 remote if is_same_status(local, remote) => {}
-                // Some shops accept the payment of an order that Overdue has closed. It stays closed here, so that an
-                // operator decides about its payment.
-                OrderStatus::Paid if self.uses_shop_tables() && local == OrderStatus::Closed => {}
-                OrderStatus::Pending => pending.push(close_request(id, &order)),
+                // The order has changed again. The next load handles these two cases.
+                ShopStatus::Unclassified => {
+                    replies.insert(id.clone(), ItemReply::Changed);
+                }
+                ShopStatus::Paid if self.uses_shop_tables() && local == ShopStatus::Closed => {}
+                ShopStatus::Pending => {
+                    pending.push(close_request(id, &order));
+                    pending_copies.push(remote_order(id, &order));
+                }
                 // Overdue's table has the status closed only for Overdue's own closes.
-                OrderStatus::Closed => status_changes.push(StatusChange {
+                ShopStatus::Closed => status_changes.push(StatusChange {
                     id: id.clone(),
                     from: local,
-                    to: OrderStatus::Cancelled,
+                    to: ShopStatus::Cancelled,
                 }),
                 remote => status_changes.push(StatusChange {
                     id: id.clone(),
@@ -132,7 +192,7 @@ impl Reconciler<'_> {
         let paid = pending
             .iter()
             .map(|request| &request.id)
-            .filter(|id| copies[*id].facts.status == OrderStatus::Paid);
+            .filter(|id| statuses[*id] == ShopStatus::Paid);
         let transactions = self.table.paying_transactions(paid.clone()).await?;
         for id in paid {
             let by = transactions
@@ -143,14 +203,18 @@ impl Reconciler<'_> {
             replies.insert(id.clone(), ItemReply::Rejected(reason));
         }
 
-        // The shop has reopened the remaining orders.
+        // The shop has reopened the remaining orders. Their deadlines are stored first, because the first report may
+        // have had an earlier one.
+        if !pending_copies.is_empty() {
+            self.table.upsert(&pending_copies).await?;
+        }
         for request in pending {
             if !replies.contains_key(&request.id) {
-                let local = copies[&request.id].facts.status;
+                let local = statuses[&request.id];
                 status_changes.push(StatusChange {
                     id: request.id,
                     from: local,
-                    to: OrderStatus::Pending,
+                    to: ShopStatus::Pending,
                 });
             }
         }
@@ -181,7 +245,7 @@ impl Reconciler<'_> {
         for request in pending.iter().filter(|request| closed_before.contains(&request.id)) {
             let reply = match reloaded.remove(&request.id) {
                 Some(Ok(LoadResult::Order(order)))
-                    if order.status == OrderStatus::Pending && order.deadline == request.deadline =>
+                    if order.status == ShopStatus::Pending && order.deadline == request.deadline =>
                 {
                     let reason =
                         "the order was opened again with the deadline at which it was closed: give it another deadline";
@@ -255,8 +319,8 @@ impl Reconciler<'_> {
             .into_iter()
             .map(|request| StatusChange {
                 id: request.id,
-                from: OrderStatus::Pending,
-                to: OrderStatus::Cancelled,
+                from: ShopStatus::Pending,
+                to: ShopStatus::Cancelled,
             })
             .collect();
         self.table.set_statuses(&by_shop, "closed by the shop").await?;
@@ -267,7 +331,7 @@ impl Reconciler<'_> {
                 .map(|request| &request.id)
                 .filter(|id| !replies.contains_key(id))
                 .collect::<Vec<_>>();
-            finish_begun_closes(self.shop, begun, &recorded).await?;
+            begun.finish(&recorded).await?;
         }
 
         match partial_failure {
@@ -277,23 +341,8 @@ impl Reconciler<'_> {
     }
 }
 
-/// Clears the notes of started closes once those are recorded in Overdue's table. If a customer can start a payment
-/// during a close, the notes are kept as finished instead of deleted, so that `search/pending_orders.rs` loads the
-/// trades of these orders once more a minute later.
-pub(crate) async fn finish_begun_closes(
-    shop: &dyn OrderBackend,
-    begun: &BegunCloses,
-    recorded: &[&OrderId],
-) -> Result<(), StoreError> {
-    if shop.can_begin_payments_late() {
-        begun.finish(recorded).await
-    } else {
-        begun.forget(recorded).await
-    }
-}
-
 /// Returns true if an order has the same status in Overdue's table and at the shop. An order that the shop itself has
 /// closed is cancelled in Overdue's table.
-fn is_same_status(local: OrderStatus, remote: OrderStatus) -> bool {
-    local == remote || (local, remote) == (OrderStatus::Cancelled, OrderStatus::Closed)
+fn is_same_status(local: ShopStatus, remote: ShopStatus) -> bool {
+    local == remote || (local, remote) == (ShopStatus::Cancelled, ShopStatus::Closed)
 }

@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use order::{OrderId, OrderStatus};
+use order::OrderId;
 use store::{
     Actor, BegunCloses, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, OrderStore,
     OverduePage, PageRequest, Payment, PaymentOutcome, ReceivedPayment, RemoteOrder, RemoteOrderTable, Reply,
-    ServerTime, StatusChange, StoreError, StoreResult, TradeNote, UnmatchedPayment,
+    ServerTime, ShopStatus, StoreError, StoreResult, TradeCloseLog, TradeNote, UnmatchedPayment,
 };
 use trace::TraceParent;
 
@@ -100,7 +100,7 @@ impl RemoteStore {
 
         for (id, reply) in self.table.store().load(&unknown, None).await?.items {
             let ItemReply::Done(mut order) = reply else { continue };
-            if order.facts.status != OrderStatus::Pending && order.facts.payable().next().is_some() {
+            if order.shop_status() != ShopStatus::Pending && order.facts.payable().next().is_some() {
                 // Without a currency, a payment counts as that of a deleted order.
                 for trade in &mut order.facts.payments {
                     trade.amount.currency.clear();
@@ -127,7 +127,7 @@ impl RemoteStore {
         }
 
         for (id, order) in reported {
-            if order.status != OrderStatus::Pending || rejected.contains(id) {
+            if order.status != ShopStatus::Pending || rejected.contains(id) {
                 continue;
             }
 
@@ -153,7 +153,7 @@ impl RemoteStore {
     }
 
     /// Returns `None` if the shop reports no usable state of the order.
-    async fn status_at_shop(&self, id: &OrderId) -> Result<Option<OrderStatus>, StoreError> {
+    async fn status_at_shop(&self, id: &OrderId) -> Result<Option<ShopStatus>, StoreError> {
         let (_, verdicts) = self.shop.load(std::slice::from_ref(id)).await?;
         match verdicts.get(id) {
             Some(Ok(LoadResult::Order(order))) => Ok(Some(order.status)),
@@ -178,11 +178,7 @@ impl OrderStore for RemoteStore {
                 }
                 verdict => {
                     if verdict == Some(Ok(LoadResult::Unknown)) {
-                        deleted.push(StatusChange {
-                            id: id.clone(),
-                            from: OrderStatus::Pending,
-                            to: OrderStatus::Cancelled,
-                        });
+                        deleted.push(id);
                     }
                     items.insert(id.clone(), reply_to_load(verdict));
                 }
@@ -202,8 +198,7 @@ impl OrderStore for RemoteStore {
         // If the shop has reused an ID, the earlier order's copy gets another ID, which is unknown to the shop.
         let reused_ids = self.table.reused_ids();
         items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
-        let deleted_ids = deleted.iter().map(|change| &change.id);
-        items.extend(reused_ids.load_replaced(deleted_ids).await?);
+        items.extend(reused_ids.load_replaced(deleted.iter().copied()).await?);
 
         let copies = self.update_copies(&reported, time, gateway).await?;
         let reconciler = Reconciler {
@@ -213,16 +208,15 @@ impl OrderStore for RemoteStore {
         };
         let unresolved = reconciler.reconcile(&reported, &copies).await?;
 
-        // Orders that no longer exist at the shop must not stay open in Overdue's table.
-        self.table
-            .set_statuses(&deleted, "the order has disappeared from the shop")
-            .await?;
+        reconciler.cancel_deleted(&deleted).await?;
         self.load_deleted(&mut items).await?;
 
         // The shop is authoritative for status and deadline; the copy contributes the payments.
         for (id, mut loaded) in copies {
             let order = &reported[&id];
-            loaded.facts.status = order.status;
+            loaded.facts.status = order.status.order_status();
+            loaded.is_unclassified = order.status == ShopStatus::Unclassified;
+            loaded.trades_open_until = order.trades_open_until;
             loaded.facts.deadline = order.deadline;
             loaded.creation = order.creation();
             loaded.revision = Some(order.revision.clone());
@@ -273,9 +267,13 @@ impl OrderStore for RemoteStore {
         self.table.store().record_unmatched(unmatched).await
     }
 
+    fn trade_close_log(&self) -> Option<&dyn TradeCloseLog> {
+        self.shop.trade_close_log()
+    }
+
     async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
         // A service decides itself whether it accepts a late payment.
-        Ok(self.uses_shop_tables() && self.status_at_shop(id).await? == Some(OrderStatus::Paid))
+        Ok(self.uses_shop_tables() && self.status_at_shop(id).await? == Some(ShopStatus::Paid))
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {
@@ -309,7 +307,7 @@ impl OrderStore for RemoteStore {
         if let Some(begun) = &self.begun
             && page.after.is_none()
         {
-            begun.forget_ended().await?;
+            begun.finish_ended().await?;
         }
 
         let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else {

@@ -20,7 +20,7 @@ pub(crate) const RETRY_LATER_DELAY: Duration = Duration::from_secs(15);
 pub(crate) fn remote_order(id: &OrderId, order: &ReportedOrder) -> RemoteOrder {
     RemoteOrder {
         id: id.clone(),
-        status: order.status,
+        status: order.status.order_status(),
         deadline: order.deadline,
         amount: order.amount.clone(),
         created_at: order.created_at,

@@ -34,7 +34,9 @@ pub async fn timeline(connection: &mut PgConnection, id: &OrderId) -> Result<Vec
 
 async fn log_entries(connection: &mut PgConnection, id: &OrderId) -> Result<Vec<TimelineEntry>, sqlx::Error> {
     let log: Vec<LogTuple> = sqlx::query_as(
-        "select at, from_status::text, to_status::text, reason, actor, operator_type, operator
+        "select at, from_status::text,
+                case when starts_with(idempotency_key, 'unclassified:') then 'unclassified' else to_status::text end,
+                reason, actor, operator_type, operator
          from order_log where order_id = $1 order by id",
     )
     .bind(id.as_str())

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{
     CloseComparison, CompareRequest, Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed, OrderLookup,
-    Outcome, Profile, Report, TablePart, Trade, Verdicts,
+    Outcome, Profile, Report, Sample, SampleDetail, TablePart, Trade, Verdicts,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
@@ -15,7 +15,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::database::Database;
 use crate::driver::Driver;
-use crate::orders::{Revision, newest_ids, paid_with, read, trades};
+use crate::orders::{Revision, ids_meeting, newest_ids, paid_with, read, sample, trades};
 use crate::search::NewOrders;
 use crate::settle::{Closer, record_payment};
 
@@ -48,6 +48,8 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
         address: driver.address().to_owned(),
         table: driver.qualified_table(file),
         own_timeout: file.own_timeout.clone(),
+        defines_cancelled: orders.cancelled.is_some(),
+        shop_returns_stock: file.shop_returns_stock,
         has_trades: orders.trades.is_some(),
         unqueried_gateways: orders.unqueried_gateways.clone(),
         records_payments: matches!(file.payment, PaymentRecord::Statements(_)),
@@ -128,6 +130,13 @@ impl Connector for SqlConnector {
         Ok(self.database.still_waiting(ids).await?)
     }
 
+    async fn paid_among(&self, ids: &[OrderId]) -> Result<Vec<OrderId>, ConnectorError> {
+        let reading = self.database.read_at_primary(async |connection, schema| {
+            ids_meeting(connection, schema, &schema.file.orders.paid, ids).await
+        });
+        Ok(reading.await?)
+    }
+
     async fn lag_of_future_orders(&self) -> Result<Option<Duration>, ConnectorError> {
         Ok(self.database.lag_of_future_orders().await?)
     }
@@ -146,6 +155,13 @@ impl Connector for SqlConnector {
 
     async fn compare(&self, request: CompareRequest<'_>) -> Result<CloseComparison, ConnectorError> {
         Ok(crate::compare::compare(&self.database, request).await?)
+    }
+
+    async fn sample(&self, detail: SampleDetail) -> Result<Sample, ConnectorError> {
+        Ok(self
+            .database
+            .read_at_primary(async |connection, schema| sample(connection, schema, detail).await)
+            .await?)
     }
 
     async fn newest_paid(&self, orders_max: usize) -> Result<Vec<OrderId>, ConnectorError> {

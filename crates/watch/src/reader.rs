@@ -7,8 +7,8 @@ use database::Client;
 use order::{OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay};
 use remote::{LoadResult, OrderBackend, ReportedOrder, reply_to_load};
 use store::{
-    ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch, StoreError,
-    StoreResult, WatchLog,
+    ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch, ShopStatus,
+    StoreError, StoreResult, WatchLog,
 };
 use time::OffsetDateTime;
 
@@ -166,6 +166,8 @@ fn to_loaded_order(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String
         amount,
         created_at,
         payments,
+        trades_open_until,
+        ..
     } = order;
     let trade = |gateway: String, trade_no: Option<String>, prepay, begun_at: Option<OffsetDateTime>| PaymentFacts {
         gateway,
@@ -191,7 +193,7 @@ fn to_loaded_order(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String
     }
 
     let facts = OrderFacts {
-        status,
+        status: status.order_status(),
         deadline,
         payments: trades,
     };
@@ -200,6 +202,8 @@ fn to_loaded_order(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String
         creation,
         revision: Some(revision),
         hold: None,
+        is_unclassified: status == ShopStatus::Unclassified,
+        trades_open_until,
         trades: Vec::new(),
     }
 }

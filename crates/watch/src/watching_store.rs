@@ -77,9 +77,10 @@ impl OrderStore for WatchingStore {
         for (id, item) in &reply.items {
             let id = self.reader.stored_id(id);
             let (state, has_trades) = match item {
-                ItemReply::Done(LoadedOrder { facts, .. }) => {
-                    (Some((facts.status, facts.deadline)), facts.payable().next().is_some())
-                }
+                ItemReply::Done(order @ LoadedOrder { facts, .. }) => (
+                    Some((order.shop_status(), facts.deadline)),
+                    facts.payable().next().is_some(),
+                ),
                 ItemReply::Unknown => (None, false),
                 // A locked order is recorded as a blocker immediately. A worker would retry it for long, and the shop's
                 // own timeout would end it before it is parked.

@@ -271,6 +271,8 @@ impl OrderStore for FakeStore {
                     facts: facts.clone(),
                     revision: Some(state.revision(id)),
                     hold: None,
+                    is_unclassified: false,
+                    trades_open_until: None,
                     trades: Vec::new(),
                 }),
             };

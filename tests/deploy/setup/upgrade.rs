@@ -41,7 +41,7 @@ pub(crate) async fn upgrade() -> String {
     let machine = Machine::boot().await;
     machine.copy(Path::new(released.trim()), "released.deb");
 
-    mall::install(&machine, "tests/shops/released/mall.toml").await;
+    mall::install(&machine, "tests/shops/released/schema-33/mall.toml").await;
     machine.run(mall::WITHOUT_GATEWAY).await;
     machine
         .run("apt install ./released.deb postgresql rabbitmq-server")

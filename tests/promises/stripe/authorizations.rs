@@ -66,6 +66,29 @@ async fn an_authorization_that_races_the_cancel_needs_an_operator_even_if_the_re
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_response_to_a_close_replaces_the_last_query_and_shows_a_lost_authorization() {
+    let shop = StripeShop::open().await;
+    let trades = ["pi_plain", "cs_plain", "pi_raced"];
+    for trade_no in trades {
+        shop.checkout(trade_no).await;
+    }
+    shop.ledger()
+        .plan("pi_raced", Call::Close(1), InjectedFault::AuthorizeBefore);
+    shop.ledger().decline("pi_plain");
+    shop.ledger().decline("pi_raced");
+    shop.let_a_week_pass().await;
+
+    for trade_no in trades {
+        shop.notify(trade_no).await.unwrap();
+        assert_eq!(shop.ledger().trade(trade_no).unwrap().calls, [1, 1, 0, 0], "{trade_no}");
+    }
+
+    assert_eq!(shop.count("orders where status = 'closed'").await, 3);
+    assert_eq!(shop.count("refunds where cause = 'authorization_cancelled'").await, 1);
+    shop.world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_expired_authorization_closes_its_order_without_an_operator() {
     let shop = StripeShop::open().await;
     let id = shop.checkout("pi_1").await;

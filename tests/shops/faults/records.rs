@@ -69,6 +69,7 @@ async fn a_stale_read_does_not_reopen_a_cancelled_order() {
     // This store's first read returns the order as if it were still pending.
     let text = shop
         .file_text()
+        .replace("\ncancelled =", "\n# cancelled =")
         .replace("status = 0 and", "(status = 0 or call_count() = 1) and");
     let stale_store = shop.store_with_file(&world, ShopFile::parse("shop.toml", &text).unwrap());
     stale_store.load(&[id("101")], None).await.unwrap();
@@ -76,7 +77,7 @@ async fn a_stale_read_does_not_reopen_a_cancelled_order() {
     assert_eq!(shop.query_column(query).await, ["3"], "it was loaded twice");
     assert_eq!(world.status(&id("101")).await, "cancelled");
 
-    // The next sweep deletes the leftover record of a close attempt.
+    // The next sweep passes the leftover record of a close attempt on to the rechecks.
     let insert = "insert into shop_closes values ('101', gen_random_uuid(), now(), now() - interval '1 minute')";
     world.execute(insert).await;
     let page = PageRequest {
@@ -85,7 +86,7 @@ async fn a_stale_read_does_not_reopen_a_cancelled_order() {
         orders_max: 1,
     };
     store.overdue(&page).await.unwrap();
-    assert_eq!(world.query_i64("select count(*) from shop_closes").await, 0);
+    assert_eq!(world.query_i64("select count(recorded_at) from shop_closes").await, 1);
     world.close().await;
 }
 
@@ -131,7 +132,7 @@ async fn a_payment_is_refunded_only_if_overdue_closed_the_order() {
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Done(PaymentOutcome::Late));
     assert_locked(&reply, "102", "not recorded");
     assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::Paid));
-    assert_eq!(*reply_of(&reply, "104"), ItemReply::Done(PaymentOutcome::Disputed));
+    assert_eq!(*reply_of(&reply, "104"), ItemReply::Done(PaymentOutcome::Unclassified));
     let query = "select count(*) from refunds where kind = 'refund'";
     assert_eq!(world.query_i64(query).await, 1);
     assert_eq!(world.status(&id("103")).await, "paid");

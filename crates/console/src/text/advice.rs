@@ -89,6 +89,9 @@ pub(crate) fn payment_advice(reason: OperatorReason, language: Language) -> &'st
         OperatorReason::WrongAmount => "请先不要发货。接受或退还这笔付款；如果订单已标记为已支付，退还前请先取消订单。",
         OperatorReason::UnknownOrder => "如果这笔付款属于其他系统，标记为已处理；否则请退还。",
         OperatorReason::MissedByShop => "在商城中将订单标记为已支付，并检查支付回调；或退还付款，订单随后关闭。",
+        OperatorReason::UnclassifiedOrder => {
+            "请在商城中将订单标记为已支付，或把它的状态加入商城配置文件的 `paid`。如果订单已取消，请退还这笔付款。"
+        }
         OperatorReason::OlderThanOrder => "如果属于更早的订单或其他系统，请标记为已处理：退还会把钱退给那位顾客。",
         OperatorReason::PaidAfterClose => {
             "订单的库存、优惠券和积分已经退回。请重新扣减后标记为已处理，或取消订单并退款。"

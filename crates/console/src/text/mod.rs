@@ -108,6 +108,7 @@ impl Texts {
             "pending" => self.pending,
             "paid" => self.paid,
             "cancelled" => self.cancelled,
+            "unclassified" => self.unclassified,
             "closed" => self.order_closed,
             other => other,
         }

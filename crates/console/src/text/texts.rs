@@ -199,6 +199,7 @@ texts! {
     pending: "pending", "待支付";
     paid: "paid", "已支付";
     cancelled: "cancelled", "已取消";
+    unclassified: "unclassified", "未分类";
     order_closed: "closed", "已关闭";
     unknown_order:
         "Order {} is not in the database. Other records of this ID are below.",
@@ -264,6 +265,9 @@ texts! {
     next_refund_operator: "Refund {} needs an operator.", "退款 {} 待人工处理。";
     next_parked: "Parked message {} needs an operator: {}.", "异常消息 {} 待人工处理：{}。";
     next_timer: "Timer {} fires.", "定时器 {} 触发。";
+    next_unclassified:
+        "The order is neither waiting, paid nor cancelled in the shop. Overdue does not close or refund it.",
+        "订单在商城中既非待支付，也非已支付或已取消。Overdue 不会关单，也不会退款。";
     next_nothing: "None: the order has ended.", "无：订单已结束。";
     next_no_relay: "No relay is running, so nothing is published.", "没有 relay 在运行，消息不会发布。";
     next_no_worker:

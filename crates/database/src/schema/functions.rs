@@ -8,12 +8,13 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 7;
+const REVISION: i64 = 8;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
     "accounts" "compatibility" "deleted_stock" "events" "held_orders" "late_payments" "orders" "payment_outcomes"
-    "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers" "watch"
+    "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers"
+    "unclassified_orders" "watch"
 };
 
 /// Returns true if this program's functions are newer than those of the database: they have a higher revision, or the
@@ -97,6 +98,7 @@ mod tests {
         "43fa0b52214bf339",
         "d58ad16d532ad32d",
         "cccf7dcefcebc471",
+        "d4afca77cef93ff7",
     ];
 
     #[test]

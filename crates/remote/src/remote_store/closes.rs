@@ -6,13 +6,12 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use connector::Outcome;
-use order::{OrderId, OrderStatus};
-use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, StoreError, StoreResult};
+use order::OrderId;
+use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, ShopStatus, StoreError, StoreResult};
 use trace::TraceParent;
 
 use super::RemoteStore;
 use crate::backend::{LoadResult, Settled};
-use crate::reconcile::finish_begun_closes;
 use crate::replies::reply_to_close;
 
 /// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
@@ -110,7 +109,7 @@ impl RemoteStore {
                 .map(|request| &request.id)
                 .filter(|id| !unrecorded.contains(id))
                 .collect::<Vec<_>>();
-            finish_begun_closes(&*self.shop, begun, &recorded).await?;
+            begun.finish(&recorded).await?;
         }
         replies.extend(unrecorded.into_iter().map(|id| (id, ItemReply::Changed)));
 
@@ -143,7 +142,7 @@ impl RemoteStore {
 
         let is_unchanged = |request: &&CloseRequest| match reported.get(&request.id) {
             Some(Ok(LoadResult::Order(order))) => {
-                order.status == OrderStatus::Pending && Some(&order.revision) == request.revision.as_ref()
+                order.status == ShopStatus::Pending && Some(&order.revision) == request.revision.as_ref()
             }
             _ => false,
         };

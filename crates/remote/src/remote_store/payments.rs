@@ -3,10 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use connector::{Outcome, Verdicts};
-use order::{OrderId, OrderStatus, PaymentFacts, PaymentState};
+use order::{OrderId, PaymentFacts, PaymentState};
 use store::{
     Actor, ItemReply, OrderStore as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, ShopRecord,
-    ShopView, StoreError, StoreResult,
+    ShopStatus, ShopView, StoreError, StoreResult,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -83,8 +83,11 @@ impl RemoteStore {
             return Ok(());
         };
 
-        // A pending order must be excluded, because the request would pay it.
-        if matches!(self.status_at_shop(id).await?, None | Some(OrderStatus::Pending)) {
+        // A pending order must be excluded, because the request would pay it. An unclassified one has no payment.
+        if matches!(
+            self.status_at_shop(id).await?,
+            None | Some(ShopStatus::Pending | ShopStatus::Unclassified)
+        ) {
             return Ok(());
         }
 
@@ -134,7 +137,7 @@ impl RemoteStore {
                     && known.trade_no == payment.trade_no
                     && known.state == PaymentState::Paid
             };
-            if order.facts.status == OrderStatus::Pending && order.facts.payments.iter().any(is_paid_trade) {
+            if order.shop_status() == ShopStatus::Pending && order.facts.payments.iter().any(is_paid_trade) {
                 let reason = "the order was opened again while the refund of its payment needs an operator: \
                     settle the refund first";
                 rejections.insert(payment.id.clone(), ItemReply::Rejected(reason.to_owned()));
@@ -171,8 +174,8 @@ impl RemoteStore {
             let view = |status, record| (payment, ShopView { status, record });
             match verdicts.get(&payment.id) {
                 Some(Ok(Outcome::Done(_))) => accepted.push(payment),
-                Some(Ok(Outcome::Late)) => views.push(view(OrderStatus::Cancelled, ShopRecord::None)),
-                Some(Ok(Outcome::AlreadyPaid)) => views.push(view(OrderStatus::Paid, ShopRecord::Other(None))),
+                Some(Ok(Outcome::Late)) => views.push(view(ShopStatus::Cancelled, ShopRecord::None)),
+                Some(Ok(Outcome::AlreadyPaid)) => views.push(view(ShopStatus::Paid, ShopRecord::Other(None))),
                 Some(Ok(Outcome::Observed(view))) => views.push((payment, view.clone())),
                 verdict => {
                     let reply = verdict.map_or_else(missing_reply, reply_to);
@@ -205,8 +208,8 @@ impl RemoteStore {
         for payment in payments {
             match reported.remove(&payment.id) {
                 Some(Ok(LoadResult::Order(order))) => {
-                    let status = if order.status == OrderStatus::Pending {
-                        OrderStatus::Paid
+                    let status = if order.status == ShopStatus::Pending {
+                        ShopStatus::Paid
                     } else {
                         order.status
                     };
@@ -225,9 +228,9 @@ impl RemoteStore {
     /// (`reconcile.rs`), on which the decision depends.
     async fn update_ended_copies(&self, views: &Views<'_>, replies: &mut PaymentReplies) -> Result<(), StoreError> {
         let has_ended = |view: &ShopView| match view.status {
-            OrderStatus::Pending => false,
-            OrderStatus::Paid => view.record != ShopRecord::Accepted,
-            OrderStatus::Cancelled | OrderStatus::Closed => true,
+            ShopStatus::Pending => false,
+            ShopStatus::Paid => view.record != ShopRecord::Accepted,
+            ShopStatus::Cancelled | ShopStatus::Closed | ShopStatus::Unclassified => true,
         };
         let ended: HashMap<&OrderId, &ShopView> = views
             .iter()
@@ -245,7 +248,7 @@ impl RemoteStore {
                 ItemReply::Locked(reason) => ItemReply::Locked(reason),
                 // The response of a service is final, whereas a shop's tables may have changed since they were read.
                 _ if !self.uses_shop_tables() => continue,
-                ItemReply::Done(order) if order.facts.status == ended[&id].status => continue,
+                ItemReply::Done(order) if order.shop_status() == ended[&id].status => continue,
                 _ => ItemReply::Changed,
             };
             replies.insert(id, reply);

@@ -6,9 +6,10 @@ use std::sync::Arc;
 use connector::{Connector, FoundOrder, FoundOrders};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
 use store::{
-    BegunCloses, ItemReply, OrderStore as _, RemoteOrder, RemotePayment, ShopSearch, StoreError, WatchLog, load_apart,
+    ItemReply, OrderStore as _, RemoteOrder, RemotePayment, ShopRechecks, ShopSearch, StoreError, WatchLog, load_apart,
 };
 use time::OffsetDateTime;
+use tokio::sync::Notify;
 
 use super::trade_numbers::TradeNumbers;
 use crate::RemoteStore;
@@ -23,7 +24,9 @@ pub(super) struct Intake {
     pub(super) store: RemoteStore,
     /// Stored state of the search in Overdue's database, through which new orders are also inserted.
     pub(super) search: ShopSearch,
-    pub(super) closes: BegunCloses,
+    pub(super) rechecks: ShopRechecks,
+    /// Wakes the loop of `rechecks.rs`.
+    pub(super) has_rechecks: Notify,
     /// During a watch: its log, and the time from which deadlines get a timeout; orders that were due earlier get none.
     /// `None` means that the deployment closes orders.
     pub(super) watch: Option<(WatchLog, OffsetDateTime)>,
@@ -45,11 +48,13 @@ impl Intake {
         old_before: Option<OffsetDateTime>,
         position: Option<&str>,
     ) -> Result<Vec<Deadline>, StoreError> {
-        let FoundOrders { waiting, ended, .. } = found;
+        let FoundOrders {
+            waiting, not_waiting, ..
+        } = found;
         let checked = self.deadlines.of_found(found, source).await?;
 
         if let Some((log, arm_from)) = &self.watch {
-            log.record_found(&pending_orders(found, &checked), ended, Some(*arm_from))
+            log.record_found(&pending_orders(found, &checked), not_waiting, Some(*arm_from))
                 .await?;
             if position.is_some() {
                 self.search.record(&[], position).await?;
@@ -57,16 +62,24 @@ impl Intake {
             return Ok(Vec::new());
         }
 
-        let ids: Vec<&OrderId> = waiting.iter().map(|order| &order.id).chain(ended).collect();
+        let ids: Vec<&OrderId> = waiting.iter().map(|order| &order.id).chain(not_waiting).collect();
         let known = if ids.is_empty() {
             HashMap::new()
         } else {
             self.search.known(&ids).await?
         };
 
-        // An order that ended before the search found it is loaded too, because it may have an open trade that the
-        // customer could still pay.
-        let mut changed: Vec<OrderId> = ended.iter().filter(|id| !known.contains_key(id)).cloned().collect();
+        // Orders that do not wait may have open trades or surplus payments, and no later query would find them again.
+        // Their loads are therefore scheduled before the position moves. A poll by ID returns a known ID if the shop
+        // has reused it.
+        let is_new = |id: &&OrderId| matches!(source, Source::NewIds(_)) || !known.contains_key(id);
+        let to_load: Vec<&OrderId> = not_waiting.iter().filter(is_new).collect();
+        if !to_load.is_empty() {
+            self.rechecks.add(&to_load).await?;
+            self.has_rechecks.notify_one();
+        }
+
+        let mut changed = Vec::new();
         let mut new = Vec::new();
         let mut old_deadlines = Vec::new();
         let mut unpaid_again = Vec::new();
@@ -120,7 +133,7 @@ impl Intake {
     }
 
     /// Loads orders that have changed at the shop, which updates Overdue's copy and arms their timeouts. An order whose
-    /// load fails is skipped; the worker meets the same failure when the order's timeout arrives.
+    /// load fails is skipped. It still differs from its copy, so the search finds it again.
     pub(super) async fn load(&self, ids: &[OrderId]) -> Result<(), StoreError> {
         load_apart(&self.store, ids).await.map(drop)
     }

@@ -4,10 +4,12 @@
 //! - `table_reading` reads the whole table in parts, and finds what `new_orders` misses: carts that become orders
 //!   later, reopened orders, changed deadlines, and IDs that are used again.
 //! - `pending_orders` finds the orders that the shop has paid or cancelled, so that their open trades are closed.
+//! - `rechecks` reads orders that do not wait: new ones, unclassified ones, and those that Overdue has closed.
 
 mod intake;
 mod new_orders;
 mod pending_orders;
+mod rechecks;
 mod table_reading;
 mod trade_numbers;
 
@@ -17,8 +19,9 @@ use std::time::Duration;
 
 use connector::Connector;
 use database::Client;
-use store::{BegunCloses, ShopSearch, StoreError, WatchLog};
+use store::{ShopRechecks, ShopSearch, StoreError, TradeCloses, WatchLog};
 use time::OffsetDateTime;
+use tokio::sync::Notify;
 use trace::Throttle;
 
 use self::intake::Intake;
@@ -29,6 +32,7 @@ use crate::{RemoteStore, TableBackend};
 /// Search for orders in the tables of a shop.
 pub struct OrderSearch {
     intake: Intake,
+    trade_closes: TradeCloses,
     is_leader: Box<dyn Fn() -> bool + Send + Sync>,
     /// True if the whole table was read since the poll last started. Until then, rows from an interruption may be
     /// unseen.
@@ -62,12 +66,14 @@ impl OrderSearch {
             deadlines,
             store,
             search: ShopSearch::new(client.clone()),
-            closes: BegunCloses::new(client.clone()),
+            rechecks: ShopRechecks::new(client.clone()),
+            has_rechecks: Notify::new(),
             watch: None,
         };
 
         Self {
             intake,
+            trade_closes: TradeCloses::new(client.clone()),
             is_leader: Box::new(is_leader),
             has_read_table: AtomicBool::new(false),
             warnings: Throttle::default(),
@@ -84,10 +90,10 @@ impl OrderSearch {
 
     /// Searches until the future is dropped.
     pub async fn run(self) {
-        // During a watch, pending orders are not checked here, because `watch/src/follower.rs` reloads them.
-        let check_pending = async {
+        // During a watch, known orders are not checked here, because `watch/src/follower.rs` reloads them.
+        let check_known = async {
             if self.intake.watch.is_none() {
-                self.check_pending_orders().await;
+                tokio::join!(Box::pin(self.check_pending_orders()), Box::pin(self.recheck_orders()));
             }
         };
 
@@ -95,7 +101,7 @@ impl OrderSearch {
         tokio::join!(
             Box::pin(self.find_new_orders()),
             Box::pin(self.read_table()),
-            Box::pin(check_pending)
+            Box::pin(check_known)
         );
     }
 

@@ -25,10 +25,6 @@ impl OrderSearch {
         loop {
             self.wait_until_leader().await;
 
-            if let Err(error) = self.read_late_trades().await {
-                self.log_and_back_off(&error).await;
-            }
-
             match self.check_all_pending().await {
                 Ok(elapsed) => {
                     let pause = elapsed.saturating_mul(PAUSE_FACTOR).clamp(CHECK_EVERY, CHECK_EVERY_MAX);
@@ -36,20 +32,6 @@ impl OrderSearch {
                 }
                 Err(error) => self.log_and_back_off(&error).await,
             }
-        }
-    }
-
-    /// Loads orders again that were closed a minute ago. A payment that has started in the meantime is then found, and
-    /// closed or refunded.
-    async fn read_late_trades(&self) -> Result<(), StoreError> {
-        loop {
-            let closed = self.intake.closes.due_for_recheck(ORDERS_MAX).await?;
-            if closed.is_empty() {
-                return Ok(());
-            }
-
-            self.intake.load(&closed).await?;
-            self.intake.closes.forget(&closed.iter().collect::<Vec<_>>()).await?;
         }
     }
 

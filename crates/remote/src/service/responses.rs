@@ -113,8 +113,10 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
     let revision = store::Revision(serde_json::to_string(&guard).unwrap_or_default());
 
     Ok(ReportedOrder {
-        status,
+        status: OrderStatus::into(status),
         deadline,
+        stated_deadline: deadline,
+        trades_open_until: None,
         revision,
         amount: Money { minor, currency },
         created_at: item.created_at,

@@ -3,7 +3,9 @@
 use connector::{ConnectorError, ErrorKind};
 use store::StoreError;
 
-pub(crate) fn store_error(error: ConnectorError) -> StoreError {
+/// Converts an error of the shop's database.
+#[must_use]
+pub fn store_error(error: ConnectorError) -> StoreError {
     let message = error.to_string();
     match error.kind {
         ErrorKind::Unreachable => StoreError::Unavailable(message),

@@ -4,6 +4,7 @@
 mod deadlines;
 mod errors;
 mod payments;
+mod reading;
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -11,15 +12,16 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{Connector, FoundOrders, OrderLookup, TableOrder, TablePart, Verdicts};
 use database::Client;
-use order::{Deadline, OrderId, OrderStatus, Prepay};
+use order::{Deadline, OrderId, Prepay};
 use store::{
-    Actor, CloseRequest, OrderStore as _, OverduePage, PageRequest, Payment, PendingOrder, RemoteOrderTable,
-    RemotePayment, Revision, StoreError, registered_gateways,
+    Actor, CloseRequest, KnownOrder, OrderStore as _, OverduePage, PageRequest, Payment, PendingOrder,
+    RemoteOrderTable, RemotePayment, Revision, ShopStatus, StoreError, TradeCloseLog, TradeCloses, registered_gateways,
 };
 use time::OffsetDateTime;
 
 pub(crate) use self::deadlines::{CheckedDeadlines, Deadlines, Source};
-pub(crate) use self::errors::store_error;
+pub use self::errors::store_error;
+use self::reading::{Reading, trades_open_until};
 use crate::ShopService;
 use crate::backend::{LoadResult, OrderBackend, ReportedOrder, Settled};
 
@@ -31,6 +33,7 @@ pub struct TableBackend {
     /// Overdue's copy of the shop's orders, in its own PostgreSQL.
     table: RemoteOrderTable,
     deadlines: Deadlines,
+    trade_closes: TradeCloses,
     /// Service that records payments which the shop has missed, if the file names one.
     payment_service: Option<Arc<ShopService>>,
 }
@@ -43,6 +46,7 @@ impl TableBackend {
         Self {
             connector,
             deadlines,
+            trade_closes: TradeCloses::new(client.clone()),
             table: RemoteOrderTable::new(client.clone()),
             client,
             payment_service: None,
@@ -62,8 +66,8 @@ impl TableBackend {
 #[async_trait]
 impl OrderBackend for TableBackend {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
-        let (now, mut orders) = self.connector.load(ids).await.map_err(store_error)?;
-        self.deadlines.correct(&mut orders, now).await?;
+        let Reading { now, mut orders, known } = self.read(ids).await?;
+        self.deadlines.correct(&mut orders, &known, now).await?;
 
         let gateways = registered_gateways(&self.client).await?;
         let gateways: HashSet<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
@@ -72,7 +76,8 @@ impl OrderBackend for TableBackend {
         // not requested but share a trade with a requested one, because they close together.
         let mut verdicts: Verdicts<LoadResult> = ids.iter().map(|id| (id.clone(), Ok(LoadResult::Unknown))).collect();
         for (id, lookup) in orders {
-            verdicts.insert(id, Ok(self.load_result(lookup, &gateways, now)));
+            let result = self.load_result(lookup, known.get(&id), &gateways, now);
+            verdicts.insert(id, Ok(result));
         }
         Ok((now, verdicts))
     }
@@ -105,8 +110,9 @@ impl OrderBackend for TableBackend {
         false
     }
 
-    fn can_begin_payments_late(&self) -> bool {
-        self.connector.profile().has_trades
+    fn trade_close_log(&self) -> Option<&dyn TradeCloseLog> {
+        let may_lose_stock = !self.connector.profile().shop_returns_stock;
+        may_lose_stock.then_some(&self.trade_closes)
     }
 
     fn with_groups(&self, requests: &[CloseRequest]) -> Vec<CloseRequest> {
@@ -154,15 +160,25 @@ impl OrderBackend for TableBackend {
 }
 
 impl TableBackend {
+    async fn read(&self, ids: &[OrderId]) -> Result<Reading, StoreError> {
+        Reading::of(&*self.connector, &self.client, ids).await
+    }
+
     /// Converts the connector's result. An overdue order is locked if one of its trades cannot be queried.
-    fn load_result(&self, lookup: OrderLookup, gateways: &HashSet<String>, now: OffsetDateTime) -> LoadResult {
+    fn load_result(
+        &self,
+        lookup: OrderLookup,
+        known: Option<&KnownOrder>,
+        gateways: &HashSet<String>,
+        now: OffsetDateTime,
+    ) -> LoadResult {
         let order = match lookup {
             OrderLookup::Order(order) => order,
             OrderLookup::Unusable(mistake) => return LoadResult::Unusable(mistake),
             OrderLookup::Blocked(reason) => return LoadResult::Locked(reason),
         };
 
-        let is_overdue = order.status == OrderStatus::Pending && order.deadline.is_past(now);
+        let is_overdue = order.status == ShopStatus::Pending && order.deadline.is_past(now);
         if is_overdue && let Some(gateway) = self.missing_gateway(&order, gateways) {
             return LoadResult::Locked(format!(
                 "its trade at {gateway} cannot be queried: configure this gateway, \
@@ -170,7 +186,8 @@ impl TableBackend {
             ));
         }
 
-        LoadResult::Order(reported(order, gateways))
+        let open_until = trades_open_until(&order, known, self.connector.profile());
+        LoadResult::Order(reported(order, open_until, gateways))
     }
 
     /// Returns the gateway of a trade that may be paid, but that Overdue cannot query because the gateway is not
@@ -187,7 +204,7 @@ impl TableBackend {
 }
 
 /// Returns the order with those trades whose gateways are queried. Without such a trade, the status alone decides.
-fn reported(order: TableOrder, gateways: &HashSet<String>) -> ReportedOrder {
+fn reported(order: TableOrder, trades_open_until: Option<Deadline>, gateways: &HashSet<String>) -> ReportedOrder {
     let payment = |gateway: String, trade_no| RemotePayment {
         gateway,
         trade_no,
@@ -209,9 +226,11 @@ fn reported(order: TableOrder, gateways: &HashSet<String>) -> ReportedOrder {
     ReportedOrder {
         status: order.status,
         deadline: order.deadline,
+        stated_deadline: order.times.deadline,
+        trades_open_until,
         revision: Revision(order.revision),
         amount: order.amount,
-        created_at: Some(order.times.created_at),
+        created_at: order.times.creation(),
         payments,
     }
 }

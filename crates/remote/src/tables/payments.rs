@@ -11,9 +11,10 @@
 use std::collections::{HashMap, HashSet};
 
 use connector::{MissedPayment, NoVerdict, OrderLookup, Outcome, Trade};
-use order::{OrderId, OrderStatus};
-use store::{Actor, Payment, ShopRecord, ShopView, StoreError};
+use order::OrderId;
+use store::{Actor, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
 
+use super::reading::Reading;
 use super::{TableBackend, store_error};
 use crate::ShopService;
 use crate::backend::{OrderBackend as _, Settled};
@@ -25,19 +26,21 @@ impl TableBackend {
     /// at the shop.
     pub(super) async fn observe_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
-        let (mut now, mut orders) = self.connector.load(&ids).await.map_err(store_error)?;
+        let Reading {
+            mut now, mut orders, ..
+        } = self.read(&ids).await?;
 
-        let is_missed = |payment: &&Payment| has_status(&orders, &payment.id, OrderStatus::Pending);
+        let is_missed = |payment: &&Payment| has_status(&orders, &payment.id, ShopStatus::Pending);
         let missed: Vec<&Payment> = payments.iter().filter(is_missed).collect();
         let mut attempts = HashMap::new();
         if !missed.is_empty() {
             attempts = self.record_missed(&missed, by).await?;
-            (now, orders) = self.connector.load(&ids).await.map_err(store_error)?;
+            Reading { now, orders, .. } = self.read(&ids).await?;
         }
 
         let paid: Vec<OrderId> = ids
             .into_iter()
-            .filter(|id| has_status(&orders, id, OrderStatus::Paid))
+            .filter(|id| has_status(&orders, id, ShopStatus::Paid))
             .collect();
         let paid_with = self.connector.paid_with(&paid).await.map_err(store_error)?;
 
@@ -71,12 +74,12 @@ impl TableBackend {
         };
 
         let record = match (order.status, attempt) {
-            (OrderStatus::Pending, Some(ShopRecord::Accepted) | None) => {
+            (ShopStatus::Pending, Some(ShopRecord::Accepted) | None) => {
                 ShopRecord::Failed("it was recorded, but the order still waits".to_owned())
             }
-            (OrderStatus::Pending, Some(failure)) => failure,
-            (OrderStatus::Paid, Some(ShopRecord::Accepted)) => ShopRecord::Accepted,
-            (OrderStatus::Paid, _) => identify_payment(
+            (ShopStatus::Pending, Some(failure)) => failure,
+            (ShopStatus::Paid, Some(ShopRecord::Accepted)) => ShopRecord::Accepted,
+            (ShopStatus::Paid, _) => identify_payment(
                 paid_with.map(String::as_str),
                 payment,
                 &order.trades,
@@ -184,7 +187,7 @@ fn service_result(settled: &Result<Settled, StoreError>, id: &OrderId) -> ShopRe
     ShopRecord::Failed(format!("the shop's service has not recorded it: {reason}"))
 }
 
-fn has_status(orders: &Orders, id: &OrderId, status: OrderStatus) -> bool {
+fn has_status(orders: &Orders, id: &OrderId, status: ShopStatus) -> bool {
     matches!(orders.get(id), Some(OrderLookup::Order(order)) if order.status == status)
 }
 

@@ -34,6 +34,7 @@ pub(super) struct OrdersTable {
     pub(super) id: Spanned<String>,
     pub(super) waiting: Spanned<String>,
     pub(super) paid: Spanned<String>,
+    pub(super) cancelled: Option<Spanned<String>>,
     pub(super) created: Spanned<String>,
     #[serde(default)]
     pub(super) backdated: bool,
@@ -50,6 +51,8 @@ pub(super) struct OrdersTable {
 #[serde(deny_unknown_fields)]
 pub(super) struct CloseTable {
     pub(super) set: Spanned<String>,
+    #[serde(default)]
+    pub(super) shop_returns_stock: bool,
     #[serde(default)]
     pub(super) step: Vec<Spanned<StepTable>>,
 }

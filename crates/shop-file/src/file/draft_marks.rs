@@ -34,6 +34,7 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
         ("close.set", &close.set),
     ];
 
+    entries.extend(orders.cancelled.iter().map(|sql| ("orders.cancelled", sql)));
     entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
     entries.extend(close.step.iter().flat_map(|step| step_entries(step.get_ref())));
 

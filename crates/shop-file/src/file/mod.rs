@@ -6,6 +6,7 @@ mod draft_marks;
 mod parts;
 mod settlement;
 mod source;
+mod status_columns;
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -47,6 +48,10 @@ pub struct ShopFile {
     pub lock: Statement,
     /// Section `[close]`.
     pub close: Settlement,
+    /// Condition of rows with the status that a close sets, if `close.set` shows it.
+    pub closed: Option<String>,
+    /// True if the shop returns the stock whenever it ends an order itself.
+    pub shop_returns_stock: bool,
     /// Way to record a payment that a gateway has received and the shop has missed.
     pub payment: PaymentRecord,
     /// Tables and columns, such as `orders.updated_at`, in which the file may differ from the shop's own close.
@@ -94,6 +99,7 @@ impl ShopFile {
 
         let orders = read_orders(&source, document.orders)?;
         let lock = lock_query(&source, &orders)?;
+        let close = Settlement::of_close(&source, &orders, &document.close.set, document.close.step)?;
         let time_zone = document.time_zone.as_ref();
 
         Ok(Self {
@@ -104,7 +110,9 @@ impl ShopFile {
             time_zone: time_zone.map(|zone| read_time_zone(&source, zone)).transpose()?,
             own_timeout: document.own_timeout,
             lock,
-            close: Settlement::of_close(&source, &orders, &document.close.set, document.close.step)?,
+            closed: status_columns::closed_condition(&orders, &close),
+            close,
+            shop_returns_stock: document.close.shop_returns_stock,
             payment: PaymentRecord::read(&source, &orders, document.payment)?,
             orders,
             ignored: document.compare.ignore,
@@ -115,19 +123,6 @@ impl ShopFile {
     /// Returns the table of orders, if the parser understands `table` and `id`.
     pub fn orders_table(&self) -> Option<&TableName> {
         self.lock.tables().first().map(|table| &table.name)
-    }
-
-    /// Returns a column that shows the state of an order: one that the close sets and `waiting` reads.
-    pub fn state_column(&self) -> Option<&str> {
-        self.close
-            .set
-            .statement
-            .outline
-            .as_ref()?
-            .assigned
-            .iter()
-            .map(|column| column.name.as_str())
-            .find(|column| self.orders.waiting.mentions(column))
     }
 
     /// Returns the close, and the payment if statements record it.
@@ -176,6 +171,7 @@ fn read_orders(source: &Source<'_>, section: OrdersTable) -> Result<Orders, BadS
         id: expression("id", &section.id)?,
         waiting: expression("waiting", &section.waiting)?,
         paid: expression("paid", &section.paid)?,
+        cancelled: section.cancelled.map(|sql| expression("cancelled", &sql)).transpose()?,
         created: expression("created", &section.created)?,
         is_backdated: section.backdated,
         minutes: expression("minutes", &minutes)?,

@@ -14,6 +14,8 @@ pub struct Orders {
     pub waiting: Statement,
     /// Condition of orders that were paid, also after they were shipped or refunded.
     pub paid: Statement,
+    /// Condition of orders that have ended without a payment.
+    pub cancelled: Option<Statement>,
     /// Time of creation.
     pub created: Statement,
     /// True if the shop writes past times into `created` on purpose.
@@ -30,6 +32,13 @@ pub struct Orders {
     pub trades: Option<Statement>,
     /// Gateways that Overdue does not query. For their trades, only the shop's tables show whether an order is paid.
     pub unqueried_gateways: Vec<String>,
+}
+
+impl Orders {
+    /// Returns `waiting`, `paid`, and `cancelled` if the file has it.
+    pub fn conditions(&self) -> impl Iterator<Item = &Statement> {
+        [&self.waiting, &self.paid].into_iter().chain(&self.cancelled)
+    }
 }
 
 /// Step of a close or a payment: changes of rows other than the order's own, such as returning its stock.

@@ -134,3 +134,38 @@ fn an_ellipsis_in_a_string_or_comment_is_not_a_blank() {
     let text = FILE.replace("status = 4", "status = 4, note = '…' -- …");
     assert!(ShopFile::parse("shop.toml", &text).is_ok());
 }
+
+#[test]
+fn a_closed_row_is_recognized_by_the_constants_that_waiting_tests() {
+    for (waiting, set, expected) in [
+        ("status = 0", "status = 4, reason = 1, ended = now()", "status = 4"),
+        (
+            "STATUS = 0 and active",
+            "status = -1, active = false",
+            "status = -1 and active = false",
+        ),
+        (
+            "status = 'new'",
+            "status = 'it''s over'::state",
+            "status = 'it''s over'::state",
+        ),
+        (
+            "status = 0 and due > 0",
+            "(status, due) = (4, null)",
+            "status = 4 and due is null",
+        ),
+        ("not (status = 4)", "status = 4 -- closed", "status = 4"),
+        ("ended is null", "status = 4, ended = now()", ""),
+        ("status = 0", "status = status + 4", ""),
+        ("due is not null", "due = null", ""),
+        ("ended is null and locked = 0", "ended = now(), locked = 0", ""),
+        ("exists (select 1 from pay p where p.status = 0)", "status = 4", ""),
+    ] {
+        let text = FILE
+            .replace("mysql:", "postgres:")
+            .replace("status = 4", set)
+            .replace("status = 0 -- new", waiting);
+        let file = ShopFile::parse("shop.toml", &text).unwrap();
+        assert_eq!(file.closed.unwrap_or_default(), expected, "{waiting}; {set}");
+    }
+}

@@ -1,5 +1,6 @@
 //! SQL statements of a shop file. The server runs their original text; the syntax tree only supplies facts about them.
 
+mod constants;
 mod index_advice;
 mod keyed_update;
 mod outline;
@@ -13,6 +14,7 @@ use std::ops::Range;
 
 use sqlparser::tokenizer::Token as Kind;
 
+pub(crate) use self::constants::Constant;
 pub use self::keyed_update::KeyedUpdate;
 pub use self::outline::{Action, TableUse};
 pub(crate) use self::outline::{ColumnRef, Filter, Outline};
@@ -134,6 +136,21 @@ impl Statement {
     /// Returns true if this name, given in lower case, occurs outside of strings and comments.
     pub fn mentions(&self, name: &str) -> bool {
         self.names().any(|word| word.to_lowercase() == name)
+    }
+
+    /// Returns true if `part` is one of the conditions that this one joins by `and`.
+    pub(crate) fn requires(&self, part: &str) -> bool {
+        let spelling = |tokens: &[Token]| -> Vec<String> {
+            tokens
+                .iter()
+                .map(|token| token.kind.to_string().to_lowercase())
+                .collect()
+        };
+        let wanted = spelling(&tokenize(part, self.syntax).unwrap_or_default());
+
+        self.tokens
+            .split(|token| token.depth == 0 && token.is_among(&["and"]))
+            .any(|tokens| spelling(tokens) == wanted)
     }
 
     /// Returns true if this name occurs other than after the alias of a different table.

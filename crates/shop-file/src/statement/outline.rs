@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 
+use super::constants::Constant;
 use crate::catalog::{Catalog, TableName};
 use crate::syntax::FunctionKind;
 
@@ -14,6 +15,8 @@ pub(crate) struct Outline {
     pub(crate) tables: Vec<TableUse>,
     /// Columns that an `update` sets.
     pub(crate) assigned: Vec<ColumnRef>,
+    /// Constants among the values of those columns.
+    pub(crate) constants: Vec<Constant>,
     /// Aliases of the changed tables, if the statement lists them apart from the tables that it joins.
     pub(crate) targets: Vec<String>,
     /// SQL of the values of an `insert`, by row and column.

@@ -7,6 +7,7 @@ use sqlparser::ast::{
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::{Token as Kind, TokenWithSpan};
 
+use super::constants::constants_of;
 use super::outline::{Action, Outline};
 use super::references::{collect_references, column_of, filter_of, named_column, table_use};
 use super::tokens::{Token, find_keyword, modifiers};
@@ -152,6 +153,7 @@ impl Outline {
             .flat_map(assigned_names)
             .map(named_column)
             .collect::<Option<_>>()?;
+        self.constants = update.assignments.iter().flat_map(constants_of).collect();
         self.read_filters(update.selection.as_ref());
 
         let is_bare_table = matches!(

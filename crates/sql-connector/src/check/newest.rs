@@ -1,10 +1,9 @@
-//! Part of `overdue shop check` that reads the newest orders. They reveal a wrong `time_zone`, wrong conditions in
-//! `waiting` and `paid`, a non-numeric `minutes`, and gateways that are not configured.
+//! Part of `overdue shop check` that reads the newest orders. They reveal a wrong `time_zone`, a non-numeric
+//! `minutes`, and gateways that are not configured.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
 use connector::GatewayName;
-use order::{OrderId, OrderStatus};
 use shop_file::{Orders, Query};
 use support::finding::Finding;
 use time::Duration;
@@ -17,20 +16,11 @@ use crate::search::{ZONE_DIFFERENCE_MAX, zone_for_lag};
 /// Number of orders that are examined.
 const NEWEST: usize = 200;
 
-/// Maximum number of values that are shown per state.
-const VALUES_MAX: usize = 10;
-
 /// Time by which the shop's clock may be ahead of the database's.
 const CLOCK_SKEW_MAX: Duration = Duration::minutes(2);
 
 /// Age up to which an order confirms the time zone.
 const FRESH_ORDER_AGE_MAX: Duration = Duration::minutes(10);
-
-/// Values that the orders with one status have in the shop's status column.
-struct StateValues {
-    column: String,
-    values: BTreeSet<String>,
-}
 
 impl Check<'_> {
     pub(super) async fn examine_newest(&mut self, columns: Columns, gateways: &[String]) -> Result<(), SqlError> {
@@ -40,7 +30,6 @@ impl Check<'_> {
         self.report.now = Some(snapshot.now);
 
         self.examine_minutes().await?;
-        self.describe_states(columns, &snapshot).await?;
         self.examine_gateways(&snapshot, gateways);
         self.examine_times(columns, &snapshot).await
     }
@@ -59,92 +48,6 @@ impl Check<'_> {
         }
 
         Ok(())
-    }
-
-    /// Notes how many orders wait, are paid, or have ended, so that the user notices a wrong `waiting` or `paid`.
-    async fn describe_states(&mut self, columns: Columns, snapshot: &Snapshot) -> Result<(), SqlError> {
-        let statuses: HashMap<&OrderId, OrderStatus> = snapshot
-            .rows
-            .iter()
-            .filter_map(|(id, row)| Some((id, row.as_ref().ok()?.status)))
-            .collect();
-        let values = self.state_values(columns, &statuses).await?;
-
-        let describe = |status: OrderStatus, name: &str| {
-            let count = statuses.values().filter(|other| **other == status).count();
-            match values.get(&status) {
-                Some(state) => format!("{count} {name} ({})", list_values(state)),
-                None => format!("{count} {name}"),
-            }
-        };
-
-        let problem = format!(
-            "states of the newest {} orders: {}, {}, {}",
-            statuses.len(),
-            describe(OrderStatus::Pending, "waiting"),
-            describe(OrderStatus::Paid, "paid"),
-            describe(OrderStatus::Closed, "ended without a payment"),
-        );
-        let line = Some(self.file.orders.waiting.line);
-        self.report
-            .note(line, problem, "if that is wrong, correct `waiting` or `paid`");
-
-        if let Some(waiting) = values.get(&OrderStatus::Pending)
-            && waiting.values.len() > 1
-        {
-            let count = waiting.values.len();
-            let problem = format!("`waiting` matches orders with {count} values: {}", list_values(waiting));
-            let advice = "if one of them means an order that has ended, add a condition: such orders would close \
-                          again, and their stock would return twice";
-            self.report.note(line, problem, advice);
-        }
-
-        Ok(())
-    }
-
-    /// Returns, for each status, the name of the shop's status column and the values that these orders have in it.
-    async fn state_values(
-        &mut self,
-        columns: Columns,
-        statuses: &HashMap<&OrderId, OrderStatus>,
-    ) -> Result<HashMap<OrderStatus, StateValues>, SqlError> {
-        let ids = columns.padded_ids(statuses.keys().copied());
-        if ids.is_empty() {
-            return Ok(HashMap::new());
-        }
-
-        let Some(column) = self.file.state_column() else {
-            return Ok(HashMap::new());
-        };
-
-        let definition = self.file.orders_table().and_then(|name| self.catalog.get(name));
-        let column = definition.map_or(column, |table| table.spelling(column));
-
-        let id = &self.file.orders.id.text;
-        let table = &self.file.orders.table.text;
-        let state = self.file.syntax.quoted(column);
-        let rows = Query::new(&format!("select {id}\n, {state} from {table}\n where {id}\n in ("))
-            .values(&ids)
-            .text(")")
-            .rows(self.connection)
-            .await?;
-
-        let mut by_status = HashMap::new();
-        for row in rows {
-            let Some(status) = row.order_id().and_then(|id| statuses.get(&id)) else {
-                continue;
-            };
-
-            let [_id, value] = row.columns();
-            let state = by_status.entry(*status).or_insert_with(|| StateValues {
-                column: column.to_owned(),
-                values: BTreeSet::new(),
-            });
-
-            state.values.insert(value.to_string());
-        }
-
-        Ok(by_status)
     }
 
     /// Reports gateways of the newest orders that this process cannot query, because orders with a payment at such a
@@ -227,12 +130,6 @@ impl Check<'_> {
 
         Ok(())
     }
-}
-
-/// Lists the values of a column, such as `status 1, 2, 3`.
-fn list_values(StateValues { column, values }: &StateValues) -> String {
-    let shown: Vec<&str> = values.iter().take(VALUES_MAX).map(String::as_str).collect();
-    format!("{column} {}", shown.join(", "))
 }
 
 fn format_duration(duration: Duration) -> String {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use connector::{OrderLookup, TableOrder};
-use order::{OrderId, OrderStatus};
+use connector::{OrderLookup, ShopStatus, TableOrder};
+use order::OrderId;
 use time::OffsetDateTime;
 
 use super::examination::Check;
@@ -114,7 +114,7 @@ impl Check<'_> {
     /// user gave its ID. Other orders are reported only if they are unusable or blocked, and only up to `FINDINGS_MAX`.
     fn closable(&mut self, id: &OrderId, loaded: Option<OrderLookup>, is_named: bool) -> Option<TableOrder> {
         let (problem, advice) = match loaded {
-            Some(OrderLookup::Order(order)) if order.status == OrderStatus::Pending => return Some(order),
+            Some(OrderLookup::Order(order)) if order.status == ShopStatus::Pending => return Some(order),
             Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => (
                 format!("order {id} cannot be closed: {reason}"),
                 "correct the file or the order",
@@ -122,14 +122,9 @@ impl Check<'_> {
             // The check chose this order itself, and the order was paid or has ended since then.
             _ if !is_named => return None,
             Some(OrderLookup::Order(order)) => {
-                let is_paid = order.status == OrderStatus::Paid;
-                let met = if is_paid {
-                    "meets `paid`"
-                } else {
-                    "meets neither `waiting` nor `paid`"
-                };
+                let class = order.status.class();
                 let advice = "name an order that is waiting for payment";
-                (format!("order {id} is not waiting for payment: it {met}"), advice)
+                (format!("order {id} is not waiting for payment: it is {class}"), advice)
             }
             None => (format!("there is no order {id}"), "compare `id` in the file"),
         };

@@ -57,8 +57,9 @@ impl Check<'_> {
             ("amount_minor", &orders.amount_minor),
             ("currency", &orders.currency),
         ];
-        let optional = orders.paid_with.iter().map(|expression| ("paid_with", expression));
-        for (key, expression) in expressions.into_iter().chain(optional) {
+        let cancelled = orders.cancelled.iter().map(|expression| ("cancelled", expression));
+        let paid_with = orders.paid_with.iter().map(|expression| ("paid_with", expression));
+        for (key, expression) in expressions.into_iter().chain(cancelled).chain(paid_with) {
             let text = format!("select ({}\n) from {}", expression.text, orders.table.text);
             if let Ok(statement) = Statement::parse(&text, expression.line, file.syntax) {
                 self.prepare(key, &statement).await?;

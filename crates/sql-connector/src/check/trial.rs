@@ -9,7 +9,7 @@ use support::finding::Finding;
 use super::examination::Check;
 use super::preview::Preview;
 use crate::driver::{Cause, Rollback, SqlError};
-use crate::orders::{Columns, Revision, Schema, lock_orders};
+use crate::orders::{Columns, Revision, Schema, ids_meeting, lock_orders};
 use crate::settle::{Job, LockedRows, Locking, Observer, TRANSACTION_ORDERS_MAX, payment_parameters, run};
 
 /// Orders and statements of a trial. A single group is previewed; several groups run with the batched plan.
@@ -191,7 +191,29 @@ impl Check<'_> {
             self.note_full_read(&read, &statement);
         }
 
+        if payment.is_none() {
+            self.examine_closed(columns, &groups.concat()).await?;
+        }
+
         rows.compare(self.connection, &self.catalog).await
+    }
+
+    /// Reports a `cancelled` that misses the orders which the trial has just closed.
+    async fn examine_closed(&mut self, columns: Columns, ids: &[OrderId]) -> Result<(), SqlError> {
+        let schema = self.schema(columns);
+        let Some(cancelled) = &schema.file.orders.cancelled else {
+            return Ok(());
+        };
+
+        if ids_meeting(self.connection, schema, cancelled, ids).await?.len() < ids.len() {
+            let problem = "an order does not meet `cancelled` after its close";
+            self.report.error(
+                Some(cancelled.line),
+                problem,
+                "include the status that `close.set` writes",
+            );
+        }
+        Ok(())
     }
 
     fn report_incomplete_rollback(&mut self, ids: &[OrderId]) {

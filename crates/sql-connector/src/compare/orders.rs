@@ -1,7 +1,7 @@
 //! Chooses the unpaid orders on which `overdue shop compare` runs both the shop file's close and the shop's own.
 
-use connector::{OrderLookup, TableOrder};
-use order::{OrderId, OrderStatus};
+use connector::{OrderLookup, ShopStatus, TableOrder};
+use order::OrderId;
 use support::finding::Finding;
 use time::Duration;
 
@@ -62,7 +62,7 @@ pub(super) async fn choose(
 /// Returns the order if the file can close it.
 pub(super) fn require_waiting<'a>(id: &OrderId, lookup: Option<&'a OrderLookup>) -> Result<&'a TableOrder, Stop> {
     match lookup {
-        Some(OrderLookup::Order(order)) if order.status == OrderStatus::Pending => Ok(order),
+        Some(OrderLookup::Order(order)) if order.status == ShopStatus::Pending => Ok(order),
         Some(OrderLookup::Order(_)) => Err(Stop::not_verified(
             format!("order {id} does not meet `waiting`"),
             PLACE_ORDER,

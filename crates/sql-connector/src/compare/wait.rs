@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use connector::CompareRequest;
-use order::{OrderId, OrderStatus};
+use connector::{CompareRequest, ShopStatus};
+use order::OrderId;
 use shop_file::TableName;
 use support::finding::Finding;
 
@@ -94,8 +94,8 @@ fn still_waiting(snapshot: &Snapshot, ids: &[OrderId]) -> Result<Vec<OrderId>, S
 
     for id in ids {
         match snapshot.rows.get(id) {
-            Some(Ok(row)) if row.status == OrderStatus::Pending => waiting.push(id.clone()),
-            Some(Ok(row)) if row.status == OrderStatus::Paid => {
+            Some(Ok(row)) if row.status == ShopStatus::Pending => waiting.push(id.clone()),
+            Some(Ok(row)) if row.status == ShopStatus::Paid => {
                 let advice = "leave the next order unpaid; if this one is unpaid, correct `paid`";
                 return Err(Stop::not_verified(format!("order {id} now meets `paid`"), advice));
             }

@@ -60,6 +60,7 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
         id = entry("id", &id),
         waiting = states + &entry("waiting", &format!("{status} = {BLANK}{not_deleted}")),
         paid = paid + &entry("paid", &paid_condition(orders, syntax)),
+        cancelled = entry("cancelled", &format!("{status} in ({BLANK})")),
         created = created + &entry("created", &name(orders.find(CREATED))),
         amount = amounts + &entry("amount_minor", BLANK),
         currency = entry("currency", &name(orders.find("currency_code currency"))),

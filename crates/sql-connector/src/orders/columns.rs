@@ -1,6 +1,7 @@
 //! Types of the shop's columns for ID and time of creation, which differ from shop to shop, and the SQL and values that
 //! depend on them.
 
+use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{Query, ShopFile, Statement, Value};
 use time::OffsetDateTime;
@@ -20,20 +21,32 @@ pub(crate) struct Schema<'a> {
 pub(crate) struct Columns {
     id: ColumnKind,
     created: ColumnKind,
+    /// True if the server can evaluate the file's condition for closed rows.
+    can_test_closed: bool,
     dialect: &'static dyn Dialect,
 }
 
 impl Columns {
     pub(crate) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, SqlError> {
         let orders = &file.orders;
-        let sql = format!(
-            "select {}\n, {}\n from {}",
-            orders.id.text, orders.created.text, orders.table.text
-        );
-        let columns = connection
-            .describe(&Query::new(&sql))
-            .await
-            .map_err(|error| error.at(file, orders.table.line))?;
+        let select = |closed: &str| {
+            Query::new(&format!(
+                "select {}\n, {}\n, {closed} from {}",
+                orders.id.text, orders.created.text, orders.table.text
+            ))
+        };
+
+        // Some values can be assigned but not compared, such as PostgreSQL's `json`.
+        let mut described = connection
+            .describe(&select(file.closed.as_deref().unwrap_or("null")))
+            .await;
+        let is_rejected = described
+            .as_ref()
+            .is_err_and(|error| matches!(error.kind, ErrorKind::Misconfigured | ErrorKind::Rejected));
+        if is_rejected {
+            described = connection.describe(&select("null")).await;
+        }
+        let columns = described.map_err(|error| error.at(file, orders.table.line))?;
 
         let id = &columns[0];
         let created = &columns[1];
@@ -50,8 +63,14 @@ impl Columns {
         Ok(Self {
             id: id.kind,
             created: created.kind,
+            can_test_closed: !is_rejected,
             dialect: connection.dialect(),
         })
+    }
+
+    /// Returns the condition of rows with the status that a close sets, if there is a usable one.
+    pub(super) fn closed(self, file: &ShopFile) -> Option<&str> {
+        file.closed.as_deref().filter(|_| self.can_test_closed)
     }
 
     pub(crate) fn has_numeric_ids(self) -> bool {

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connector::{OrderLookup, TableOrder, Trade};
-use order::{Deadline, OrderId, OrderStatus};
+use connector::{OrderLookup, ShopStatus, TableOrder, Trade};
+use order::{Deadline, OrderId};
 
 use super::load::Snapshot;
 use super::revision::Revision;
@@ -36,6 +36,10 @@ impl Snapshot {
     fn resolve_linked(&self, linked: &BTreeSet<&OrderId>, graph: &TradeGraph<'_>) -> Vec<(OrderId, OrderLookup)> {
         let shared_deadline = self.latest_waiting_deadline(linked);
         let blocker = linked.iter().find_map(|id| self.describe_blocker(id, graph));
+        let has_unclassified = linked
+            .iter()
+            .filter_map(|id| self.valid_row(id))
+            .any(OrderRow::is_certainly_unclassified);
 
         let mut groups: HashMap<&[Trade], Vec<(&OrderId, &OrderRow)>> = HashMap::new();
         for id in linked {
@@ -63,6 +67,8 @@ impl Snapshot {
                 };
                 let order = TableOrder {
                     status: row.status,
+                    may_be_closed: row.may_be_closed,
+                    is_linked_to_unclassified: has_unclassified && linked.len() > 1,
                     deadline,
                     times: row.times,
                     amount: row.amount.clone(),
@@ -92,8 +98,13 @@ impl Snapshot {
         };
 
         // The shared trade may have paid the other orders too, and no gateway query would reveal that.
-        if row.status == OrderStatus::Paid && self.shares_unqueried_trade(id, graph) {
+        if row.status == ShopStatus::Paid && self.shares_unqueried_trade(id, graph) {
             return Some(format!("order {id}, which is paid"));
+        }
+
+        // Without `cancelled`, the trades of an unclassified order close at the deadline as well.
+        if self.defines_cancelled && row.is_certainly_unclassified() {
+            return Some(format!("order {id}, which is unclassified"));
         }
 
         None
@@ -157,8 +168,8 @@ mod tests {
     use std::collections::BTreeMap;
 
     use connector::OrderTimes;
+    use connector::ShopStatus::{Closed, Paid, Pending, Unclassified};
     use order::Money;
-    use order::OrderStatus::{Closed, Paid, Pending};
     use time::{Duration, OffsetDateTime};
 
     use super::*;
@@ -181,10 +192,11 @@ mod tests {
                 rows: BTreeMap::new(),
                 trades: Vec::new(),
                 unqueried_gateways: vec![WALLET.to_owned()],
+                defines_cancelled: true,
             }
         }
 
-        fn with_order(mut self, order_id: &str, status: OrderStatus, deadline: Deadline, trades: &[&str]) -> Self {
+        fn with_order(mut self, order_id: &str, status: ShopStatus, deadline: Deadline, trades: &[&str]) -> Self {
             let times = OrderTimes {
                 created_at: deadline.instant(),
                 repeated_at: None,
@@ -195,7 +207,13 @@ mod tests {
                 currency: "CNY".to_owned(),
             };
 
-            self.rows.insert(id(order_id), Ok(OrderRow { status, times, amount }));
+            let row = OrderRow {
+                status,
+                may_be_closed: status == Closed,
+                times,
+                amount,
+            };
+            self.rows.insert(id(order_id), Ok(row));
 
             for &trade_no in trades {
                 let gateway = if trade_no == WALLET { WALLET } else { "wechat" };
@@ -216,6 +234,20 @@ mod tests {
                 other => panic!("{order_id}: {other:?}"),
             }
         }
+    }
+
+    #[test]
+    fn the_trade_of_an_unclassified_order_is_not_closed_for_another_order() {
+        let mut snapshot = Snapshot::empty()
+            .with_order("held", Unclassified, due_at_minute(1), &["T"])
+            .with_order("waiting", Pending, due_at_minute(1), &["T"])
+            .with_order("cancelled", Closed, due_at_minute(1), &["T"]);
+
+        assert!(matches!(snapshot.orders()[&id("waiting")], OrderLookup::Blocked(_)));
+        assert!(snapshot.expect_order("cancelled").is_linked_to_unclassified);
+
+        snapshot.defines_cancelled = false;
+        assert_eq!(snapshot.expect_order("waiting").status, Pending);
     }
 
     #[test]

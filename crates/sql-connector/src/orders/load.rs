@@ -26,6 +26,8 @@ pub(crate) struct Snapshot {
     pub(crate) trades: Vec<(OrderId, Trade)>,
     /// Gateways that Overdue does not query.
     pub(crate) unqueried_gateways: Vec<String>,
+    /// True if the file has `cancelled`.
+    pub(crate) defines_cancelled: bool,
 }
 
 impl Snapshot {
@@ -73,6 +75,7 @@ pub(crate) async fn read(
                 rows,
                 trades: trades.into_iter().collect(),
                 unqueried_gateways: file.orders.unqueried_gateways.clone(),
+                defines_cancelled: file.orders.cancelled.is_some(),
             });
         }
     }
@@ -139,6 +142,34 @@ pub(crate) async fn newest_ids(
     let sql = format!("select {id}\n from {table}\n where {condition} order by {sort_key}\n desc limit {orders_max}");
 
     let rows = Query::new(&sql).rows(connection).await?;
+    Ok(rows.iter().filter_map(Row::order_id).collect())
+}
+
+/// Returns those of these orders that meet a condition of the file.
+pub(crate) async fn ids_meeting(
+    connection: &mut Connection,
+    Schema { file, columns }: Schema<'_>,
+    condition: &Statement,
+    ids: &[OrderId],
+) -> Result<Vec<OrderId>, SqlError> {
+    let values = columns.padded_ids(ids);
+    if values.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let id = &file.orders.id.text;
+    let table = &file.orders.table.text;
+    let select = format!(
+        "select {id}\n from {table}\n where ({}\n) and {id}\n in (",
+        condition.text
+    );
+    let rows = Query::new(&select)
+        .values(&values)
+        .text(")")
+        .rows(connection)
+        .await
+        .map_err(|error| error.at(file, condition.line))?;
+
     Ok(rows.iter().filter_map(Row::order_id).collect())
 }
 

@@ -1,8 +1,8 @@
 //! The query that reads an order from the shop's table, and the validation of the row that it returns.
 
-use connector::OrderTimes;
-use order::{Deadline, Money, OrderStatus, is_currency};
-use shop_file::{Query, Row, ShopFile, Statement};
+use connector::{OrderTimes, ShopStatus};
+use order::{Deadline, Money, is_currency};
+use shop_file::{Query, Row, ShopFile, Statement, Value};
 use time::{Duration, OffsetDateTime};
 
 use super::amount::minor_units;
@@ -22,16 +22,32 @@ mod column {
     pub(super) const CURRENCY: usize = 6;
     /// Second occurrence of the local time `created`, if clocks were put back.
     pub(super) const REPEATED: usize = 7;
+    pub(super) const CANCELLED: usize = 8;
+    pub(super) const MAY_BE_CLOSED: usize = 9;
+    pub(super) const FURTHER: usize = 10;
 }
 
 /// Returns the start of a query for orders, up to `where`. A line break follows each expression of the shop file,
 /// because the expression may end with a comment.
-pub(crate) fn select_orders(Schema { file, columns }: Schema<'_>) -> Query {
+pub(crate) fn select_orders(schema: Schema<'_>) -> Query {
+    select_orders_with(schema, &[])
+}
+
+/// As [`select_orders`], with further expressions, which [`further_values`] returns.
+pub(super) fn select_orders_with(Schema { file, columns }: Schema<'_>, further: &[String]) -> Query {
+    let further: String = further.iter().flat_map(|expression| [", ", expression]).collect();
     let orders = &file.orders;
+
+    // Without `cancelled`, the status that a close sets takes its place. Without both, any row may stem from a close.
+    let declared = orders.cancelled.as_ref().map(|cancelled| cancelled.text.as_str());
+    let closed = columns.closed(file);
+    let cancelled = declared.or(closed).unwrap_or("false");
+    let may_be_closed = closed.or(declared).unwrap_or("true");
 
     Query::new(&format!(
         "select {id}\n, ({waiting}\n) is true, ({paid}\n) is true, {created}\n, ({minutes}\n), ({amount}\n), \
-         ({currency}\n), {repeated} from {table}\n where ",
+         ({currency}\n), {repeated}, ({cancelled}\n) is true, ({may_be_closed}\n) is true{further} \
+         from {table}\n where ",
         id = orders.id.text,
         waiting = orders.waiting.text,
         paid = orders.paid.text,
@@ -54,10 +70,20 @@ pub(crate) fn creation_time(row: &Row) -> Option<OffsetDateTime> {
     row.at(column::CREATED).instant()
 }
 
+pub(super) fn further_values(row: &Row) -> impl Iterator<Item = &Value> {
+    row.values().skip(column::FURTHER)
+}
+
+pub(super) fn is_free(row: &Row) -> bool {
+    minor_units(row.at(column::AMOUNT)) == Some(0)
+}
+
 /// Validated row of an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OrderRow {
-    pub(crate) status: OrderStatus,
+    pub(crate) status: ShopStatus,
+    /// See [`connector::TableOrder::may_be_closed`].
+    pub(crate) may_be_closed: bool,
     pub(crate) times: OrderTimes,
     pub(crate) amount: Money,
 }
@@ -65,32 +91,64 @@ pub(crate) struct OrderRow {
 impl OrderRow {
     /// Validates a row of [`select_orders`]. The error names the problem and its line in the shop file.
     pub(crate) fn parse(row: &Row, file: &ShopFile) -> Result<Self, String> {
+        let status = status(row);
+        if status == ShopStatus::Pending
+            && let Some([_, other]) = overlap(row, file)
+        {
+            let problem = format!("the order meets both `waiting` and `{}`", other.class());
+            return Err(error_at(file, &file.orders.waiting, &problem));
+        }
+
+        // Only a waiting order needs a deadline.
+        let times = match parse_times(row, file) {
+            Err(_) if status != ShopStatus::Pending => OrderTimes::undated(),
+            times => times?,
+        };
+
         Ok(Self {
-            status: parse_status(row, file)?,
-            times: parse_times(row, file)?,
+            status,
+            may_be_closed: may_be_closed(row),
+            times,
             amount: parse_amount(row, file)?,
         })
     }
 
+    /// Returns true if the order is unclassified, whatever Overdue's own records show.
+    pub(super) fn is_certainly_unclassified(&self) -> bool {
+        self.status == ShopStatus::Unclassified && !self.may_be_closed
+    }
+
     pub(crate) fn is_waiting(&self) -> bool {
-        self.status == OrderStatus::Pending
+        self.status == ShopStatus::Pending
     }
 }
 
-fn parse_status(row: &Row, file: &ShopFile) -> Result<OrderStatus, String> {
-    let is_waiting = meets_waiting(row);
-    let is_paid = row.at(column::PAID).is_true();
+/// Returns the first class whose condition a row meets. A paid order thus never counts as cancelled.
+pub(super) fn status(row: &Row) -> ShopStatus {
+    classes(row).next().unwrap_or(ShopStatus::Unclassified)
+}
 
-    if is_waiting && is_paid {
-        let problem = "the order meets both `waiting` and `paid`";
-        Err(error_at(file, &file.orders.waiting, problem))
-    } else if is_waiting {
-        Ok(OrderStatus::Pending)
-    } else if is_paid {
-        Ok(OrderStatus::Paid)
-    } else {
-        Ok(OrderStatus::Closed)
-    }
+/// Returns two classes whose conditions in the file both match a row.
+pub(super) fn overlap(row: &Row, file: &ShopFile) -> Option<[ShopStatus; 2]> {
+    let mut declared = classes(row).filter(|class| *class != ShopStatus::Closed || file.orders.cancelled.is_some());
+    Some([declared.next()?, declared.next()?])
+}
+
+pub(super) fn may_be_closed(row: &Row) -> bool {
+    row.at(column::MAY_BE_CLOSED).is_true()
+}
+
+fn classes(row: &Row) -> impl Iterator<Item = ShopStatus> {
+    let conditions = [
+        (column::WAITING, ShopStatus::Pending),
+        (column::PAID, ShopStatus::Paid),
+        (column::CANCELLED, ShopStatus::Closed),
+    ];
+
+    conditions
+        .into_iter()
+        .filter(|(position, _)| row.at(*position).is_true())
+        .map(|(_, class)| class)
 }
 
 fn parse_times(row: &Row, file: &ShopFile) -> Result<OrderTimes, String> {

@@ -8,8 +8,7 @@ mod new_orders;
 mod table;
 mod waiting_orders;
 
-use connector::{ErrorKind, FoundOrder, OrderTerms};
-use order::OrderStatus;
+use connector::{ErrorKind, FoundOrder, OrderTerms, ShopStatus};
 use shop_file::{Query, Row, ShopFile};
 
 pub(crate) use self::carts::is_created_indexed;
@@ -45,7 +44,7 @@ fn select_ids(Schema { file, .. }: Schema<'_>) -> Query {
 fn found_order(row: &Row, file: &ShopFile) -> Option<FoundOrder> {
     let id = row.order_id()?;
     match OrderRow::parse(row, file) {
-        Ok(order) if order.status != OrderStatus::Pending => None,
+        Ok(order) if order.status != ShopStatus::Pending => None,
         Ok(order) => {
             let terms = OrderTerms {
                 times: order.times,

@@ -14,7 +14,7 @@ use super::id_gaps::{GAPS_MAX, IdGaps};
 use super::{IDS_MAX, Select, found_order, is_row_error, select_ids};
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Columns, creation_time, now, padded, select_orders};
+use crate::orders::{Columns, OrderRow, creation_time, now, padded, select_orders};
 
 /// Progress of a search for new orders.
 #[derive(Debug, Clone)]
@@ -23,7 +23,7 @@ pub(crate) struct NewOrders {
     carts: Carts,
     /// Number of polls so far.
     polls: u32,
-    /// True if the last poll by ID has reached `ORDERS_MAX`.
+    /// True if the last poll has reached `ORDERS_MAX` or `CATCH_UP_STEP`.
     is_full: bool,
 }
 
@@ -37,7 +37,7 @@ enum Cursor {
     Times { last: OffsetDateTime },
 }
 
-/// Maximum number of new orders that one poll by ID finds. The next poll finds the others. A poll by time has no limit.
+/// Maximum number of new orders that one poll by ID finds. The next poll finds the others.
 const ORDERS_MAX: usize = 1000;
 
 /// Age up to which every poll checks whether a gap in the IDs has filled.
@@ -52,8 +52,8 @@ const THOROUGH_POLL_INTERVAL: u32 = 10;
 /// Time that a transaction may take between the time of creation that it writes and its commit.
 const COMMIT_DELAY_MAX: time::Duration = time::Duration::seconds(5);
 
-/// Maximum time by which a search by time goes back when it continues from a stored position.
-const INTERRUPTION_MAX: time::Duration = time::Duration::hours(1);
+/// Period that one poll by time covers while it catches up after an interruption.
+const CATCH_UP_STEP: time::Duration = time::Duration::hours(1);
 
 impl NewOrders {
     /// Returns true if new orders are found by their ID, so that a poll reads only the new rows.
@@ -96,7 +96,7 @@ impl Database {
                 let now = now(connection).await?;
                 let last = position.and_then(|position| OffsetDateTime::parse(position, &Rfc3339).ok());
                 Cursor::Times {
-                    last: last.unwrap_or(now).clamp(now - INTERRUPTION_MAX, now),
+                    last: last.unwrap_or(now).min(now),
                 }
             };
 
@@ -131,16 +131,18 @@ impl Database {
                 let select_where = select(schema);
                 let mut rows = match &mut next.cursor {
                     Cursor::Ids { last, skipped } => {
-                        self.rows_by_id(connection, &select_where, last, skipped, is_thorough)
-                            .await?
+                        let rows = self
+                            .rows_by_id(connection, &select_where, last, skipped, is_thorough)
+                            .await?;
+                        next.is_full = rows.len() >= ORDERS_MAX;
+                        rows
                     }
                     Cursor::Times { last } => {
+                        next.is_full = catch_up_end(*last).is_some();
                         self.rows_by_time(connection, schema.columns, select_where.clone(), last)
                             .await?
                     }
                 };
-
-                next.is_full = next.has_ids() && rows.len() >= ORDERS_MAX;
 
                 next.carts
                     .add_to(&mut rows, connection, schema, select_where, is_thorough)
@@ -154,13 +156,15 @@ impl Database {
         let mut orders = FoundOrders {
             now,
             waiting: Vec::new(),
-            ended: Vec::new(),
+            not_waiting: Vec::new(),
         };
 
         for row in &rows {
             match found_order(row, &self.file) {
                 Some(order) => orders.waiting.push(order),
-                None if self.file.orders.trades.is_some() => orders.ended.extend(row.order_id()),
+                None if self.file.orders.trades.is_some() || may_wait_later(row, &self.file) => {
+                    orders.not_waiting.extend(row.order_id())
+                }
                 None => {}
             }
         }
@@ -249,10 +253,18 @@ impl Database {
         mut query: Query,
         last: &mut OffsetDateTime,
     ) -> Result<Vec<Row>, SqlError> {
-        columns.add_created_since(&self.file.orders.created, *last - COMMIT_DELAY_MAX, &mut query);
+        let created = &self.file.orders.created;
+        let end = catch_up_end(*last);
+
+        columns.add_created_since(created, *last - COMMIT_DELAY_MAX, &mut query);
+        if let Some(end) = end {
+            query.text(" and not (");
+            columns.add_created_since(created, end, &mut query);
+            query.text(")");
+        }
         let rows = query.rows(connection).await?;
 
-        if let Some(newest) = rows.iter().filter_map(creation_time).max() {
+        if let Some(newest) = end.or_else(|| rows.iter().filter_map(creation_time).max()) {
             *last = newest.max(*last);
         }
 
@@ -262,6 +274,20 @@ impl Database {
 
         Ok(rows)
     }
+}
+
+/// Returns the end of the next step if a search by time is far behind. Steps end well before the present, so that no
+/// row in them can still be committed.
+fn catch_up_end(last: OffsetDateTime) -> Option<OffsetDateTime> {
+    (OffsetDateTime::now_utc() - last > 2 * CATCH_UP_STEP).then(|| last + CATCH_UP_STEP)
+}
+
+/// Returns true if the order's deadline is running although it does not wait, so that it may need a new one later.
+fn may_wait_later(row: &Row, file: &ShopFile) -> bool {
+    creation_time(row).is_some()
+        && OrderRow::parse(row, file)
+            .ok()
+            .is_none_or(|order| order.status.is_inactive())
 }
 
 /// Returns the highest IDs in a range. The query reads only the index, and its size does not depend on the gaps.

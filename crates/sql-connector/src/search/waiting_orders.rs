@@ -143,6 +143,6 @@ async fn with_database_time(connection: &mut Connection, waiting: Vec<FoundOrder
     Ok(FoundOrders {
         now: now(connection).await?,
         waiting,
-        ended: Vec::new(),
+        not_waiting: Vec::new(),
     })
 }

@@ -4,8 +4,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use connector::{ErrorKind, OrderLookup};
-use order::{OrderId, OrderStatus};
+use connector::{ErrorKind, OrderLookup, ShopStatus};
+use order::OrderId;
 use time::OffsetDateTime;
 
 use super::job::Job;
@@ -56,7 +56,7 @@ impl DueGroup {
     /// Returns true if the group is complete, and all of its orders still wait with the same revision.
     fn is_unchanged(&self, current: &HashMap<OrderId, OrderLookup>) -> bool {
         let all_match = self.ids.iter().all(|id| match current.get(id) {
-            Some(OrderLookup::Order(order)) => order.status == OrderStatus::Pending && order.revision == self.revision,
+            Some(OrderLookup::Order(order)) => order.status == ShopStatus::Pending && order.revision == self.revision,
             _ => false,
         });
 

@@ -16,6 +16,8 @@ pub enum OperatorReason {
     UnknownOrder,
     /// The order is still pending at the shop.
     MissedByShop,
+    /// The order meets no condition of the shop file, and the shop has not recorded the payment.
+    UnclassifiedOrder,
     /// The payment is older than its order, or than the records that are kept.
     OlderThanOrder,
     /// The shop has marked the order as paid after it had ended.
@@ -74,6 +76,10 @@ impl OperatorReason {
             Self::MissedByShop => {
                 "Mark the order as paid in the shop, and check its payment callback. Or return the payment, and the \
                  order closes."
+            }
+            Self::UnclassifiedOrder => {
+                "Mark the order as paid in the shop, or add its status to `paid` in the shop file. If the order is \
+                 cancelled, return the payment."
             }
             Self::OlderThanOrder => {
                 "If it belongs to an earlier order or another system, resolve the entry: returning it would refund \

@@ -26,13 +26,15 @@ pub use self::order_location::{
 pub use self::order_store::{
     Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, Creation, EarlyTimeout, Hold, ItemReply, LoadedOrder,
     Mismatch, OrderStore, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, ReceivedPayment,
-    RecordedTrade, Reply, Revision, ShopRecord, ShopView, StoreResult, TradeFinding, TradeNote, UnmatchedPayment,
+    RecordedTrade, Reply, Revision, ShopRecord, ShopStatus, ShopView, StoreResult, TradeClose, TradeCloseLog,
+    TradeFinding, TradeNote, UnmatchedPayment,
 };
 pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{
-    Attempt, BegunClose, BegunCloses, CopiedOrder, PendingOrder, PostgresStore, RemoteOrder, RemoteOrderTable,
-    RemotePayment, RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopSearch, Sighting, SightingContext,
-    Sightings, StatusChange, order_statements,
+    Attempt, BegunClose, BegunCloses, CopiedOrder, KnownOrder, PendingOrder, PostgresStore, RemoteOrder,
+    RemoteOrderTable, RemotePayment, RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopRecheck,
+    ShopRechecks, ShopSearch, Sighting, SightingContext, Sightings, StatusChange, TradeCloses, known_orders,
+    order_statements, unclassified_among,
 };
 pub use self::pruning::{PruneReport, Pruning, keeps_settled_orders};
 pub use self::stock_repairs::{

@@ -167,6 +167,9 @@ pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<Locat
     let is_watching = Mode::of(client).await? == Mode::Watching;
     let cancelled = client.transaction(async |transaction| {
         transaction.execute("delete from order_book", &[]).await?;
+        transaction
+            .batch_execute("delete from shop_rechecks; delete from trade_closes")
+            .await?;
         if is_watching {
             transaction
                 .batch_execute("delete from watched_orders; delete from watched_trades")

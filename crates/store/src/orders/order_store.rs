@@ -9,12 +9,13 @@ mod page;
 mod payment;
 mod received_payment;
 mod reply;
+mod trade_close;
 
 use std::collections::HashSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
-pub use connector::{ShopRecord, ShopView};
+pub use connector::{ShopRecord, ShopStatus, ShopView};
 use database::ServerTime;
 use order::OrderId;
 use trace::TraceParent;
@@ -27,6 +28,7 @@ pub use self::page::{OverduePage, PageCursor, PageRequest};
 pub use self::payment::{Payment, PaymentOutcome, TradeFinding, TradeNote};
 pub use self::received_payment::{Mismatch, ReceivedPayment, UnmatchedPayment};
 pub use self::reply::{ItemReply, Reply, StoreResult};
+pub use self::trade_close::{TradeClose, TradeCloseLog};
 use crate::StoreError;
 
 /// Interface through which orders are loaded and settled: PostgreSQL tables, or the shop's service. The worker's
@@ -84,6 +86,11 @@ pub trait OrderStore: Send + Sync {
     /// Decides about a payment that cannot be credited, by the same table. Returns true if it needs an operator, who
     /// then finds it among the refunds, once.
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError>;
+
+    /// Returns the log of attempts to close trades, if the shop may lose stock by ending an order during one.
+    fn trade_close_log(&self) -> Option<&dyn TradeCloseLog> {
+        None
+    }
 
     /// Records why orders could not be settled. Only the store of a watch implements this, for its report. Outside a
     /// watch, the messages of such orders are retried or parked instead.

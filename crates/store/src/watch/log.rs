@@ -8,7 +8,7 @@ use order::{Deadline, OrderId, OrderStatus};
 use time::OffsetDateTime;
 
 use crate::sql::{array_of, order_ids};
-use crate::{Blocker, BlockerKind, Payment, StoreError, TradeFinding, TradeNote};
+use crate::{Blocker, BlockerKind, Payment, ShopStatus, StoreError, TradeFinding, TradeNote};
 
 /// Tables of the watch. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
 /// the shop, because that clock decides about deadlines.
@@ -23,7 +23,7 @@ pub struct OrderReading {
     /// ID of the order.
     pub id: OrderId,
     /// Status and deadline. `None` means that the shop has no such order.
-    pub state: Option<(OrderStatus, Deadline)>,
+    pub state: Option<(ShopStatus, Deadline)>,
     /// True if a trade of the order may still bring in money.
     pub has_trades: bool,
 }

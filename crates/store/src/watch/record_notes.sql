@@ -17,14 +17,18 @@ with note as (
         as note (id, gateway, trade_no, finding, is_seen, is_under_way)
 ),
 
--- Locks the orders whose next query changes: those with a payment that is or was under way, and those that have ended
--- (in the shop or by a decision) with any finding but `exists`. `wait` is the rest of the quarter of an hour.
+-- Locks the orders whose next query changes: unclassified ones, those with a payment that is or was under way, and
+-- those that have ended (in the shop or by a decision) with any finding but `exists`.
+-- `wait` is the rest of the quarter of an hour.
 locked as materialized (
     select order_id, coalesce(ended_at, decided_at) + interval '15 minutes' - $6::timestamptz as wait,
-           order_id in (select id from note where is_under_way) as is_under_way
+           order_id in (select id from note where is_under_way) as is_under_way,
+           status = 'unclassified'
+               and order_id in (select id from note where finding in ('exists', 'not_found')) as is_left_open
     from watched_orders
     where order_id = any($1)
       and (order_id in (select id from note where is_under_way) or (status = 'pending' and under_way_at is not null)
+           or status = 'unclassified'
            or order_id in (select id from note where finding <> 'exists')
                and (status <> 'pending' or decision is not null))
     order by order_id
@@ -35,6 +39,8 @@ locked as materialized (
 answered as (
     update watched_orders w
     set next_query_at = case when is_under_way then overdue_next_query(w.seen_at)
+                             when is_left_open
+                                 then clock_timestamp() + greatest((clock_timestamp() - w.seen_at) / 2, '1 minute')
                              when w.transaction_id is null and wait > interval '0' then clock_timestamp() + wait end,
         under_way_at = case when is_under_way then clock_timestamp()
                             when w.decision is not null then w.under_way_at end,

@@ -34,6 +34,7 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
         lateral (
             -- `order_state` is `missed` if the order should be paid, but Overdue could not record that at the shop.
             select case when w.status = 'paid' then 'paid' when decision = 'pay' and not $9::boolean then 'missed'
+                        when w.status = 'unclassified' and not w.was_paid then 'unclassified'
                         when w.status = 'pending' then 'pending' else 'ended' end as order_state,
 
                    -- `recorded` is the payment by which the shop has marked the order as paid: `none`, `this` one
@@ -66,6 +67,8 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
             select case reason
                 when 'missed_by_shop' then
                     'the shop has missed the payment, and its file has no way to record it (docs/shop-file.md)'
+                when 'unclassified_order' then
+                    'it has a payment, but is neither waiting, paid nor cancelled: record it, or correct the shop file'
                 when 'cancelled_by_shop' then
                     'the shop has ended the order without its payment: refund it, or correct `paid` in the shop file'
                 when 'other_payment' then coalesce(

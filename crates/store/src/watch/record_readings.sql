@@ -33,6 +33,7 @@ recorded as (
            case when is_pending then
                clock_timestamp() + greatest(deadline - $5, interval '0')
                    + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')
+               when status = 'unclassified' then clock_timestamp() + interval '5 seconds'
            end,
            case when has_trades and not is_pending then clock_timestamp() end
     from reading
@@ -60,8 +61,11 @@ recorded as (
                      when not is_new then w.next_query_at end
             from (select coalesce(excluded.status = 'pending' and w.status <> 'pending'
                                   and excluded.payment_deadline <> w.payment_deadline, false) as is_new,
-                         -- True if the stored row does not show the order as ended yet.
-                         coalesce(w.status, 'pending') in ('pending', 'unknown') as ends) change),
+                         -- True if the stored row does not show the order as ended yet, or if an unclassified order
+                         -- has a new status or its first trade.
+                         coalesce(w.status, 'pending') in ('pending', 'unknown')
+                             or w.status = 'unclassified'
+                                and (excluded.status <> w.status or excluded.has_trades > w.has_trades) as ends) change),
 
         -- A message about an order that was overdue and has ended does not count as its timeout, because the end causes
         -- a message, too.
@@ -69,7 +73,9 @@ recorded as (
         pending_at = coalesce(excluded.pending_at, w.pending_at),
         was_paid = w.was_paid or w.status is not distinct from 'paid',
         has_trades = w.has_trades or excluded.has_trades,
-        next_read_at = excluded.next_read_at
+        -- An order that stays unclassified is read less and less often.
+        next_read_at = excluded.next_read_at + case when (w.status, excluded.status) = ('unclassified', 'unclassified')
+                                                    then ($5 - w.ended_at) / 4 else interval '0' end
     returning w.order_id, w.decision, w.next_query_at, w.seen_at, w.under_way_at
 )
 

@@ -1,8 +1,8 @@
 //! Counts recent paid orders by the gateway responses that workers have stored. It calls no gateway.
 
-use connector::{Connector, OrderLookup, Profile, TableOrder};
+use connector::{Connector, OrderLookup, Profile, ShopStatus, TableOrder};
 use database::Client;
-use order::{OrderId, OrderStatus};
+use order::OrderId;
 use store::{Mode, PaidOrder, StoreError};
 use time::{Duration, OffsetDateTime};
 
@@ -66,7 +66,7 @@ async fn add_unconfirmed(
 
     for (id, recorded) in unconfirmed {
         if let Some(OrderLookup::Order(order)) = current.get(id)
-            && order.status == OrderStatus::Paid
+            && order.status == ShopStatus::Paid
         {
             tally.add(id.as_str(), reassess(recorded, order, tables.profile()));
         }

@@ -149,9 +149,13 @@ impl Run<'_> {
                     return Ok(Verdict::Unpaid);
                 }
                 Step::Close => {
-                    let CloseReport { outcome, closed } = self
-                        .request("close", client.gateway.close_with_report(trade_no))
-                        .await?;
+                    let response = self.request("close", client.gateway.close_with_report(trade_no)).await;
+                    // A request without a response may have arrived.
+                    self.observed.has_sent_close |= response
+                        .as_ref()
+                        .map_or(true, |report| report.outcome == CloseOutcome::Accepted);
+
+                    let CloseReport { outcome, closed } = response?;
                     last = LastRequest::Close;
 
                     // The gateway notifies the shop of the close, so the order should close before the shop reacts.

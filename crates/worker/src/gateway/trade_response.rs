@@ -9,7 +9,7 @@ use order::{
 };
 use payment::refund_no;
 use store::{
-    Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, RecordedTrade, TradeFinding, TradeNote,
+    Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, RecordedTrade, TradeClose, TradeFinding, TradeNote,
     UnmatchedPayment, gateway_of,
 };
 use time::OffsetDateTime;
@@ -28,9 +28,11 @@ pub(crate) struct TradeQuery {
     pub(crate) is_seen: bool,
     /// True if the gateway has reported another trade of the order before.
     pub(crate) is_other_seen: bool,
-    /// True if an unpaid trade is to be closed. It is false for an order that was extended after its deadline: the
-    /// customer may still pay, and the query only finds out whether the trade was closed before the extension.
+    /// True if an unpaid trade is to be closed. It is false while the customer may still pay: the order is not due, or
+    /// is unclassified.
     pub(crate) closes: bool,
+    /// True if the order was pending when the query was planned.
+    pub(crate) is_pending: bool,
     /// True if all orders of the trade have certainly ended unpaid, so that an authorization is released.
     pub(crate) is_abandoned: bool,
     /// Trades of the order under which a payment was received.
@@ -49,9 +51,19 @@ impl TradeQuery {
             is_seen: false,
             is_other_seen: false,
             closes: true,
+            is_pending: true,
             is_abandoned: false,
             received: Vec::new(),
         }
+    }
+
+    /// Returns the attempt to close the trade, if the order is to close afterwards.
+    pub(crate) fn trade_close(&self, is_sent: bool) -> Option<TradeClose> {
+        (self.closes && self.is_pending).then(|| TradeClose {
+            id: self.id.clone(),
+            begun_at: self.queried_at,
+            is_sent,
+        })
     }
 }
 
@@ -72,6 +84,8 @@ pub(crate) struct Observations {
     pub(crate) is_number_unique: bool,
     /// True if the payment is under way or authorized, which may last for weeks.
     pub(crate) is_under_way: bool,
+    /// True if a request of this attempt may have closed the trade.
+    pub(crate) has_sent_close: bool,
     /// IDs that the shop may store instead of the transaction ID.
     pub(crate) other_ids: Vec<String>,
     /// Authorization that the close has cancelled.

@@ -6,6 +6,8 @@
 //!
 //! Planning does no I/O, so the same orders, gateway responses and time always give the same plan.
 
+mod open_trades;
+mod trade_query;
 mod trade_rules;
 
 use std::time::Duration;
@@ -14,9 +16,10 @@ use order::{
     Attempts, Deadline, Decision, GatewayReport, OrderId, OrderStatus, ParkReason, PaymentFacts, Receipt, Retry,
     RetryReason, Verdict, decide,
 };
-use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeNote, UnmatchedPayment};
+use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeClose, TradeNote, UnmatchedPayment};
 use time::OffsetDateTime;
 
+use self::trade_query::trade_query;
 pub(crate) use self::trade_rules::AfterClose;
 use self::trade_rules::TradeRules;
 use super::order_source::OrderSource;
@@ -210,6 +213,9 @@ impl OrderPlanner<'_> {
             Decision::Close(deadline) => self.close(deadline),
             Decision::Pay(trade, receipt) => self.pay(trade, receipt),
             Decision::Ask(trades) => self.query_trades(&trades),
+            Decision::Retry(_) | Decision::Nothing(_) if self.order.keeps_trades_open(self.now) => {
+                self.leave_trades_open()
+            }
             Decision::Retry(_) if only_waits_for_payments(self.responses) => self.wait_for_payment(),
             Decision::Retry(retry) => self.retry(retry),
             Decision::Hold(reason) => self.defer(reason),
@@ -359,6 +365,13 @@ impl OrderPlanner<'_> {
         self.set_outcome(Outcome::Unchanged);
     }
 
+    /// Leaves the trades of an unclassified order to the sweep, which queries them rarely.
+    fn leave_trades_open(&mut self) {
+        let notes = open_trades::notes(&self.rules.trades, self.order, self.responses, self.now);
+        self.plan.notes.extend(notes);
+        self.set_outcome(self.failed_notification().unwrap_or(Outcome::Unchanged));
+    }
+
     /// Returns true if the trades must be queried although the order is not due. Two sources need that:
     ///
     /// - A notification may mean that the order is paid.
@@ -383,19 +396,25 @@ impl OrderPlanner<'_> {
             self.plan.notes.extend(response.note_after_extension(&self.order.facts));
         }
 
-        let query_error = self.all_responses.iter().find_map(|response| match &response.verdict {
-            Verdict::Held(error) | Verdict::Unclear(error) => Some(error),
-            _ => None,
-        });
-
-        let outcome = match query_error {
-            // This outcome fails the notification, so that the gateway sends it again.
-            Some(error) if self.rules.source == OrderSource::Notification => Outcome::Deferred(error.clone()),
+        let outcome = match self.failed_notification() {
+            Some(failure) => failure,
             // An order without a deadline needs no message. One is sent when the order gets a deadline.
-            _ if deadline.is_never() => Outcome::Unchanged,
-            _ => Outcome::Waiting(deadline),
+            None if deadline.is_never() => Outcome::Unchanged,
+            None => Outcome::Waiting(deadline),
         };
         self.set_outcome(outcome);
+    }
+
+    /// Returns the outcome that fails a notification whose query has no result, so that the gateway sends it again.
+    fn failed_notification(&self) -> Option<Outcome> {
+        if self.rules.source != OrderSource::Notification {
+            return None;
+        }
+
+        self.all_responses.iter().find_map(|response| match &response.verdict {
+            Verdict::Held(error) | Verdict::Unclear(error) => Some(Outcome::Deferred(error.clone())),
+            _ => None,
+        })
     }
 
     fn add_trade_notes(&mut self) {
@@ -418,6 +437,14 @@ impl OrderPlanner<'_> {
 }
 
 impl Plan {
+    /// Returns the attempts to close trades that the queries begin.
+    pub(crate) fn trade_closes(&self) -> Vec<TradeClose> {
+        self.queries
+            .iter()
+            .filter_map(|(_, queries)| queries.first()?.trade_close(false))
+            .collect()
+    }
+
     fn set_outcome(&mut self, id: &OrderId, outcome: Outcome) {
         self.outcomes.push((id.clone(), outcome));
     }
@@ -438,31 +465,6 @@ fn only_waits_for_payments(responses: &[&TradeResponse]) -> bool {
 
 fn is_due_before_creation(order: &LoadedOrder) -> bool {
     order.facts.status == OrderStatus::Pending && order.creation.is_some_and(|creation| creation.contradicts_deadline)
-}
-
-/// Returns the query for one trade, with the history that the order store has recorded for the order's trades.
-fn trade_query(id: &OrderId, loaded: &LoadedOrder, payment: &PaymentFacts, now: OffsetDateTime) -> TradeQuery {
-    let at_gateway = || loaded.trades.iter().filter(|trade| trade.gateway == payment.gateway);
-    let is_seen = at_gateway().any(|trade| trade.is_seen && trade.trade_no == payment.trade_no);
-    let is_other_seen = at_gateway().any(|trade| trade.is_seen && trade.trade_no != payment.trade_no);
-
-    // The recorded trades of a remote order may be older than its status.
-    let has_ended = matches!(loaded.facts.status, OrderStatus::Closed | OrderStatus::Cancelled);
-    let recorded = at_gateway().find(|trade| trade.trade_no == payment.trade_no);
-
-    TradeQuery {
-        received: loaded
-            .trades
-            .iter()
-            .filter(|trade| trade.transaction_id.is_some())
-            .cloned()
-            .collect(),
-        is_abandoned: has_ended && recorded.is_some_and(|trade| trade.is_abandoned),
-        creation: loaded.creation,
-        is_seen,
-        is_other_seen,
-        ..TradeQuery::new(id.clone(), loaded.facts.deadline, payment.clone(), now)
-    }
 }
 
 fn parked(reason: ParkReason, detail: String) -> Outcome {

@@ -63,6 +63,8 @@ const ROUNDS_MAX: u32 = 4;
 /// that a trigger or a policy prevents the close.
 const ROUNDS_WITHOUT_PAUSE: u32 = 2;
 
+const TRADE_CLOSES_PROBLEM: &str = "attempts to close trades cannot be recorded";
+
 #[async_trait]
 impl Handler for Resolver {
     async fn handle(
@@ -151,6 +153,11 @@ impl Resolver {
         let orders = progress.due_orders(&loaded);
         let mut plan = self.rules.plan(&orders, &progress.responses, loaded.time.now());
 
+        let trade_close_log = self.store.inner.trade_close_log();
+        if let Some(log) = trade_close_log {
+            let begun = plan.trade_closes();
+            record_or_log(retry_until, TRADE_CLOSES_PROBLEM, || log.begin(&begun)).await?;
+        }
         for (id, queries) in plan.queries.drain(..) {
             progress.queries.start(id, queries, loaded.time);
         }
@@ -158,6 +165,12 @@ impl Resolver {
         let unrecorded = self.record_unmatched(&plan.unmatched, retry_until).await?;
         self.close_and_pay(&plan, progress, context).await?;
         let mut notes = progress.finish_plan(plan);
+
+        // This follows the closes, so that it does not delay them.
+        let finished = std::mem::take(&mut progress.trade_closes);
+        if let Some(log) = trade_close_log {
+            record_or_log(retry_until, TRADE_CLOSES_PROBLEM, || log.finish(&finished)).await?;
+        }
 
         // If an unmatched payment could not be recorded, drop the notes of its order, so that its trades stay open and
         // are queried again.

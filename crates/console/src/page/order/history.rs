@@ -137,6 +137,7 @@ fn timeline_title<'a>(event: &'a str, texts: &Texts) -> (&'a str, &'static str) 
         "deadline moved" => (texts.history_deadline_moved, "plain"),
         "paid" => (texts.history_paid, "good"),
         "cancelled" => (texts.history_cancelled, "plain"),
+        "unclassified" => (texts.unclassified, "plain"),
         "closed" => (texts.history_closed, "plain"),
         "pending" => (texts.history_pending, "plain"),
         "refund recorded" => (texts.history_refund_recorded, "warn"),

@@ -75,6 +75,8 @@ pub(super) fn next_steps(
         steps.extend(payment_steps(order, now, texts));
         if order.status == "pending" {
             steps.extend(pending_steps(order, records, roles, lanes, now, texts));
+        } else if order.status == "unclassified" {
+            steps.push(NextStep::new(None, texts.next_unclassified));
         }
     }
 

@@ -35,11 +35,15 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
     let client = &console.context.client;
     let mut connection = console.context.pool.get().await?;
 
-    let view = match shop::show(&mut connection, &order).await {
+    let mut view = match shop::show(&mut connection, &order).await {
         Ok(view) => Some(view),
         Err(OrderError::Unknown(_)) => None,
         Err(error) => return Err(error.into()),
     };
+
+    if let Some(view) = &mut view {
+        console.mark_unclassified([(id, &mut view.status)].into()).await?;
+    }
 
     // Payments, refunds and history are queried in the sequence in which a late payment moves through them. Otherwise
     // the history could show a refund in progress for which the page has no next step.

@@ -102,7 +102,13 @@ async fn search(console: &Console, search_text: &str) -> Result<Vec<ListedOrder>
         bail!("not a valid order ID");
     }
 
-    let lines = shop::orders_like(&mut connection, search_text, ROWS).await?;
+    let mut lines = shop::orders_like(&mut connection, search_text, ROWS).await?;
+    let statuses = lines
+        .iter_mut()
+        .map(|line| (line.id.as_str(), &mut line.status))
+        .collect();
+    console.mark_unclassified(statuses).await?;
+
     Ok(lines.into_iter().map(listed_order).collect())
 }
 

@@ -37,7 +37,7 @@ pub(super) async fn load(console: &Console, selection: &Selection, orders_max: u
         after: selection.after.clone(),
         orders_max,
     };
-    let page = match store::list_orders(client, &request).await {
+    let mut page = match store::list_orders(client, &request).await {
         // The query planner may have chosen a worse index of the shop's table.
         Err(StoreError::Slow(reason)) if selection.filter != OrderFilter::Parked => {
             bail!(
@@ -47,6 +47,13 @@ pub(super) async fn load(console: &Console, selection: &Selection, orders_max: u
         }
         page => page?,
     };
+
+    let statuses = page
+        .orders
+        .iter_mut()
+        .filter_map(|order| Some((order.id.as_str(), order.status.as_mut()?)))
+        .collect();
+    console.mark_unclassified(statuses).await?;
 
     let index_advice = if page.lacks_index {
         Some(store::list_index_advice(client).await?)

@@ -4,7 +4,7 @@ use database::Client;
 use order::{Deadline, Money, OrderId};
 use serde::Serialize;
 use shop::{OrderError, OrderView, TimelineEntry};
-use store::{OperatorReason, RefundRecord, Refunds};
+use store::{OperatorReason, RefundRecord, Refunds, ShopStatus};
 
 use super::open_reasons::open_reasons;
 use crate::failure::Failure;
@@ -18,6 +18,9 @@ use crate::settings::DatabaseSettings;
 struct OrderWithTimeline {
     #[serde(flatten)]
     order: OrderView,
+    /// True if the order meets no condition of the shop file. `status` has only four values, and is `cancelled` then.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    unclassified: bool,
     timeline: Vec<TimelineEntry>,
 }
 
@@ -26,7 +29,7 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
     let mut connection = servers::migrated_database(database).await?;
     let id = shop::stored_id(&mut connection, id).await?;
 
-    let order = match shop::show(&mut connection, &id).await {
+    let mut order = match shop::show(&mut connection, &id).await {
         Err(error @ OrderError::Unknown(_)) if are_remote(database).await? => {
             return Err(error.for_remote_orders().into());
         }
@@ -34,11 +37,21 @@ pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) 
     };
     let timeline = shop::timeline(&mut connection, &id).await?;
 
+    let client = servers::migrated_client(database).await?;
+    let unclassified = !store::unclassified_among(&client, &[id.as_str()]).await?.is_empty();
+
     if json {
-        return Ok(print_json(&OrderWithTimeline { order, timeline })?);
+        return Ok(print_json(&OrderWithTimeline {
+            order,
+            unclassified,
+            timeline,
+        })?);
     }
 
-    let client = servers::migrated_client(database).await?;
+    if unclassified {
+        ShopStatus::Unclassified.as_str().clone_into(&mut order.status);
+    }
+
     let mut notes = payment_lines(&client, &id).await?;
     if order.overdue {
         for reason in open_reasons(&client, &id).await? {

@@ -1,7 +1,9 @@
 //! Deadlines of orders in the shop's tables. A row's time may be in another zone than the shop file states, which could
 //! close the order hours early. So the time that a row *claims* is compared with its *sighting*: the time when Overdue
 //! first saw the row. This file loads and stores the sightings, and `rules` derives a safe deadline from both times.
+//! `changes` then compares it with the last deadline of the order.
 
+mod changes;
 mod rules;
 
 use std::collections::HashMap;
@@ -9,8 +11,8 @@ use std::sync::Arc;
 
 use connector::{Connector, FoundOrders, OrderLookup, OrderTimes};
 use database::Client;
-use order::{Deadline, OrderId, OrderStatus};
-use store::{ShopClock, SightingContext, Sightings, StoreError};
+use order::{Deadline, OrderId};
+use store::{KnownOrder, ShopClock, ShopStatus, SightingContext, Sightings, StoreError, known_orders};
 use time::{Duration, OffsetDateTime};
 use trace::Throttle;
 
@@ -25,6 +27,7 @@ const SKEW_MAX: Duration = Duration::minutes(5);
 /// `Deadlines` replaces the deadlines that rows claim by safe ones, and records the evidence for them.
 pub(crate) struct Deadlines {
     connector: Arc<dyn Connector>,
+    client: Client,
     pub(crate) sightings: Sightings,
     warnings: Throttle,
 }
@@ -52,14 +55,16 @@ impl Deadlines {
     pub(crate) fn new(connector: Arc<dyn Connector>, client: Client) -> Self {
         Self {
             connector,
-            sightings: Sightings::new(client),
+            sightings: Sightings::new(client.clone()),
+            client,
             warnings: Throttle::default(),
         }
     }
 
     /// Returns the deadlines of orders that the search has found.
     pub(crate) async fn of_found(&self, found: &FoundOrders, source: Source) -> Result<CheckedDeadlines, StoreError> {
-        self.check(claims(found).collect(), source, found.now).await
+        let checked = self.check(claims(found).collect(), source, found.now).await?;
+        self.protect_found(found, checked).await
     }
 
     /// As [`Self::of_found`], but stores nothing. Reports use it, because their users may have read-only access.
@@ -68,16 +73,36 @@ impl Deadlines {
             should_record: false,
             ..claim
         });
-        self.check(claims.collect(), Source::FirstReading, found.now).await
+        let checked = self.check(claims.collect(), Source::FirstReading, found.now).await?;
+        self.protect_found(found, checked).await
+    }
+
+    async fn protect_found(
+        &self,
+        found: &FoundOrders,
+        mut checked: CheckedDeadlines,
+    ) -> Result<CheckedDeadlines, StoreError> {
+        if self.connector.profile().backdates {
+            return Ok(checked);
+        }
+
+        let known = known_orders(&self.client, &checked.keys().collect::<Vec<_>>()).await?;
+        for Claim { id, times, .. } in claims(found) {
+            if let (Some(checked), Some(known)) = (checked.get_mut(id), known.get(id)) {
+                checked.deadline = changes::while_waiting(checked.deadline, times, known, found.now);
+            }
+        }
+        Ok(checked)
     }
 
     /// Corrects the deadlines of loaded orders. Waiting orders that close together get the latest one among them.
     pub(crate) async fn correct(
         &self,
         orders: &mut HashMap<OrderId, OrderLookup>,
+        known: &HashMap<OrderId, KnownOrder>,
         now: OffsetDateTime,
     ) -> Result<(), StoreError> {
-        let orders: Vec<_> = orders
+        let mut orders: Vec<_> = orders
             .iter_mut()
             .filter_map(|(id, loaded)| match loaded {
                 OrderLookup::Order(order) => Some((id, order)),
@@ -87,22 +112,30 @@ impl Deadlines {
         let claims = orders.iter().map(|(id, order)| Claim {
             id,
             times: order.times,
-            should_record: order.status == OrderStatus::Pending,
+            should_record: order.status == ShopStatus::Pending,
         });
         let checked = self.check(claims.collect(), Source::Other, now).await?;
 
-        // Orders that close together have the same revision.
-        let mut latest: HashMap<String, Deadline> = HashMap::new();
-        for (id, order) in orders.iter().filter(|(_, order)| order.status == OrderStatus::Pending) {
-            let deadline = latest.entry(order.revision.clone()).or_insert(order.deadline);
-            *deadline = checked[*id].deadline.max(*deadline);
+        let backdates = self.connector.profile().backdates;
+        for (id, order) in &mut orders {
+            let stated = checked[*id].deadline.max(order.deadline);
+            order.deadline = match known.get(id) {
+                Some(known) if order.status != ShopStatus::Pending => changes::after_waiting(stated, known),
+                Some(known) if !backdates => changes::while_waiting(stated, order.times, known, now),
+                _ => stated,
+            };
         }
 
-        for (id, order) in orders {
-            order.deadline = match order.status {
-                OrderStatus::Pending => latest[&order.revision],
-                _ => checked[id].deadline,
-            };
+        // Orders that close together have the same revision.
+        orders.retain(|(_, order)| order.status == ShopStatus::Pending);
+        let mut latest: HashMap<String, Deadline> = HashMap::new();
+        for (_, order) in &orders {
+            let deadline = latest.entry(order.revision.clone()).or_insert(order.deadline);
+            *deadline = order.deadline.max(*deadline);
+        }
+
+        for (_, order) in orders {
+            order.deadline = latest[&order.revision];
         }
         Ok(())
     }
@@ -192,11 +225,21 @@ impl Deadlines {
             return Ok(());
         }
 
-        // If the shop backdates orders on purpose, a backdated row is no evidence of a wrong clock.
-        let is_intended = |evidence: &Evidence| self.connector.profile().backdates && evidence.is_backdated();
+        // A backdated row is no evidence of a wrong clock if the shop backdates on purpose, or if it was a draft.
+        let backdated: Vec<&OrderId> = rows
+            .iter()
+            .filter(|(_, evidence)| evidence.is_backdated())
+            .map(|(id, _)| *id)
+            .collect();
+        let known = known_orders(&self.client, &backdated).await?;
+        let is_intended = |id: &OrderId, evidence: &Evidence| {
+            let was_draft = known.get(id).is_some_and(|known| known.is_inactive);
+            evidence.is_backdated() && (was_draft || self.connector.profile().backdates)
+        };
+
         let samples = rows
             .iter()
-            .filter(|(_, evidence)| evidence.is_new && !is_intended(evidence))
+            .filter(|(id, evidence)| evidence.is_new && !is_intended(id, evidence))
             .filter_map(|(_, evidence)| evidence.sample())
             .collect();
         self.update_clock(samples, &mut context.clock).await?;
@@ -210,7 +253,7 @@ impl Deadlines {
             }
         } else if let Some((id, _)) = rows
             .iter()
-            .find(|(_, evidence)| evidence.is_backdated() && !is_intended(evidence))
+            .find(|(id, evidence)| evidence.is_backdated() && !is_intended(id, evidence))
             && let Some(more) = self.warnings.lets_through("backdated")
         {
             let advice = "check `time_zone`; if the shop backdates orders on purpose, set `backdated = true` under \

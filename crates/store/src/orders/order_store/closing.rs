@@ -3,7 +3,9 @@
 
 use std::time::Duration;
 
+use connector::ShopStatus;
 use order::{Deadline, Operator, OrderFacts, OrderId, PaymentFacts};
+use time::OffsetDateTime;
 
 use super::creation::Creation;
 
@@ -18,11 +20,32 @@ pub struct LoadedOrder {
     pub revision: Option<Revision>,
     /// Reason why the order is on hold, if it is. It then stays open until an operator runs `overdue order close-old`.
     pub hold: Option<Hold>,
+    /// True if the order meets no condition of the shop file. `facts` then has the status cancelled.
+    pub is_unclassified: bool,
+    /// Time before which the trades of an order that does not wait must not be closed, because it or another order of
+    /// these trades is unclassified.
+    pub trades_open_until: Option<Deadline>,
     /// Trades of the order that are on record.
     pub trades: Vec<RecordedTrade>,
 }
 
 impl LoadedOrder {
+    /// Returns the status of the order, which may be unclassified.
+    #[must_use]
+    pub fn shop_status(&self) -> ShopStatus {
+        if self.is_unclassified {
+            ShopStatus::Unclassified
+        } else {
+            self.facts.status.into()
+        }
+    }
+
+    /// Returns true if the trades must stay payable at this time although the order does not wait.
+    #[must_use]
+    pub fn keeps_trades_open(&self, now: OffsetDateTime) -> bool {
+        self.trades_open_until.is_some_and(|until| !until.is_past(now))
+    }
+
     /// Returns true if the order waits for a payment that is under way or authorized.
     #[must_use]
     pub fn has_payment_under_way(&self) -> bool {

@@ -46,6 +46,8 @@ pub enum PaymentOutcome {
     Awaited,
     /// The order stays pending at the shop, which has not recorded the payment.
     Missed,
+    /// The order is unclassified. An operator decides, unless the shop records the payment.
+    Unclassified,
     /// The transaction is recorded for another trade, and the gateway does not report that it pays both. An operator
     /// finds it among the refunds.
     Shared,
@@ -68,6 +70,7 @@ impl PaymentOutcome {
             Self::Disputed => "the order was paid in another way or had ended, so an operator must decide",
             Self::Awaited => "the shop has not recorded it yet",
             Self::Missed => "the shop has missed it",
+            Self::Unclassified => "the order is unclassified, so an operator must decide unless the shop records it",
             Self::Shared => "the transaction is recorded for another trade, so an operator must decide",
             Self::PartlyReturned => "a part of it was refunded by hand, so an operator must decide",
             Self::Unchanged => "the order stayed pending",
@@ -88,7 +91,7 @@ pub struct TradeNote {
     pub finding: TradeFinding,
     /// True if the gateway has reported that it has the trade.
     pub exists: bool,
-    /// Time until the sweep queries the trade again, if the finding is `Missed`. `None` for all other findings.
+    /// Time until the sweep queries the trade again. `None` means the usual schedule.
     pub next_query: Option<Duration>,
 }
 

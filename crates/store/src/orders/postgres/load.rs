@@ -103,6 +103,8 @@ fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error
             facts,
             revision: None,
             hold,
+            is_unclassified: false,
+            trades_open_until: None,
             trades,
         }),
         Err(problem) => ItemReply::Rejected(problem),

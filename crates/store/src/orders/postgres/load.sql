@@ -31,7 +31,7 @@ select wanted.id,
        end as received_transaction_id,
 
        -- All orders of the trade have ended, and none was ever paid. In a shop file's table (`place`), "cancelled" is
-       -- no proof, because it also means every status that the file does not list.
+       -- no proof, because unclassified orders are stored with that status too.
        case when p.state = 'open' and o.status::text in ('closed', 'cancelled') then not exists (
            select from payments joint,
                lateral (select * from orders where id = (select joint.order_id collate "default") offset 0) other

@@ -2,6 +2,7 @@ mod ended_orders;
 mod several_trades;
 mod special_orders;
 mod store_replies;
+mod unclassified_orders;
 
 use order::{OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment};
 use store::{Revision, TradeFinding};
@@ -23,6 +24,8 @@ fn loaded(facts: OrderFacts) -> ItemReply<LoadedOrder> {
         facts,
         revision: Some(Revision("7".to_owned())),
         hold: None,
+        is_unclassified: false,
+        trades_open_until: None,
         trades: Vec::new(),
     })
 }

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use order::{Attempts, OrderId, ParkReason};
-use store::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeNote};
+use store::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeClose, TradeNote};
 use support::retry::Delays;
 use time::OffsetDateTime;
 
@@ -21,6 +21,8 @@ pub(crate) struct OrderProgress<'a> {
     pub(crate) batch: BatchProgress<'a, OrderId>,
     pub(crate) responses: TradeResponses,
     pub(crate) queries: GatewayQueries<'a>,
+    /// Results of the attempts to close trades, until they are recorded.
+    pub(crate) trade_closes: Vec<TradeClose>,
     /// Number of rounds since the last response of a gateway.
     pub(crate) round: u32,
     /// Successes of the order store before this round, from which `FailureHistory` finds the cause of a failure.
@@ -40,6 +42,7 @@ impl<'a> OrderProgress<'a> {
             batch: BatchProgress::new(due),
             responses: TradeResponses::default(),
             queries: GatewayQueries::new(gateways, gateway_time_max),
+            trade_closes: Vec::new(),
             round: 0,
             start,
             delays: SHORT_BACK_OFF.delays(),
@@ -56,6 +59,8 @@ impl<'a> OrderProgress<'a> {
             if self.batch.open.last() != Some(&response.query.id) {
                 self.batch.open.push(response.query.id.clone());
             }
+            self.trade_closes
+                .extend(response.query.trade_close(response.observed.has_sent_close));
             self.responses.add(response);
         }
     }
@@ -140,7 +145,7 @@ impl<'a> OrderProgress<'a> {
 fn outcome_of_payment(outcome: PaymentOutcome) -> Option<Outcome> {
     match outcome {
         PaymentOutcome::Paid | PaymentOutcome::Revived => Some(Outcome::Paid),
-        PaymentOutcome::AlreadyRecorded => Some(Outcome::Unchanged),
+        PaymentOutcome::AlreadyRecorded | PaymentOutcome::Unclassified => Some(Outcome::Unchanged),
         PaymentOutcome::Late | PaymentOutcome::Duplicate | PaymentOutcome::Disputed => Some(Outcome::LatePayment),
         PaymentOutcome::Shared => {
             let detail = "the transaction that paid it is on record for another trade".to_owned();

@@ -22,9 +22,10 @@ pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), S
     let exist = array_of(&notes, |note| note.exists);
     let under_way = array_of(&notes, |note| note.finding == TradeFinding::UnderWay);
 
-    // Only missed trades have and use this delay, so the first one serves for all.
+    // All missed trades have the same delay, so the first one serves for all.
     let next_query_s = notes
         .iter()
+        .filter(|note| note.finding == TradeFinding::Missed)
         .find_map(|note| note.next_query)
         .unwrap_or_default()
         .as_secs_f64();
@@ -54,6 +55,28 @@ pub(crate) async fn record(client: &Client, notes: &[TradeNote]) -> Result<(), S
         }
     }
 
+    reschedule(client, &notes).await
+}
+
+/// Sets the next query of those trades that have a schedule of their own.
+async fn reschedule(client: &Client, notes: &[TradeNote]) -> Result<(), StoreError> {
+    let has_schedule = |note: &&TradeNote| note.next_query.is_some() && note.finding != TradeFinding::Missed;
+    let notes: Vec<&TradeNote> = notes.iter().filter(has_schedule).collect();
+    if notes.is_empty() {
+        return Ok(());
+    }
+
+    let ids = array_of(&notes, |note| note.id.as_str());
+    let gateways = array_of(&notes, |note| &note.gateway);
+    let trade_nos = array_of(&notes, |note| &note.trade_no);
+    let delays_s = array_of(&notes, |note| note.next_query.unwrap_or_default().as_secs_f64());
+
+    let update = "update payments p set ask_at = clock_timestamp() + note.delay_s * interval '1 second'
+                  from unnest($1::text[], $2::text[], $3::text[], $4::float8[]) as note (id, gateway, trade_no, delay_s)
+                  where (p.order_id, p.gateway, p.trade_no) = (note.id, note.gateway, note.trade_no)";
+    client
+        .execute(update, &[&ids, &gateways, &trade_nos, &delays_s])
+        .await?;
     Ok(())
 }
 

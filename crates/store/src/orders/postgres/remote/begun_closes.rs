@@ -6,11 +6,10 @@
 //!
 //! 1. `begin` inserts it before the shop is called.
 //! 2. If the order stays open, `abandon` deletes it.
-//! 3. Once the close is in Overdue's `orders`, `forget` deletes it. If the shop can start payments late, `finish` keeps
-//!    it first, and `due_for_recheck` returns the order a minute later for one more load.
+//! 3. Once the close is in Overdue's `orders`, `finish` marks it. A minute later, it moves to `shop_rechecks`.
 //!
 //! After a crash, rows remain. `begun` returns them, so that the caller can record a close that it finds in the shop as
-//! Overdue's own. `forget_failed` and `forget_ended` delete them once their attempt cannot be running.
+//! Overdue's own. `forget_failed` and `finish_ended` clear them once their attempt cannot be running.
 
 use std::collections::HashMap;
 
@@ -18,7 +17,7 @@ use database::{Arguments, Client};
 use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
-use crate::sql::{array_of, bigint, order_ids};
+use crate::sql::array_of;
 use crate::{CloseRequest, StoreError};
 
 /// Table of the closes that Overdue has started in a shop that does not remember them itself.
@@ -72,27 +71,10 @@ impl BegunCloses {
         self.execute_for(delete, ids, &[&attempt.0]).await
     }
 
-    /// Marks the closes of these orders as stored in Overdue's `orders`, and keeps their rows.
-    /// [`BegunCloses::due_for_recheck`] returns them later.
+    /// Marks the closes of these orders as stored in Overdue's `orders`.
     pub async fn finish(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let finish = "update shop_closes set recorded_at = clock_timestamp() where order_id = any($1)";
         self.execute_for(finish, ids, &[]).await
-    }
-
-    /// Returns orders whose close was recorded a minute ago or earlier. The caller loads them again, to find payments
-    /// that started during the close.
-    pub async fn due_for_recheck(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
-        let find = "select distinct order_id from shop_closes
-                    where recorded_at < clock_timestamp() - interval '1 minute' limit $1";
-
-        let rows = self.client.query(find, &[&bigint(orders_max)]).await?;
-        order_ids(&rows, "order_id")
-    }
-
-    /// Deletes all attempts to close these orders, because their closes are recorded.
-    pub async fn forget(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
-        self.execute_for("delete from shop_closes where order_id = any($1)", ids, &[])
-            .await
     }
 
     /// Runs a statement whose first argument is these IDs, unless there are none.
@@ -134,19 +116,19 @@ impl BegunCloses {
     /// shop does not report as closed, so these attempts have failed.
     pub async fn forget_failed(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
         let delete = "delete from shop_closes
-                      where order_id = any($1) and begun_at < clock_timestamp() - $2 * interval '1 second'";
+                      where order_id = any($1) and recorded_at is null
+                        and begun_at < clock_timestamp() - $2 * interval '1 second'";
 
         self.execute_for(delete, ids, &[&ATTEMPT_S]).await
     }
 
-    /// Deletes the attempts that are older than `ATTEMPT_S` and whose order has ended in Overdue's `orders`. Rows that
-    /// `finish` has marked stay for their recheck.
-    pub async fn forget_ended(&self) -> Result<(), StoreError> {
-        let delete = "delete from shop_closes s using orders o
+    /// Finishes the attempts that are older than `ATTEMPT_S` and whose order has ended in Overdue's `orders`.
+    pub async fn finish_ended(&self) -> Result<(), StoreError> {
+        let finish = "update shop_closes s set recorded_at = s.begun_at from orders o
                       where o.id = s.order_id and o.status <> 'pending' and s.recorded_at is null
                         and s.begun_at < clock_timestamp() - $1 * interval '1 second'";
 
-        self.client.execute(delete, &[&ATTEMPT_S]).await?;
+        self.client.execute(finish, &[&ATTEMPT_S]).await?;
         Ok(())
     }
 

@@ -3,34 +3,41 @@
 //! it has the last status for which Overdue has written log and events.
 
 mod begun_closes;
+mod known_orders;
 mod remote_order;
 mod reused_ids;
 mod shop_clock;
+mod shop_rechecks;
 mod shop_search;
 mod sightings;
+mod trade_closes;
 mod upsert_columns;
 
 use std::collections::{HashMap, HashSet};
 
 use database::{Arguments, Client, ServerTime};
-use order::{OrderId, OrderStatus};
+use order::OrderId;
 use time::OffsetDateTime;
 use trace::TraceParent;
 
 pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
+pub use self::known_orders::{KnownOrder, known_orders, unclassified_among};
 pub use self::remote_order::{RemoteOrder, RemotePayment};
 pub use self::reused_ids::{CopiedOrder, ReusedIds};
 pub use self::shop_clock::ShopClock;
+pub use self::shop_rechecks::{ShopRecheck, ShopRechecks};
 pub(crate) use self::shop_search::pending_orders;
 pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 pub use self::sightings::{Sighting, SightingContext, Sightings};
+pub use self::trade_closes::TradeCloses;
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
 use super::settle::close::ClosedBy;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
 use crate::sql::{array_of, order_ids};
 use crate::{
-    Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, ShopView, StoreError, StoreResult,
+    Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, ShopStatus, ShopView, StoreError,
+    StoreResult,
 };
 
 /// Table of the rows about remote orders.
@@ -45,9 +52,9 @@ pub struct StatusChange {
     /// ID of the order.
     pub id: OrderId,
     /// Status that the row must still have.
-    pub from: OrderStatus,
+    pub from: ShopStatus,
     /// New status.
-    pub to: OrderStatus,
+    pub to: ShopStatus,
 }
 
 /// Trade that the shop has started for an order.
@@ -288,6 +295,12 @@ impl RemoteOrderTable {
     #[must_use]
     pub fn begun_closes(&self) -> BegunCloses {
         BegunCloses::new(self.store.client.clone())
+    }
+
+    /// Returns the connections to Overdue's database.
+    #[must_use]
+    pub fn client(&self) -> &Client {
+        &self.store.client
     }
 
     /// Returns the queries for IDs that the shop uses again.

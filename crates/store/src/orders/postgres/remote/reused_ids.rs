@@ -3,12 +3,12 @@
 
 use std::collections::HashMap;
 
-use order::{Deadline, Money, OrderId, OrderStatus, PaymentState};
+use order::{Deadline, Money, OrderId, PaymentState};
 use time::OffsetDateTime;
 
 use crate::orders::postgres::PostgresStore;
 use crate::sql::order_ids;
-use crate::{ItemReply, LoadedOrder, OrderStore as _, StoreError};
+use crate::{ItemReply, LoadedOrder, OrderStore as _, ShopStatus, StoreError};
 
 /// Access to the copies whose order may have been replaced, and to the table `replaced_orders`.
 pub struct ReusedIds {
@@ -19,7 +19,7 @@ pub struct ReusedIds {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CopiedOrder {
     /// Status of the copy.
-    pub status: OrderStatus,
+    pub status: ShopStatus,
     /// Time of creation, as the shop has reported it.
     pub created_at: OffsetDateTime,
     /// Payment deadline.
@@ -44,7 +44,7 @@ impl ReusedIds {
         }
 
         let (ids, times): (Vec<&str>, Vec<OffsetDateTime>) = orders.iter().map(|(id, at)| (id.as_str(), *at)).unzip();
-        let find = "select o.id, o.status::text, o.created_at, o.payment_deadline,
+        let find = "select o.id, overdue_shop_status(o.id, o.status::text) as status, o.created_at, o.payment_deadline,
                            array(select trade_no from payments where order_id = o.id and gateway <> 'none') as trade_nos
                     from unnest($1::text[], $2::timestamptz[]) as reported (id, created_at)
                     join orders o on o.id = reported.id

@@ -1,4 +1,5 @@
--- Sets orders to the statuses that a shop's service has reported. An order that becomes pending gets a new timeout.
+-- Sets orders to the statuses that the shop has reported. An order that becomes pending gets a new timeout.
+-- migrations/functions/unclassified_orders.sql explains how the status `unclassified` is stored.
 --
 -- $1: order IDs.
 -- $2: statuses.
@@ -17,7 +18,7 @@ report as (
 
 -- Locks the orders by ascending ID, and keeps their old status for the log.
 before as materialized (
-    select o.id, o.status, report.status as reported, report.expected
+    select o.id, overdue_shop_status(o.id, o.status) as status, report.status as reported, report.expected
     from report join orders o on o.id = report.id
     order by o.id collate "C"
     for no key update of o
@@ -25,18 +26,35 @@ before as materialized (
 
 changed as (
     update orders o
-    set status = before.reported,
+    set status = case before.reported when 'unclassified' then 'cancelled' else before.reported end,
         transaction_id = null,
         paid_at = case before.reported when 'paid' then coalesce(o.paid_at, clock_timestamp()) end,
         closed_at = case before.reported when 'closed' then clock_timestamp() end
     from before
     where o.id = before.id and before.status = before.expected and before.status <> before.reported
-    returning o.id, before.status as was, o.status, o.payment_deadline
+    returning o.id, before.status as was, before.reported as status, o.payment_deadline
 ),
 
 logged as (
-    insert into order_log (order_id, from_status, to_status, reason, actor)
-    select id, was, status, $3, 'shop' from changed
+    insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key)
+    select id,
+           case when was <> 'unclassified' then was when status = 'pending' then 'cancelled' else 'pending' end,
+           case status when 'unclassified' then 'pending' else status end,
+           $3, 'shop', case status when 'unclassified' then 'unclassified:' || id end
+    from changed
+),
+
+followed as (
+    insert into shop_rechecks (order_id, due_at)
+    select id, clock_timestamp() + interval '10 seconds' from changed where status = 'unclassified'
+    on conflict (order_id) do update set since = excluded.since, due_at = excluded.due_at, needs_load = true
+),
+
+-- The trades of an unclassified order were left open. Once it is paid or cancelled, the sweep settles them.
+released as (
+    update payments p set ask_at = clock_timestamp()
+    from changed
+    where p.order_id = changed.id and was = 'unclassified' and (p.state = 'open') is true
 )
 
 insert into outbox (order_id, due_at)

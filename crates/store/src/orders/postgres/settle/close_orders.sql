@@ -135,8 +135,14 @@ logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key,
                            operator_type, operator, at)
     select c.id, 'pending', 'closed',
-           $6 || coalesce('; no stock came back of: ' || without_stock.skus, '') || case when c.is_first
-               then '' else '; it had ended before' end,
+           $6 || coalesce('; no stock came back of: ' || without_stock.skus, '') || coalesce(
+               -- The shop has reopened the order, and may not have taken its stock again.
+               case when $11::boolean then (
+                   select case count(*) when 1 then '; closed for the second time, so its stock has returned twice'
+                          else '; closed again, so its stock has returned ' || count(*) + 1 || ' times' end
+                   from order_log l where l.order_id = c.id collate "C" and l.to_status in ('closed', 'cancelled')
+                   having count(*) > 0) end,
+               case when c.is_first then '' else '; it had ended before' end),
            $4, c.key, $7, $8, c.closed_at
     from closed c
     left join without_stock on without_stock.id = c.id

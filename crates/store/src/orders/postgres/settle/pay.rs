@@ -65,6 +65,7 @@ pub(crate) fn reply(BatchResult { rows, skipped, time }: BatchResult) -> StoreRe
             "refunded" => PaymentOutcome::PartlyReturned,
             "awaited" => PaymentOutcome::Awaited,
             "missed" => PaymentOutcome::Missed,
+            "unclassified" => PaymentOutcome::Unclassified,
             "unchanged" => PaymentOutcome::Unchanged,
             other => {
                 return Err(StoreError::Rejected(format!(

@@ -124,6 +124,7 @@ placed as materialized (
     select dated.*,
            case
                when shop_status = 'pending' then 'missed'
+               when shop_status = 'unclassified' then 'unclassified'
                when coalesce(shop_status, status) in ('closed', 'cancelled') then 'ended'
                when status = 'pending' and coalesce(shop_record, 'accepted') = 'accepted' then 'pending'
                when shop_record in ('this', 'unknown') and (status = 'closed' or is_after_cancellation) then 'paid_late'
@@ -228,10 +229,11 @@ judged as materialized (
     select facts.*, decision.*,
            -- A payment that is not final may still pay its order, or belongs to another trade.
            history = 'settled' or outcome = 'applied'
-               or (report in ('valid', 'joint') and order_state <> 'missed') as is_final,
+               or (report in ('valid', 'joint') and order_state <> 'missed' and reason <> 'unclassified_order')
+               as is_final,
            -- The shop's own notification gets a minute to arrive. A payment that was under way may be dated to its
            -- beginning.
-           reason = 'missed_by_shop' and case
+           reason in ('missed_by_shop', 'unclassified_order') and case
                when exists (select from payments p where p.order_id = facts.id and p.under_way_at is not null offset 0)
                    then received_at
                else least(paid_at, received_at) end > (select now from clock) - interval '1 minute' as is_awaited,
@@ -352,19 +354,18 @@ announced as (
 -- Entries for an operator. A partly refunded payment has one already. Older programs recognise the kind by the prefix
 -- of the number, and may refund a payment whose number begins with `disputed-overdue-`.
 entries as (
-    select case reason
-               when 'shared_transaction' then 'shared-' || md5(id || ' ' || gateway || ' ' || transaction_id)
-               when 'missed_by_shop' then 'unplaced-' || md5(gateway || ' ' || trade_no || ' ' || transaction_id)
-               when 'other_payment' then 'disputed-' || refund_no
+    select case
+               when kind = 'shared' then 'shared-' || md5(id || ' ' || gateway || ' ' || transaction_id)
+               when kind = 'unmatched' then 'unplaced-' || md5(gateway || ' ' || trade_no || ' ' || transaction_id)
+               when reason = 'other_payment' then 'disputed-' || refund_no
                else 'disputed-' || md5(gateway || ' ' || trade_no || ' ' || transaction_id)
            end as number,
-           case reason when 'shared_transaction' then 'shared' when 'missed_by_shop' then 'unmatched'
-               else 'disputed' end as kind,
+           kind,
            reason as cause, nullif(refund_no, '') as refund_as, id, gateway, trade_no, transaction_id, amount_minor,
            currency,
            case
                when reason = 'shared_transaction' then 'the transaction pays another trade'
-               when order_state = 'missed' then 'the shop has not recorded the payment'
+               when order_state in ('missed', 'unclassified') then 'the shop has not recorded the payment'
                when order_state = 'paid_late' then 'the shop has marked the order as paid after it had ended'
                when order_state = 'ended' or reason = 'older_than_order'
                    then 'the order was ' || status || ' before the payment was found'
@@ -374,6 +375,7 @@ entries as (
            case reason
                when 'shared_transaction' then 'it is on record for the order ' || other_order
                when 'missed_by_shop' then shop_detail
+               when 'unclassified_order' then 'its order is neither waiting, paid nor cancelled'
                when 'older_than_order' then case when paid_at < created_at - interval '5 seconds'
                    then 'it was made before the order was created, '
                         || 'so it may pay an order of the same number in another system'
@@ -384,7 +386,10 @@ entries as (
                    'the order was marked as paid without a transaction ID, so this may be its only payment')
                when 'unclear_surplus' then 'the other payment is ' || kept
            end as problem
-    from judged
+    from judged,
+         lateral (select case when reason = 'shared_transaction' then 'shared'
+                              when reason in ('missed_by_shop', 'unclassified_order') then 'unmatched'
+                              else 'disputed' end as kind) entry
     where outcome = 'operator' and report <> 'refunded' and not is_awaited
     union all
     -- If either payment may be the surplus one, the operator must be able to return either.
@@ -435,6 +440,7 @@ spent as (
     from judged j
     where p.order_id = j.id and p.gateway = j.gateway and p.trade_no = j.trade_no and p.state = 'open'
       and (not j.is_final or j.is_counted or j.other_order is not null) and j.order_state not in ('pending', 'missed')
+      and j.reason <> 'unclassified_order'
 ),
 
 -- The decision replaces an earlier entry about a payment that could not be matched, unless another of its orders still
@@ -449,6 +455,15 @@ matched as (
       -- Money without a known order has the trade number in place of the order ID.
       and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
       and r.refund_no not in (select number from entries)
+),
+
+-- The entry of a payment replaces the one that remote/paid_after_close.sql has created for its order.
+superseded as (
+    update refunds r
+    set state = 'succeeded', resolution = 'matched', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
+        problem = concat_ws('; ', r.problem, 'resolved: the payment ' || e.transaction_id || ' has its own entry')
+    from entries e
+    where r.order_id = e.id and (r.kind, r.cause, r.state) is not distinct from ('notice', e.cause, 'needs_person')
 ),
 
 -- Stores the outcome of each payment. An awaited payment has none yet, and gets two more minutes.
@@ -478,6 +493,7 @@ select j.id,
            when settled.id is not null then 'paid'
            when refunded.order_id is not null then j.reason
            when j.reason in ('on_time', 'revived') then 'unchanged'
+           when j.reason = 'unclassified_order' then 'unclassified'
            when j.is_awaited or (j.shop_record = 'failed' and j.history = 'released') then 'awaited'
            when not j.is_final then case when j.report in ('shared', 'refunded') then j.report else 'missed' end
            when j.outcome = 'operator' then 'disputed'

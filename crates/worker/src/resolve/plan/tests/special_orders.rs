@@ -19,6 +19,8 @@ fn an_order_on_hold_stays_pending_unless_a_message_overrides_a_first_start_hold(
             creation: None,
             facts: overdue(),
             revision: None,
+            is_unclassified: false,
+            trades_open_until: None,
             hold: Some(hold),
             trades: Vec::new(),
         };
@@ -128,6 +130,8 @@ fn a_query_states_which_trades_its_gateway_has_reported_before() {
             creation: None,
             facts: overdue_at_gateway(),
             revision: None,
+            is_unclassified: false,
+            trades_open_until: None,
             hold: None,
             trades: vec![trade],
         };
@@ -187,6 +191,8 @@ fn created(minutes: i64, facts: OrderFacts) -> LoadedOrder {
         creation: Some(creation),
         facts,
         revision: None,
+        is_unclassified: false,
+        trades_open_until: None,
         hold: None,
         trades: Vec::new(),
     }

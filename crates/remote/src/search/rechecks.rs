@@ -1,0 +1,130 @@
+//! Part of the search that reads orders which do not wait. No timeout covers them, so `shop_rechecks` has their
+//! schedule.
+//!
+//! - A new order is loaded until that succeeds.
+//! - An unclassified order is loaded until the shop classifies it.
+//! - A closed order is tested for a payment that the shop has written over the close.
+
+use std::collections::HashSet;
+use std::time::{Duration, Instant};
+
+use connector::ErrorKind;
+use order::OrderId;
+use store::{ItemReply, ShopRecheck, ShopStatus, StoreError, load_apart};
+
+use super::OrderSearch;
+use crate::tables::store_error;
+
+/// Number of orders that are checked at a time.
+const ORDERS_MAX: usize = 512;
+
+/// Time between two queries for due orders.
+const POLL_EVERY: Duration = Duration::from_secs(5);
+
+/// Pause after a full page, as a multiple of its duration. It limits the load on both databases.
+const PAUSE_FACTOR: u32 = 4;
+
+impl OrderSearch {
+    /// Rechecks the orders that are due, while this process leads the sweep.
+    pub(super) async fn recheck_orders(&self) {
+        loop {
+            self.wait_until_leader().await;
+
+            if let Err(error) = self.report_overtaken_closes().await {
+                self.log_and_back_off(&error).await;
+            }
+
+            let started = Instant::now();
+            match self.recheck_page().await {
+                Ok(ORDERS_MAX) => tokio::time::sleep(POLL_EVERY.min(started.elapsed() * PAUSE_FACTOR)).await,
+                Ok(_) => _ = tokio::time::timeout(POLL_EVERY, self.intake.has_rechecks.notified()).await,
+                Err(error) => self.log_and_back_off(&error).await,
+            }
+        }
+    }
+
+    async fn report_overtaken_closes(&self) -> Result<(), StoreError> {
+        if self.intake.connector.profile().shop_returns_stock {
+            return self.trade_closes.clear().await;
+        }
+
+        for order in self.trade_closes.find_overtaken().await? {
+            tracing::warn!(%order, "the shop ended an order while Overdue was closing its trade; check its stock");
+        }
+        Ok(())
+    }
+
+    /// Rechecks the orders that have been due for the longest time, and returns their number.
+    async fn recheck_page(&self) -> Result<usize, StoreError> {
+        let rechecks = &self.intake.rechecks;
+        rechecks
+            .add_closes(self.intake.connector.profile().has_trades, ORDERS_MAX)
+            .await?;
+
+        let mut due = rechecks.due(ORDERS_MAX).await?;
+        if due.is_empty() {
+            return Ok(0);
+        }
+
+        self.mark_paid_for_load(&mut due).await?;
+        self.load_marked(&mut due).await?;
+        rechecks.reschedule(&due).await?;
+        Ok(due.len())
+    }
+
+    /// Tests the closed orders with one query, so that only the paid ones among them need a load.
+    async fn mark_paid_for_load(&self, due: &mut [ShopRecheck]) -> Result<(), StoreError> {
+        let closed: Vec<OrderId> = due
+            .iter()
+            .filter(|recheck| !recheck.needs_load)
+            .map(|recheck| recheck.id.clone())
+            .collect();
+        if closed.is_empty() {
+            return Ok(());
+        }
+
+        let paid: HashSet<OrderId> = match self.intake.connector.paid_among(&closed).await {
+            Ok(paid) => paid.into_iter().collect(),
+            // A single row may cause this, and the load isolates it.
+            Err(error) if error.kind == ErrorKind::Rejected => closed.into_iter().collect(),
+            Err(error) => return Err(store_error(error)),
+        };
+
+        for recheck in due {
+            recheck.needs_load |= paid.contains(&recheck.id);
+        }
+        Ok(())
+    }
+
+    /// Loads the orders that need it, which updates their copies. Those that need another load keep their mark.
+    async fn load_marked(&self, due: &mut [ShopRecheck]) -> Result<(), StoreError> {
+        let marked: Vec<&mut ShopRecheck> = due.iter_mut().filter(|recheck| recheck.needs_load).collect();
+        let ids: Vec<OrderId> = marked.iter().map(|recheck| recheck.id.clone()).collect();
+        let loaded = load_apart(&self.intake.store, &ids).await?;
+
+        let mut paid = Vec::new();
+        for ShopRecheck { id, needs_load, .. } in marked {
+            match loaded.get(id) {
+                Some(ItemReply::Done(order)) => {
+                    *needs_load = order.is_unclassified;
+                    if order.shop_status() == ShopStatus::Paid {
+                        paid.push(&*id);
+                    }
+                }
+                Some(ItemReply::Unknown) => *needs_load = false,
+                // An invalid row is usually a cart without an amount.
+                Some(_) => {}
+                None => {
+                    if let Some(more) = self.warnings.lets_through("recheck") {
+                        tracing::warn!(order = %id, more, "an order of the shop cannot be read now; it is retried");
+                    }
+                }
+            }
+        }
+
+        for order in self.intake.rechecks.report_paid_after_close(&paid).await? {
+            tracing::error!(%order, "an order is marked as paid, but its close has returned its stock");
+        }
+        Ok(())
+    }
+}

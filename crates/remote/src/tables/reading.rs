@@ -1,0 +1,71 @@
+//! Reads rows of the shop's table, and interprets them with Overdue's own records.
+
+use std::collections::HashMap;
+
+use connector::{Connector, OrderLookup, Profile, ShopStatus, TableOrder};
+use database::Client;
+use order::{Deadline, OrderId};
+use store::{KnownOrder, StoreError, known_orders};
+use time::OffsetDateTime;
+
+use super::errors::store_error;
+
+/// Orders of the shop's table, with Overdue's records from before they were read.
+pub(super) struct Reading {
+    /// Time of the shop's database.
+    pub(super) now: OffsetDateTime,
+    pub(super) orders: HashMap<OrderId, OrderLookup>,
+    pub(super) known: HashMap<OrderId, KnownOrder>,
+}
+
+impl Reading {
+    /// Reads these orders and those that share their trades.
+    pub(super) async fn of(connector: &dyn Connector, client: &Client, ids: &[OrderId]) -> Result<Self, StoreError> {
+        let (mut now, mut orders) = connector.load(ids).await.map_err(store_error)?;
+        let known = known_orders(client, &orders.keys().collect::<Vec<_>>()).await?;
+
+        // An order also looks reopened if it was closed between the two queries.
+        let looks_reopened = known.iter().any(|(id, known)| {
+            known.is_inactive && matches!(&orders[id], OrderLookup::Order(order) if order.status == ShopStatus::Pending)
+        });
+        if looks_reopened {
+            (now, orders) = connector.load(ids).await.map_err(store_error)?;
+        }
+
+        for (id, known) in &known {
+            if let Some(OrderLookup::Order(order)) = orders.get_mut(id)
+                && order.status == ShopStatus::Unclassified
+                && is_own_close(order, known, connector.profile())
+            {
+                order.status = ShopStatus::Closed;
+            }
+        }
+
+        Ok(Self { now, orders, known })
+    }
+}
+
+/// Returns true if a row that meets no condition counts as closed by Overdue.
+fn is_own_close(order: &TableOrder, known: &KnownOrder, profile: &Profile) -> bool {
+    if order.may_be_closed {
+        known.is_closed || known.is_closing
+    } else {
+        known.is_closed && !profile.defines_cancelled
+    }
+}
+
+/// Returns the time before which the trades of an order stay open although it does not wait.
+pub(super) fn trades_open_until(order: &TableOrder, known: Option<&KnownOrder>, profile: &Profile) -> Option<Deadline> {
+    let is_affected = order.status == ShopStatus::Unclassified || order.is_linked_to_unclassified;
+    if !is_affected || order.status == ShopStatus::Pending {
+        return None;
+    }
+
+    // Without `cancelled`, most such orders were cancelled by their customers, and must not stay payable for ever.
+    let has_waited = known.is_some_and(|known| known.waited_at.is_some());
+    if has_waited && !profile.defines_cancelled {
+        Some(order.deadline)
+    } else {
+        Some(Deadline::NEVER)
+    }
+}
