@@ -324,6 +324,20 @@ tests:
               description: 'New orders of the shop are dated in the past or the future. Value of `time_zone` that would fit: +08:00. Run `overdue doctor`.'
   - interval: 1m
     input_series:
+      - series: 'overdue_shop_orders_not_waiting{statuses="status pending_payment"}'
+        values: '12x10'
+      - series: 'overdue_shop_orders_not_waiting{statuses="none"}'
+        values: '0x10'
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: OverdueShopOrdersNotWaiting
+        exp_alerts:
+          - exp_labels: { severity: warning, statuses: 'status pending_payment' }
+            exp_annotations:
+              summary: 'No new order of the shop is waiting or paid'
+              description: 'The last 12 orders will not close (status pending_payment). If the shop has a new status for unpaid orders, add it to `waiting`.'
+  - interval: 1m
+    input_series:
       - series: 'overdue_refunds_needing_person'
         values: '1x10'
     alert_rule_test:
@@ -441,6 +455,7 @@ tests:
       - { eval_time: 80m, alertname: OverdueRefundsNeedPerson, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverduePaidOrdersWithoutPayment, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueShopTimeZoneWrong, exp_alerts: [] }
+      - { eval_time: 80m, alertname: OverdueShopOrdersNotWaiting, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverduePoolExhausted, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueWaitsForServer, exp_alerts: [] }
       - { eval_time: 80m, alertname: OverdueMetricsBlind, exp_alerts: [] }

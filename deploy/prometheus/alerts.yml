@@ -173,6 +173,13 @@ groups:
         annotations:
           summary: 'The shop file''s time_zone does not fit new orders'
           description: 'New orders of the shop are dated in the past or the future. Value of `time_zone` that would fit: {{ $labels.fitting_time_zone }}. Run `overdue doctor`.'
+      - alert: OverdueShopOrdersNotWaiting
+        expr: 'max by (statuses) (overdue_shop_orders_not_waiting) > 0'
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'No new order of the shop is waiting or paid'
+          description: 'The last {{ $value }} orders will not close ({{ $labels.statuses }}). If the shop has a new status for unpaid orders, add it to `waiting`.'
       - alert: OverduePoolExhausted
         expr: 'overdue_database_pool_connections{state="used"} >= on (instance, pool) overdue_database_pool_connections{state="max"}'
         for: 5m

@@ -1,5 +1,5 @@
 //! Shop files on PostgreSQL. `tests/shops` covers the logic that all databases share; these tests cover the driver,
-//! and one path through each feature.
+//! and one path through each feature. `statuses` covers shared logic too, because it needs no server of its own here.
 
 mod checks;
 mod closes;
@@ -10,4 +10,5 @@ mod processes;
 mod schemas;
 mod search;
 mod shop;
+mod statuses;
 mod times;

@@ -153,6 +153,10 @@ impl Shop {
         std::fs::write(&self.file, text).unwrap();
     }
 
+    pub(crate) fn file_path(&self) -> &str {
+        self.file.path().to_str().unwrap()
+    }
+
     fn file_text(&self) -> String {
         std::fs::read_to_string(&self.file).unwrap()
     }

@@ -117,6 +117,15 @@ impl<'a> Examination<'a> {
         if let Some(tables) = deployment.orders.tables {
             let findings = remote_shop::examine_database(tables).await;
             self.record(findings, "the shop's database accepts the statements of the shop file");
+
+            if self.clock.is_some() {
+                match remote_shop::examine_orders(&deployment.client, tables).boxed().await {
+                    Ok(findings) => self.report.findings.extend(findings),
+                    Err(error) => self.report.unchecked.push(format!(
+                        "statuses of new orders: {error}; fix that, then run overdue doctor"
+                    )),
+                }
+            }
         }
     }
 

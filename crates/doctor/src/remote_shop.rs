@@ -3,9 +3,14 @@
 use std::time::Instant;
 
 use connector::{Connector, ErrorKind};
+use database::Client;
 use order::LatePayments;
 use remote::{Feature, ServiceError, ShopService};
+use store::{StoreError, TradeCloses};
 use support::finding::Finding;
+use watch::StrayOrders;
+
+use crate::escape::escaped;
 
 /// Maximum difference between the clocks of this machine and of the shop's service. The service's clock matters because
 /// deadlines are compared with it.
@@ -30,6 +35,19 @@ pub(crate) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
     };
 
     vec![Finding::new(object, error.to_string(), advice)]
+}
+
+/// Finds orders in the shop's tables that Overdue could not close: new ones with an unknown status, and those that the
+/// shop ended first.
+pub(crate) async fn examine_orders(client: &Client, tables: &dyn Connector) -> Result<Vec<Finding>, StoreError> {
+    let mut findings = Vec::new();
+
+    findings.extend(StrayOrders::find(client, tables).await?.map(|orders| orders.finding()));
+    if !tables.profile().shop_returns_stock {
+        findings.extend(TradeCloses::new(client.clone()).finding().await?);
+    }
+
+    Ok(findings.into_iter().map(escaped).collect())
 }
 
 /// Examines a service with the shop's orders, and whether it offers what reminders and late payments need.

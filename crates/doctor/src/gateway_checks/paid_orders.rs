@@ -11,10 +11,10 @@ use watch::{PaymentLookup, PaymentTally};
 use super::accounts::Accounts;
 
 /// Size of the sample. The queries run one at a time, so that they leave the rate limit to the shop.
-const ORDERS_MAX: usize = 50;
+pub(super) const ORDERS_MAX: usize = 50;
 
 /// Number of failed lookups after which the others are skipped, because each may wait for a timeout.
-const ERRORS_MAX: usize = 3;
+pub(super) const ERRORS_MAX: usize = 3;
 
 /// Checks a sample of paid orders against their payments. `command` is the CLI command that the advice suggests running
 /// again.
@@ -127,7 +127,7 @@ impl Sample<'_> {
         };
 
         for trade in &order.trades {
-            if self.profile.unqueried_gateways.contains(&trade.gateway) {
+            if !self.profile.queries(trade) {
                 continue;
             }
             let Some(payment) = self.accounts.payment(trade).await? else {

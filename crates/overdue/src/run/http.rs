@@ -7,7 +7,7 @@ use api::{Metrics, Monitoring, OrderService, Readiness, ReadinessCheck};
 use broker::BrokerProbe;
 use database::{Client, Purpose, SqlxPool};
 use futures_util::FutureExt as _;
-use futures_util::future::OptionFuture;
+use futures_util::future::{OptionFuture, join};
 use prometheus_client::registry::Registry;
 use tokio_util::task::TaskTracker;
 
@@ -17,6 +17,7 @@ use super::paid_order_metrics::PaidOrderMetrics;
 use super::port::Port;
 use super::samples::Sampler;
 use super::stores::Stores;
+use super::stray_order_metrics::StrayOrderMetrics;
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::servers;
@@ -54,6 +55,12 @@ pub(super) fn serve(
     metrics.register(&mut registry);
     registry.register_collector(Box::new(samples.clone()));
 
+    let count_stray_orders = context.runs(Role::Sweep).then(|| {
+        StrayOrderMetrics::register(&mut registry)
+            .run(monitoring_client.clone(), context.orders.clone())
+            .boxed()
+    });
+
     let mut count_paid_orders = None;
     if context.runs(Role::Sweep) {
         let paid_orders = PaidOrderMetrics::register(&mut registry);
@@ -86,14 +93,17 @@ pub(super) fn serve(
     let router = api::router(health, orders, console);
 
     Ok(async move {
-        let count_paid_orders = OptionFuture::from(count_paid_orders);
+        let count_orders = join(
+            OptionFuture::from(count_paid_orders),
+            OptionFuture::from(count_stray_orders),
+        );
         let delete_old_responses = OptionFuture::from(delete_old_responses);
 
         // The background work is dropped when the server stops. The second branch never completes, because the sampler
         // runs forever.
         tokio::select! {
             () = api::serve(port.listener, router, shutdown) => {}
-            _ = async { tokio::join!(sampler.run(samples), count_paid_orders, delete_old_responses) } => {}
+            _ = async { tokio::join!(sampler.run(samples), count_orders, delete_old_responses) } => {}
         }
 
         actions.close();

@@ -19,6 +19,7 @@ mod roles;
 mod samples;
 mod server_wait;
 mod stores;
+mod stray_order_metrics;
 mod tasks;
 
 use std::pin::pin;

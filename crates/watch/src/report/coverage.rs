@@ -1,13 +1,13 @@
 //! States what the figures of a watch prove, and what a watch cannot prove.
 
-use connector::Connector;
+use connector::{Connector, SampleDetail};
 use database::Client;
 use store::StoreError;
 use support::finding::{Evidence, Finding};
 
 use super::model::Report;
 use super::stock_sample::StockSample;
-use crate::recorded_payments;
+use crate::{examine_sample, recorded_payments, unreadable_sample};
 
 /// Returns the evidence about the search and the closes.
 pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
@@ -55,6 +55,14 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
         advice,
     ));
     evidence
+}
+
+/// Returns the evidence about the classes that the shop file gives to recent orders.
+pub(super) async fn of_statuses(tables: &dyn Connector) -> Evidence {
+    match tables.sample(SampleDetail::Full).await {
+        Ok(sample) => examine_sample(&sample, tables.profile()),
+        Err(error) => unreadable_sample(&error),
+    }
 }
 
 /// Counts the paid orders into the report, and adds their evidence.

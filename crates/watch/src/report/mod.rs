@@ -82,6 +82,9 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     report.blockers.extend(stock_blockers);
 
     report.merge(coverage::of_orders(&report, tables.is_some()));
+    if let Some(tables) = tables {
+        report.merge(coverage::of_statuses(tables).await);
+    }
     if let Err(error) = coverage::add_payments(&mut report, reader.client(), tables).await {
         let advice = "run this command as a user with the role overdue_operator, where it reaches the shop";
         report

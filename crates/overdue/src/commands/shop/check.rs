@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use connector::{Connector, PlannedStatement, Report, Severity, Trial};
-use doctor::gateway_checks::{Accounts, verify_paid_orders};
+use connector::{Connector, PlannedStatement, Report, SampleDetail, Severity, Trial};
+use doctor::gateway_checks::{Accounts, find_unrecorded_payments, verify_paid_orders};
 use order::{Deadline, OrderId};
-use support::finding::Finding;
+use support::finding::{Evidence, Finding};
 
 use super::row_table::row_table;
+use super::status_table::status_table;
 use crate::evidence_text;
 use crate::failure::Failure;
 use crate::gateways::gateways;
@@ -39,6 +40,7 @@ pub(super) async fn run(
     if report.now.is_some() {
         let command = format!("overdue shop check {}", file.display());
         evidence.merge(verify_paid_orders(shop, &accounts, &command).await?);
+        evidence.merge(examine_statuses(shop, &accounts).await);
     }
     evidence_text::lines(&evidence).iter().for_each(print);
 
@@ -50,6 +52,25 @@ pub(super) async fn run(
         1 => Err(Failure::negative("the check found 1 problem")),
         count => Err(Failure::negative(format!("the check found {count} problems"))),
     }
+}
+
+/// Prints the classes of recent orders, and returns the evidence about them.
+async fn examine_statuses(shop: &dyn Connector, accounts: &Accounts) -> Evidence {
+    let sample = match shop.sample(SampleDetail::Full).await {
+        Ok(sample) => sample,
+        Err(error) => return watch::unreadable_sample(&error),
+    };
+
+    if !sample.orders.is_empty() {
+        print(format_args!(
+            "\nThe file classifies the newest orders as follows:\n{}",
+            status_table(&sample)
+        ));
+    }
+
+    let mut evidence = watch::examine_sample(&sample, shop.profile());
+    evidence.merge(find_unrecorded_payments(&sample, shop.profile(), accounts).await);
+    evidence
 }
 
 /// Prints a trial: the rows that a close or a payment changed in a transaction that was rolled back. `unqueried` names

@@ -4,6 +4,7 @@
 mod check;
 mod compare;
 mod row_table;
+mod status_table;
 
 use std::path::PathBuf;
 

@@ -1,0 +1,55 @@
+//! Metric of new orders that a shop file takes for neither waiting nor paid.
+
+use std::time::{Duration, Instant};
+
+use database::Client;
+use prometheus_client::metrics::family::Family;
+use prometheus_client::metrics::gauge::Gauge;
+use prometheus_client::registry::Registry;
+use watch::StrayOrders;
+
+use crate::order_location::OrderLocation;
+
+/// The pause after a count is `REST_FACTOR` times its duration, because the shop's table may lack a fitting index.
+const REST_FACTOR: u32 = 100;
+const PAUSE_MIN: Duration = Duration::from_secs(20);
+const PAUSE_MAX: Duration = Duration::from_mins(10);
+
+#[derive(Default)]
+pub(super) struct StrayOrderMetrics(Family<[(&'static str, String); 1], Gauge>);
+
+impl StrayOrderMetrics {
+    pub(super) fn register(registry: &mut Registry) -> Self {
+        let metrics = Self::default();
+        metrics.set(None);
+
+        let help = "Length of an unusual run of new orders in the shop's table of which none is waiting or paid";
+        registry.register("shop_orders_not_waiting", help, metrics.0.clone());
+        metrics
+    }
+
+    /// Updates the metric until the future is dropped. After an error it keeps its value, so that an alert stays.
+    pub(super) async fn run(self, client: Client, orders: OrderLocation) {
+        let Some(tables) = orders.tables() else { return };
+
+        loop {
+            let started = Instant::now();
+            match StrayOrders::find(&client, tables).await {
+                Ok(run) => self.set(run),
+                Err(error) => tracing::warn!(%error, "cannot read the statuses of the shop's new orders"),
+            }
+            tokio::time::sleep((started.elapsed() * REST_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
+        }
+    }
+
+    fn set(&self, run: Option<StrayOrders>) {
+        let (statuses, count) = run.map_or(("none".to_owned(), 0), |run| (run.statuses, run.count));
+        // The encoder does not escape label values.
+        let label = statuses.replace(['"', '\\'], "'").replace(char::is_control, " ");
+
+        self.0.clear();
+        self.0
+            .get_or_create(&[("statuses", label)])
+            .set(count.try_into().unwrap_or(i64::MAX));
+    }
+}

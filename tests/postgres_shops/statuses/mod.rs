@@ -1,0 +1,7 @@
+//! Orders whose status the shop changes: drafts, holds, reopened orders, and closes that the shop overtakes.
+
+mod checks;
+mod deadlines;
+mod overtaken;
+mod stage;
+mod unclassified;
