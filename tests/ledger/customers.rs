@@ -8,69 +8,19 @@ use std::time::Duration;
 use fastrand::Rng;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use sqlx::Connection as _;
-use sqlx::mysql::MySqlConnection;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
+use crate::detours;
+use crate::sale::{Action, Payment, Sale};
 use crate::shop_code::{End, Line, MEMBERS, Order, SKUS, ShopCode, lines_of};
-use crate::stage::{SHOP, Stage, TIMEOUT_S};
+use crate::stage::{Stage, TIMEOUT_S};
+use crate::transaction::{Outcome, in_transaction, until_answered};
 
 /// Time between two orders.
 const ORDER_EVERY: Duration = Duration::from_millis(50);
 
-/// Delay before the gateway repeats a notification that the shop did not acknowledge.
-const REPEAT_AFTER: Duration = Duration::from_millis(300);
-
 /// Multiplier that turns consecutive order numbers into unrelated seeds.
 const SEED_SPREAD: u64 = 0x9E37_79B9_7F4A_7C15;
-
-/// An order and its history, as the customer saw it.
-#[derive(Debug)]
-pub(crate) struct Sale {
-    pub(crate) order: Order,
-    /// False if the shop has not confirmed an edit.
-    pub(crate) has_certain_lines: bool,
-    pub(crate) payment: Payment,
-    pub(crate) action: Action,
-    /// True if the customer has cancelled the order before paying it.
-    pub(crate) has_cancelled_first: bool,
-}
-
-/// Whether and when the payment was started.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Payment {
-    None,
-    /// Started with the order, so the trade exists at the gateway before the deadline.
-    Early,
-    /// Started at any time, possibly while the order closes.
-    Late,
-    /// The shop's commit was not confirmed, so no trade was opened.
-    Unconfirmed,
-}
-
-/// Last action of a customer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Action {
-    Nothing,
-    Cancelled,
-    /// The shop has not confirmed the cancellation.
-    CancelUnconfirmed,
-    /// Paid, and the gateway notified the shop.
-    Paid,
-    /// Paid, but the gateway's notification was lost.
-    PaidUnrecorded,
-}
-
-/// Result of a transaction of the shop.
-enum Outcome<T> {
-    Done(T),
-    /// The shop rejected the action.
-    Rejected,
-    /// The database has failed before the commit.
-    Failed,
-    /// The database has failed during the commit.
-    Unconfirmed(T),
-}
 
 /// Sells for some time, and returns all sales once the last customer has left.
 pub(crate) async fn sell<S: ShopCode>(stage: &Stage, seed: u64, duration: Duration) -> Vec<Sale> {
@@ -101,6 +51,13 @@ pub(crate) async fn sell<S: ShopCode>(stage: &Stage, seed: u64, duration: Durati
 /// Places an order, and may pay or cancel it. Returns `None` if the order was not created.
 async fn run_customer<S: ShopCode>(stage: &Stage, number: u64, mut rng: Rng) -> Option<Sale> {
     let mut order = random_order(number, &mut rng);
+    if let Some(detour) = detours::of_customer(number) {
+        let (mut sale, can_pay) = detours::take::<S>(stage, order, detour).await?;
+        if can_pay && rng.bool() {
+            pay::<S>(stage, &mut sale, &mut rng).await;
+        }
+        return Some(sale);
+    }
 
     // Slow commits and rollbacks leave gaps between the IDs, which the search for new orders must handle.
     let commit_delay = if percent_chance(&mut rng, 5) {
@@ -125,13 +82,7 @@ async fn run_customer<S: ShopCode>(stage: &Stage, number: u64, mut rng: Rng) -> 
     };
 
     order.id = Some(id);
-    let mut sale = Sale {
-        order,
-        has_certain_lines: true,
-        payment: Payment::None,
-        action: Action::Nothing,
-        has_cancelled_first: false,
-    };
+    let mut sale = Sale::new(order);
     if !is_certain {
         // The replay checks in the shop's tables whether the order exists.
         return Some(sale);
@@ -301,39 +252,6 @@ async fn pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, rng: &mut Rng) {
 /// Delivers the gateway's notification to the shop.
 async fn notify_shop<S: ShopCode>(stage: &Stage, sale: &Sale) {
     for step in 0..S::PAYMENT_STEPS {
-        let record =
-            async || in_transaction(stage, async |shop| S::record_payment(shop, &sale.order, step).await).await;
-        while matches!(record().await, Outcome::Failed | Outcome::Unconfirmed(())) {
-            sleep(REPEAT_AFTER).await;
-        }
-    }
-}
-
-/// Runs statements of the shop in a transaction.
-async fn in_transaction<T>(
-    stage: &Stage,
-    work: impl AsyncFnOnce(&mut MySqlConnection) -> sqlx::Result<T>,
-) -> Outcome<T> {
-    let Ok(mut connection) = stage.connect(SHOP).await else {
-        return Outcome::Failed;
-    };
-    let Ok(mut transaction) = connection.begin().await else {
-        return Outcome::Failed;
-    };
-
-    match work(&mut transaction).await {
-        Ok(value) => match transaction.commit().await {
-            Ok(()) => Outcome::Done(value),
-            Err(_) => Outcome::Unconfirmed(value),
-        },
-        Err(error) => {
-            // If the rollback fails, the connection is lost, which also ends the transaction.
-            let _ = transaction.rollback().await;
-            if matches!(error, sqlx::Error::RowNotFound) {
-                Outcome::Rejected
-            } else {
-                Outcome::Failed
-            }
-        }
+        until_answered(stage, async |shop| S::record_payment(shop, &sale.order, step).await).await;
     }
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use sqlx::mysql::{MySqlConnection, MySqlRow};
 use sqlx::{AssertSqlSafe, Column as _, Row as _};
 
-use crate::customers::{Action, Payment, Sale};
+use crate::sale::{Action, Detour, Payment, Sale};
 use crate::shop_code::{End, ShopCode, execute, lines_of, query_rows};
 use crate::stage::{LEDGER, SHOP, Stage};
 
@@ -121,6 +121,11 @@ async fn replay<S: ShopCode>(
     }
     if has_trade::<S>(shop, &order.second_trade_no()).await? {
         S::start_second_payment(ledger, &order).await?;
+    }
+
+    if sale.detour == Some(Detour::Reopened) {
+        S::end(ledger, &order, End::Closed, &order.lines).await?;
+        S::reopen(ledger, &order).await?;
     }
 
     let end = match sale.action {

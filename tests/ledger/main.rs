@@ -6,12 +6,15 @@
 //! - `OVERDUE_TEST_SEED`: the seed for customers and outages.
 
 mod customers;
+mod detours;
 mod ledger;
 mod money;
 mod outages;
+mod sale;
 mod shop_code;
 mod shops;
 mod stage;
+mod transaction;
 
 use std::time::{Duration, Instant};
 
@@ -19,10 +22,11 @@ use futures_util::future::join_all;
 use tests::{eventually, restore_servers_on_panic};
 use tokio_util::sync::CancellationToken;
 
-use crate::customers::{Action, Sale, sell};
+use crate::customers::sell;
 use crate::ledger::{differences, history, load_orders};
 use crate::money::{imbalance, unsettled};
 use crate::outages::{Kills, assert_running, cause_outages};
+use crate::sale::{Action, Sale};
 use crate::shop_code::{End, ShopCode};
 use crate::shops::{Litemall, Mall, Mall4j, Yudao};
 use crate::stage::{SHOP, Stage, TIMEOUT_S};
@@ -35,8 +39,9 @@ const STALL_TIMEOUT: Duration = Duration::from_mins(3);
 const PRINTED_MAX: usize = 40;
 
 /// Headings of the summary table, in the order of the cells in [`summary`].
-const COLUMNS: [&str; 12] = [
+const COLUMNS: [&str; 13] = [
     "orders",
+    "detours",
     "closed",
     "paid",
     "paid, unrecorded",
@@ -166,6 +171,7 @@ async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> St
 
     let cells = [
         orders.len(),
+        sales.iter().filter(|sale| sale.detour.is_some()).count(),
         ages_at_close_s.len(),
         count(Action::Paid),
         count(Action::PaidUnrecorded),

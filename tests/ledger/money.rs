@@ -6,8 +6,8 @@ use gateway_sim::State;
 use sqlx::Row as _;
 use tests::shop_file_text;
 
-use crate::customers::{Action, Payment, Sale};
 use crate::ledger::{OrderState, load_orders};
+use crate::sale::{Action, Payment, Sale};
 use crate::shop_code::ShopCode;
 use crate::stage::{SHOP, Stage};
 

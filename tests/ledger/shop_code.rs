@@ -74,6 +74,16 @@ impl Adjustment {
     }
 }
 
+/// Names in the table of orders.
+pub(crate) struct OrderTable {
+    pub(crate) name: &'static str,
+    /// Column that starts with [`Order::number`].
+    pub(crate) number: &'static str,
+    pub(crate) status: &'static str,
+    /// Status of an unpaid order.
+    pub(crate) unpaid: u16,
+}
+
 /// A shop's statements. Each function runs in a separate transaction, and fails with `RowNotFound` if the shop rejects
 /// the action.
 pub(crate) trait ShopCode {
@@ -86,6 +96,8 @@ pub(crate) trait ShopCode {
     /// Query of all orders: number, ID, `closed` or `cancelled` for those that have ended unpaid, even if paid since,
     /// and the seconds from their creation to their end.
     const ORDERS_QUERY: &str;
+    /// Table of orders.
+    const TABLE: OrderTable;
     /// Query for the SKU and quantity of an order's lines. The caller appends the order number.
     const LINES_QUERY: &str;
     /// Query that finds a trade, if the shop stores its trades. The caller appends the trade number.
@@ -120,6 +132,9 @@ pub(crate) trait ShopCode {
 
     /// Runs one of the `PAYMENT_STEPS` transactions that handle a payment notification.
     async fn record_payment(shop: &mut MySqlConnection, order: &Order, step: usize) -> sqlx::Result<()>;
+
+    /// Reopens a closed order without coupon or points, and takes its stock again, as staff would.
+    async fn reopen(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()>;
 
     /// Ends a pending order, and restores the stock of these lines.
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()>;

@@ -38,7 +38,7 @@ impl Stage {
 
         let text = shop_file_text(S::NAME);
         let original_timeout = text.lines().find(|line| line.starts_with("minutes = ")).unwrap();
-        let short_timeout = format!("minutes = {}", TIMEOUT_S as f64 / 60.0);
+        let short_timeout = format!("minutes = 'if(by_transfer, 10080, {})'", TIMEOUT_S as f64 / 60.0);
         let file = std::env::temp_dir().join(format!("overdue-{}.toml", world.vhost));
         std::fs::write(&file, text.replace(original_timeout, &short_timeout)).unwrap();
 
@@ -71,6 +71,11 @@ impl Stage {
         let sql = shop_tables(S::NAME);
         let (tables, _sample_rows) = sql.split_once("\ninsert ").unwrap();
         execute(&mut connection, tables).await.unwrap();
+        let method = format!(
+            "alter table {} add by_transfer bool not null default false",
+            S::TABLE.name
+        );
+        execute(&mut connection, &method).await.unwrap();
         execute(&mut connection, S::INITIAL_DATA).await.unwrap();
         connection
     }

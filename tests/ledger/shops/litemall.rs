@@ -1,6 +1,6 @@
 use sqlx::mysql::MySqlConnection;
 
-use crate::shop_code::{End, Line, Order, ShopCode, execute, must_change, query_rows, sql_or_null};
+use crate::shop_code::{End, Line, Order, OrderTable, ShopCode, execute, must_change, query_rows, sql_or_null};
 
 // Values of `litemall_order.order_status`.
 const UNPAID: u16 = 101;
@@ -23,6 +23,12 @@ impl ShopCode for Litemall {
         select order_sn, id, if(end_time is null, null, if(order_status = 102, 'cancelled', 'closed')),
                timestampdiff(second, add_time, end_time)
         from litemall_order";
+    const TABLE: OrderTable = OrderTable {
+        name: "litemall_order",
+        number: "order_sn",
+        status: "order_status",
+        unpaid: UNPAID,
+    };
     const LINES_QUERY: &str = "
         select g.product_id, g.number from litemall_order_goods g join litemall_order o on o.id = g.order_id
         where o.order_sn =";
@@ -85,6 +91,20 @@ impl ShopCode for Litemall {
     async fn record_payment(shop: &mut MySqlConnection, order: &Order, _: usize) -> sqlx::Result<()> {
         let changes = format!("order_status = {PAID}, pay_id = '{}', pay_time = now()", order.number);
         update_order(shop, order, &changes, &[UNPAID, CANCELLED, CLOSED]).await
+    }
+
+    async fn reopen(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
+        update_order(
+            shop,
+            order,
+            &format!("order_status = {UNPAID}, end_time = null"),
+            &[CLOSED],
+        )
+        .await?;
+        for line in &order.lines {
+            deduct_stock(shop, *line).await?;
+        }
+        Ok(())
     }
 
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {

@@ -1,6 +1,8 @@
 use sqlx::mysql::MySqlConnection;
 
-use crate::shop_code::{End, Line, Order, ShopCode, execute, lines_of, must_change, query_value, sql_or_null};
+use crate::shop_code::{
+    End, Line, Order, OrderTable, ShopCode, execute, lines_of, must_change, query_value, sql_or_null,
+};
 
 // Values of `sms_coupon_history.use_status`.
 const COUPON_UNUSED: u8 = 0;
@@ -23,6 +25,12 @@ impl ShopCode for Mall {
         select order_sn, id, if(status = 4, if(modify_time is null, 'cancelled', 'closed'), null),
                timestampdiff(second, create_time, modify_time)
         from oms_order";
+    const TABLE: OrderTable = OrderTable {
+        name: "oms_order",
+        number: "order_sn",
+        status: "status",
+        unpaid: 0,
+    };
     const LINES_QUERY: &str = "select product_sku_id, product_quantity from oms_order_item where order_sn =";
     const NONDETERMINISTIC_COLUMNS: &[&str] = &[
         "oms_order_item.id",
@@ -31,13 +39,7 @@ impl ShopCode for Mall {
     ];
 
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64> {
-        for Line { sku, quantity } in &order.lines {
-            let reserve = format!(
-                "update pms_sku_stock set lock_stock = lock_stock + {quantity}
-                 where id = {sku} and lock_stock + {quantity} <= stock"
-            );
-            must_change(shop, &reserve).await?;
-        }
+        reserve_stock(shop, &order.lines).await?;
 
         let Order {
             number, member, points, ..
@@ -115,6 +117,13 @@ impl ShopCode for Mall {
         Ok(())
     }
 
+    async fn reopen(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
+        let id = sql_or_null(order.id);
+        let update = format!("update oms_order set status = 0, modify_time = null where id = {id} and status = 4");
+        must_change(shop, &update).await?;
+        reserve_stock(shop, &order.lines).await
+    }
+
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {
         let modified = if end == End::Closed {
             ", modify_time = now()"
@@ -140,6 +149,17 @@ impl ShopCode for Mall {
         execute(shop, &update).await?;
         Ok(())
     }
+}
+
+async fn reserve_stock(shop: &mut MySqlConnection, lines: &[Line]) -> sqlx::Result<()> {
+    for Line { sku, quantity } in lines {
+        let reserve = format!(
+            "update pms_sku_stock set lock_stock = lock_stock + {quantity}
+             where id = {sku} and lock_stock + {quantity} <= stock"
+        );
+        must_change(shop, &reserve).await?;
+    }
+    Ok(())
 }
 
 /// Returns the `coupon_id` that the initial data gives to this coupon.

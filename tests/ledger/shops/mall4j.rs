@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use sqlx::mysql::MySqlConnection;
 
 use crate::shop_code::{
-    Adjustment, End, Line, Order, ShopCode, execute, must_change, quantities_by_product, query_rows,
+    Adjustment, End, Line, Order, OrderTable, ShopCode, execute, must_change, quantities_by_product, query_rows,
 };
 
 /// gz-yami/mall4j has several sellers. A checkout creates an order for each of them, and one payment for all. The stock
@@ -24,6 +24,12 @@ impl ShopCode for Mall4j {
                if(count(cancel_time) < count(*), null, if(max(close_type) = 1, 'closed', 'cancelled')),
                max(timestampdiff(second, create_time, cancel_time))
         from tz_order group by left(order_number, 12)";
+    const TABLE: OrderTable = OrderTable {
+        name: "tz_order",
+        number: "order_number",
+        status: "status",
+        unpaid: 1,
+    };
     const LINES_QUERY: &str = "select sku_id, prod_count from tz_order_item where left(order_number, 12) =";
     const TRADE_QUERY: Option<&str> = Some("select settlement_id from tz_order_settlement where pay_no =");
     const NONDETERMINISTIC_COLUMNS: &[&str] = &[
@@ -118,6 +124,16 @@ impl ShopCode for Mall4j {
             order_numbers_sql(order)
         );
         must_change(shop, &pay).await
+    }
+
+    async fn reopen(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
+        let update = format!(
+            "update tz_order set status = 1, cancel_time = null, close_type = null
+             where order_number in ({}) and status = 6",
+            order_numbers_sql(order)
+        );
+        must_change(shop, &update).await?;
+        adjust_stock(shop, &order.lines, Adjustment::Deduct).await
     }
 
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {

@@ -1,7 +1,8 @@
 use sqlx::mysql::MySqlConnection;
 
 use crate::shop_code::{
-    Adjustment, End, Line, Order, ShopCode, execute, must_change, quantities_by_product, query_value, sql_or_null,
+    Adjustment, End, Line, Order, OrderTable, ShopCode, execute, must_change, quantities_by_product, query_value,
+    sql_or_null,
 };
 use crate::stage::TIMEOUT_S;
 
@@ -30,6 +31,12 @@ impl ShopCode for Yudao {
         select no, id, if(cancel_time is null, null, if(cancel_type = 10, 'closed', 'cancelled')),
                timestampdiff(second, create_time, cancel_time)
         from trade_order";
+    const TABLE: OrderTable = OrderTable {
+        name: "trade_order",
+        number: "no",
+        status: "status",
+        unpaid: 0,
+    };
     const LINES_QUERY: &str = "
         select i.sku_id, i.`count` from trade_order_item i join trade_order o on o.id = i.order_id where o.no =";
     const TRADE_QUERY: Option<&str> = Some("select id from pay_order_extension where no =");
@@ -166,6 +173,15 @@ impl ShopCode for Yudao {
         );
         must_change(shop, &pay).await?;
         log(shop, order, id, Operation::Pay).await
+    }
+
+    async fn reopen(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<()> {
+        let update = format!(
+            "update trade_order set status = 0, cancel_type = null, cancel_time = null where id = {} and status = 40",
+            sql_or_null(order.id)
+        );
+        must_change(shop, &update).await?;
+        adjust_stock(shop, order, &order.lines, Adjustment::Deduct).await
     }
 
     async fn end(shop: &mut MySqlConnection, order: &Order, end: End, lines: &[Line]) -> sqlx::Result<()> {
