@@ -2,18 +2,8 @@
 
 use sqlparser::ast::{Assignment, AssignmentTarget, Expr, ObjectName, UnaryOperator, Value};
 
+use super::outline::Constant;
 use super::references::named_column;
-
-/// Constant that an `update` assigns to a column.
-#[derive(Debug, Clone)]
-pub(crate) struct Constant {
-    /// Name of the column in lower case.
-    pub(crate) column: String,
-    /// Value without quotes. `None` means null.
-    pub(crate) text: Option<String>,
-    /// SQL that is true if the column has this value.
-    pub(crate) condition: String,
-}
 
 /// Returns the constants of `a = 1` or `(a, b) = (1, 2)`.
 pub(super) fn constants_of(assignment: &Assignment) -> Vec<Constant> {

@@ -14,10 +14,9 @@ use std::ops::Range;
 
 use sqlparser::tokenizer::Token as Kind;
 
-pub(crate) use self::constants::Constant;
 pub use self::keyed_update::KeyedUpdate;
 pub use self::outline::{Action, TableUse};
-pub(crate) use self::outline::{ColumnRef, Filter, Outline};
+pub(crate) use self::outline::{ColumnRef, Constant, Filter, Outline};
 pub use self::query::Query;
 use self::tokens::{Token, find_keyword, tokenize};
 use crate::syntax::{EXECUTABLE_COMMENTS, ROW_COUNT, Syntax};

@@ -3,7 +3,6 @@
 
 use std::collections::HashMap;
 
-use super::constants::Constant;
 use crate::catalog::{Catalog, TableName};
 use crate::syntax::FunctionKind;
 
@@ -66,6 +65,17 @@ pub struct TableUse {
     pub alias: String,
     /// False within a subquery, and for the source of an `insert`.
     pub is_outermost: bool,
+}
+
+/// Constant that an `update` assigns to a column.
+#[derive(Debug, Clone)]
+pub(crate) struct Constant {
+    /// Name of the column in lower case.
+    pub(crate) column: String,
+    /// Value without quotes. `None` means null.
+    pub(crate) text: Option<String>,
+    /// SQL that is true if the column has this value.
+    pub(crate) condition: String,
 }
 
 /// Column as a statement names it.
