@@ -50,7 +50,7 @@ const READ_MAX: usize = 256;
 /// Minimum time between two lists of all pending orders.
 const LIST_EVERY: Duration = Duration::from_secs(5);
 
-/// Pause after a list, as a multiple of the time that it took. It limits the load on the shop.
+/// Pause after a list, as a multiple of the time that the shop took to return it. It limits the load on the shop.
 const PAUSE_FACTOR: u32 = 50;
 
 impl Follower {
@@ -111,10 +111,9 @@ impl Follower {
         loop {
             self.wait_until_leader().await;
 
-            let started = Instant::now();
             match self.list(&period, &mut known).await {
-                Ok(()) => {
-                    let pause = started.elapsed().saturating_mul(PAUSE_FACTOR).max(LIST_EVERY);
+                Ok(read_time) => {
+                    let pause = read_time.saturating_mul(PAUSE_FACTOR).max(LIST_EVERY);
                     tokio::time::sleep(pause).await;
                 }
                 Err(error) => self.log_and_back_off(&error).await,
@@ -123,17 +122,21 @@ impl Follower {
     }
 
     /// Records the pending orders that differ from the last list, and whether this database user could close them.
-    async fn list(&self, period: &WatchPeriod, known: &mut HashMap<OrderId, Deadline>) -> Result<(), StoreError> {
+    /// Returns how long it took to read the orders.
+    async fn list(&self, period: &WatchPeriod, known: &mut HashMap<OrderId, Deadline>) -> Result<Duration, StoreError> {
         let client = self.reader.client();
         let problem = PostgresStore::new(client.clone()).closing_problem().await?;
         self.log.record_closing_problem(problem.as_deref()).await?;
 
         if self.discovery == OrderDiscovery::Search {
-            return Ok(());
+            return Ok(Duration::ZERO);
         }
+
+        let started = Instant::now();
         let Some(pending) = self.reader.pending().await? else {
-            return Ok(());
+            return Ok(started.elapsed());
         };
+        let read_time = started.elapsed();
 
         let is_new = |order: &&PendingOrder| known.get(&order.id) != Some(&order.deadline);
         let new: Vec<PendingOrder> = pending.iter().filter(is_new).cloned().collect();
@@ -147,7 +150,7 @@ impl Follower {
         self.log.record_listed().await?;
 
         *known = pending.into_iter().map(|order| (order.id, order.deadline)).collect();
-        Ok(())
+        Ok(read_time)
     }
 
     async fn read_repeatedly(&self) -> Infallible {

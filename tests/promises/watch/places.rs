@@ -29,6 +29,15 @@ async fn watching_views_needs_only_read_privileges() {
     let before = world.table_digests().await;
 
     let start = |role, only, mode| roles.start(role, &[&["run", "--only", only, mode], &SWEEPING[..]].concat());
+
+    // A slow write to Overdue's own tables must not postpone the next check of the privileges.
+    world
+        .execute(
+            "create function stall() returns trigger language plpgsql as 'begin perform pg_sleep(2); return new; end';
+             create trigger stall before update of closing_problem on watch_mode
+             for each row when (new.closing_problem is not null) execute function stall()",
+        )
+        .await;
     let processes = [
         start("worker", "worker,sweep", "--watch"),
         start("relay", "relay", "--watch"),
