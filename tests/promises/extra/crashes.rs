@@ -8,13 +8,23 @@ use crate::crashes::LATER;
 #[tokio::test(flavor = "multi_thread")]
 async fn sigterm_finishes_current_batches_and_leaves_the_rest_queued() {
     let world = World::new().await;
-    world.add_stock("tea", 1000).await;
-    let orders = join_all((0..300).map(|_| world.create_order("tea", LATER))).await;
+
+    // With a shared SKU, the second batch would find its stock locked and be postponed instead of reaching the gate.
+    let skus: Vec<String> = (0..300).map(|number| format!("tea-{number}")).collect();
+    join_all(skus.iter().map(|sku| world.add_stock(sku, 10))).await;
+    let orders = join_all(skus.iter().map(|sku| world.create_order(sku, LATER))).await;
     world
         .execute("update orders set payment_deadline = clock_timestamp(); delete from outbox")
         .await;
 
-    let gate = world.block_at("insert on order_log").await;
+    let amqp = world.amqp_client().await;
+    for order in &orders {
+        amqp.publish_due(order.id.as_str().as_bytes()).await;
+    }
+
+    let mut gate = world.block_at("insert on order_log").await;
+    gate.disable_lock_timeout().await;
+
     let arguments = [
         "run",
         "--only",
@@ -27,11 +37,6 @@ async fn sigterm_finishes_current_batches_and_leaves_the_rest_queued() {
         "80",
     ];
     let mut process = world.start(&arguments);
-
-    let amqp = world.amqp_client().await;
-    for order in &orders {
-        amqp.publish_due(order.id.as_str().as_bytes()).await;
-    }
     eventually("both pipelines are blocked in a batch", async || {
         world.lock_waiter_count().await == 2
     })
@@ -60,7 +65,9 @@ async fn sigterm_finishes_current_batches_and_leaves_the_rest_queued() {
         worker.counters().closed == 300 - closed.unsigned_abs()
     })
     .await;
-    assert_eq!(world.stock_levels("tea").await, Stock::available(1000));
+    for sku in &skus {
+        assert_eq!(world.stock_levels(sku).await, Stock::available(10));
+    }
     world.assert_audit_clean().await;
 
     worker.stop().await;

@@ -36,6 +36,11 @@ impl World {
 }
 
 impl Gate {
+    /// Keeps statements waiting at the gate beyond their `lock_timeout`, which for a worker is under a second.
+    pub async fn disable_lock_timeout(&mut self) {
+        execute(&mut self.lock_holder, "alter function pass_gate() set lock_timeout = 0").await;
+    }
+
     /// Lets the waiting statements pass, and blocks later ones. Returns when the released transactions have ended.
     pub async fn release_waiters(&mut self) {
         execute(&mut self.lock_holder, &format!("select pg_advisory_unlock({LOCK_ID})")).await;
