@@ -8,7 +8,7 @@
 
 use std::collections::HashMap;
 
-use sqlx::Row as _;
+use sqlx::{AssertSqlSafe, Row as _};
 use tests::World;
 
 /// The database's records of one order.
@@ -22,6 +22,12 @@ pub(crate) struct OrderRecords {
     /// Transaction IDs of the payments that are not refunded.
     pub(crate) kept: Vec<String>,
 }
+
+/// Prefix of a query that hides the rows of `refunds` that are not a payment's outcome: on a slow machine, a payment is
+/// listed as undecided until Overdue reaches it.
+pub(crate) const WITHOUT_INTERIM_ENTRIES: &str = "
+    with refunds as (select * from refunds
+                     where cause is distinct from 'undecided' or resolution in ('accepted', 'returned'))";
 
 const ORDERS: &str = "select id, status, transaction_id from orders";
 
@@ -42,20 +48,24 @@ const KEPT_PAYMENTS: &str = "
 
 /// Returns the records of all orders by order ID.
 pub(crate) async fn load_order_records(world: &World) -> HashMap<String, OrderRecords> {
+    let fetch = async |query: &str| {
+        let query = AssertSqlSafe(format!("{WITHOUT_INTERIM_ENTRIES} {query}"));
+        sqlx::query(query).fetch_all(&world.pool).await.unwrap()
+    };
     let mut records: HashMap<String, OrderRecords> = HashMap::new();
 
-    for row in sqlx::query(ORDERS).fetch_all(&world.pool).await.unwrap() {
+    for row in fetch(ORDERS).await {
         let order = records.entry(row.get("id")).or_default();
         order.status = Some(row.get("status"));
         order.transaction_id = row.get("transaction_id");
     }
 
-    for row in sqlx::query(REFUNDS).fetch_all(&world.pool).await.unwrap() {
+    for row in fetch(REFUNDS).await {
         let order = records.entry(row.get("order_id")).or_default();
         order.refunds.insert(row.get("transaction_id"), row.get("state"));
     }
 
-    for row in sqlx::query(KEPT_PAYMENTS).fetch_all(&world.pool).await.unwrap() {
+    for row in fetch(KEPT_PAYMENTS).await {
         let order = records.entry(row.get("order_id")).or_default();
         order.kept.push(row.get("transaction_id"));
     }

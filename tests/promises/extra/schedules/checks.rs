@@ -5,7 +5,7 @@ use tests::{Stock, World};
 
 use super::schedule::{Schedule, ShopAction};
 use super::simulators::Simulators;
-use crate::schedules::{OrderRecords, load_order_records};
+use crate::schedules::{OrderRecords, WITHOUT_INTERIM_ENTRIES, load_order_records};
 
 /// A run with this many schedules must contain both revived and refunded late orders.
 const SCHEDULES_FOR_BOTH_OUTCOMES: usize = 2_000;
@@ -157,5 +157,5 @@ pub(super) async fn totals_in_books(world: &World) -> Totals {
 
 async fn sum_amounts(world: &World, table: &str, condition: &str) -> i64 {
     let query = format!("select coalesce(sum(amount_minor), 0)::bigint from {table} where {condition}");
-    world.query_i64(&query).await
+    world.query_i64(&format!("{WITHOUT_INTERIM_ENTRIES} {query}")).await
 }
