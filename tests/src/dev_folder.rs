@@ -55,11 +55,16 @@ impl DevFolder {
     /// Starts a command for `overdue dev` on a free port, and waits until it is ready.
     pub async fn start(mut command: Command) -> Process {
         command.args(["--listen", "127.0.0.1:0"]).process_group(0);
+        Self::start_until(command, "Press Ctrl-C").await
+    }
+
+    /// Starts a command that brings up its own servers, and waits until it has printed `text`.
+    pub async fn start_until(command: Command, text: &str) -> Process {
         let mut process = Process::spawn(command, "dev");
 
-        eventually_within(START_TIME_MAX, "overdue dev is ready", async || {
-            assert!(!process.has_exited(), "overdue dev has exited");
-            process.log_text().contains("Press Ctrl-C")
+        eventually_within(START_TIME_MAX, &format!("the log contains {text:?}"), async || {
+            assert!(!process.has_exited(), "overdue has exited");
+            process.log_text().contains(text)
         })
         .await;
         process

@@ -162,8 +162,7 @@ async fn a_killed_demo_leaves_no_servers() {
     let folder = DevFolder::create();
     let mut command = folder.overdue(&["demo", "--orders", "20"]);
     command.env("TMPDIR", folder.path());
-    let demo = Process::spawn(command, "demo");
-    demo.wait_for_log("Console:").await;
+    let demo = DevFolder::start_until(command, "Console:").await;
 
     let mut paths = std::fs::read_dir(folder.path())
         .unwrap()
