@@ -31,8 +31,7 @@ use crate::shop_code::{End, ShopCode};
 use crate::shops::{Litemall, Mall, Mall4j, Yudao};
 use crate::stage::{SHOP, Stage, TIMEOUT_S};
 
-/// Time without progress after which unsettled orders count as lost. A refund that a killed process has claimed waits
-/// two minutes for its lease to expire.
+/// Time without progress after which unsettled orders count as lost.
 const STALL_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// Maximum number of problems that are printed.
@@ -99,6 +98,7 @@ async fn run_shop<S: ShopCode>(seed: u64) -> Vec<String> {
     };
     let (sales, (kills, mut overdue)) = tokio::join!(selling, cause_outages(&stage, overdue, &mut server, seed, &end));
 
+    stage.world.expire_refund_claims().await;
     let mut problems = wait_until_settled::<S>(&stage, &sales).await;
     problems.extend(imbalance(&stage).await);
     problems.extend(differences::<S>(&stage, &sales).await);

@@ -159,7 +159,7 @@ impl Run<'_> {
                 let replacement = start_process(self.world, self.simulators);
                 let victim = std::mem::replace(&mut self.processes[index], replacement);
                 victim.kill().await;
-                expire_refund_claims(self.world).await;
+                self.world.expire_refund_claims().await;
             }
 
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -185,7 +185,7 @@ impl Run<'_> {
             let is_nearly_done = (1..=count / 20).contains(&mismatches.len());
             if self.mix == GatewayMix::MostlyStripe && is_nearly_done && restarted_at.elapsed() > RESTART_EVERY {
                 self.processes.remove(0).stop().await;
-                expire_refund_claims(self.world).await;
+                self.world.expire_refund_claims().await;
                 self.processes.push(start_process(self.world, self.simulators));
                 restarted_at = Instant::now();
             }
@@ -236,13 +236,6 @@ impl Run<'_> {
             .filter(|check| check.violations > 0 && check.name != "refunds_arrive");
         assert_eq!(failed_checks.count(), 0, "{audit:#?}");
     }
-}
-
-/// Skips the two minutes for which refunds stay claimed after their process was killed or stopped.
-async fn expire_refund_claims(world: &World) {
-    let expire = "update refunds set next_attempt_at = now()
-                  where state in ('requested', 'processing') and next_attempt_at > now()";
-    world.execute(expire).await;
 }
 
 /// Keeps the pause between queries for ended orders at its minimum. It grows with a payment's age, so on a slow machine

@@ -84,6 +84,13 @@ impl World {
             .await;
     }
 
+    /// Skips the two minutes for which refunds stay claimed after their process was killed or stopped.
+    pub async fn expire_refund_claims(&self) {
+        let expire = "update refunds set next_attempt_at = now()
+                      where state in ('requested', 'processing') and next_attempt_at > now()";
+        self.execute(expire).await;
+    }
+
     /// Asserts that the audit finds no inconsistency.
     pub async fn assert_audit_clean(&self) {
         let audit = self.audit_report().await;
