@@ -34,6 +34,9 @@ fn program() -> Command {
     let mut command = Command::new("python3");
     command.arg(repository("tests/applications/oscar/main.py"));
     command.env("PYTHONPATH", std::env::join_paths(libraries).unwrap());
+
+    // Without the cache, each start would compile Django and the standard library again.
     command.env("PYTHONPYCACHEPREFIX", repository("target/applications/oscar/bytecode"));
+    command.env_remove("PYTHONDONTWRITEBYTECODE");
     command
 }
