@@ -1,11 +1,10 @@
 //! A temporary MariaDB or MySQL server, for tests with a shop's own database.
 
-use std::collections::BTreeSet;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::LazyLock;
 
+use local::PortReservation;
 use parking_lot::Mutex;
 use sqlx::mysql::{MySqlConnectOptions, MySqlSslMode};
 use sqlx::{AssertSqlSafe, ConnectOptions as _, MySqlConnection};
@@ -15,24 +14,15 @@ use tokio::sync::OnceCell;
 
 use crate::{Process, World, eventually};
 
-/// Returns a port on which nothing listens. No port is returned twice, because its server may still be starting.
+/// Returns a port on which nothing listens. No other test or outgoing connection gets it while this process runs.
 ///
 /// # Panics
 /// If no port is free.
 #[must_use]
 pub fn free_port() -> u16 {
-    static RETURNED: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    static RESERVED: LazyLock<Mutex<PortReservation>> = LazyLock::new(Mutex::default);
 
-    loop {
-        let port = TcpListener::bind("127.0.0.1:0")
-            .and_then(|listener| listener.local_addr())
-            .expect("a port")
-            .port();
-
-        if RETURNED.lock().insert(port) {
-            return port;
-        }
-    }
+    RESERVED.lock().any().expect("a free port")
 }
 
 /// The server implementation to test against.
@@ -121,8 +111,17 @@ impl MySqlKind {
     fn server(&self) -> (&str, &[&str]) {
         match self {
             Self::MariaDb => ("mariadbd", &["--innodb-log-file-size=8M"]),
-            // The X Protocol listens on a fixed port, on which concurrent servers would collide.
-            Self::MySql(mysqld) => (mysqld, &["--mysqlx=OFF", "--innodb-redo-log-capacity=8M"]),
+            Self::MySql(mysqld) => (
+                mysqld,
+                &[
+                    // The X Protocol listens on a fixed port, on which concurrent servers would collide.
+                    "--mysqlx=OFF",
+                    "--innodb-redo-log-capacity=8M",
+                    // With the defaults of these two, each start fills hundreds of megabytes of memory.
+                    "--innodb-log-buffer-size=4M",
+                    "--performance-schema=OFF",
+                ],
+            ),
         }
     }
 }

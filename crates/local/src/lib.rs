@@ -18,6 +18,7 @@ mod servers;
 mod state;
 
 pub use files::{shell_quote, write_private};
+pub use ports::PortReservation;
 pub use process::{is_running, user_id};
 pub use search::{Programs, Search};
 pub use server::{Profile, Server};

@@ -19,7 +19,8 @@ const RELEASE_MAX: Duration = Duration::from_secs(2);
 ///
 /// A server needs seconds to open its TCP port, which looks free until then. The UDP port with the same number serves
 /// as a lock: it is not in the server's way, works across users, and is released if this process dies.
-pub(crate) struct PortReservation {
+#[derive(Debug, Default)]
+pub struct PortReservation {
     /// Ports of the last start, which are not given to another server.
     previous: Ports,
     locks: Vec<UdpSocket>,
@@ -48,7 +49,7 @@ impl PortReservation {
     }
 
     /// Reserves a random free port.
-    pub(crate) fn any(&mut self) -> Result<u16> {
+    pub fn any(&mut self) -> Result<u16> {
         let Ports {
             postgres,
             amqp,
@@ -100,8 +101,8 @@ mod tests {
 
     #[test]
     fn a_port_is_not_chosen_again_before_or_after_its_server_listens() {
-        let mut first_start = PortReservation::new(Ports::default());
-        let mut second_start = PortReservation::new(Ports::default());
+        let mut first_start = PortReservation::default();
+        let mut second_start = PortReservation::default();
 
         let port = first_start.any().unwrap();
         assert!(!second_start.try_reserve(port));
@@ -113,7 +114,7 @@ mod tests {
 
     #[test]
     fn a_stopped_server_keeps_its_port() {
-        let port = PortReservation::new(Ports::default()).any().unwrap();
+        let port = PortReservation::default().any().unwrap();
 
         let mut restart = PortReservation::new(Ports {
             postgres: port,
