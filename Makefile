@@ -124,13 +124,15 @@ bench-alternatives: ## measure only the comparison with other ways to close orde
 bench-quick: ## as `make bench`, with fewer orders and one run of each
 	@$(BENCH) --quick
 
-# Clippy runs twice, because --all-targets skips the tests that have `test = false`.
+# Clippy runs twice, because --all-targets skips the tests that have `test = false`. With --examples, `cargo doc` reuses the
+# dependencies that Clippy has checked. It omits the programs that have the name of their library.
 check: ## check formatting, lints, documentation, dependencies and licences
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --features overdue/otel -- --deny warnings
 	$(CARGO) clippy --workspace --test '*' --features overdue/otel -- --deny warnings
-	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --workspace --features overdue/otel --no-deps --document-private-items
-	$(CARGO) check --locked --manifest-path fuzz/Cargo.toml
+	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --workspace --features overdue/otel --no-deps --document-private-items \
+	  --lib --bin overdue --bin overdue-bench --bin overdue-guards --examples
+	$(CARGO) check --locked --no-default-features --manifest-path fuzz/Cargo.toml
 	scripts/lint
 	scripts/check-layers
 	scripts/check-circles

@@ -24,6 +24,7 @@
 //! Time is not modelled: the deadline is past, and every wait that is due has passed. The model assumes one thing about
 //! delays: a prepay that was in flight at the deadline appears at its gateway before `payable_until`.
 
+#![allow(rustdoc::broken_intra_doc_links, reason = "the items exist only in tests")]
 #![cfg(test)]
 
 mod authorizations;
