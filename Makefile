@@ -124,8 +124,9 @@ bench-alternatives: ## measure only the comparison with other ways to close orde
 bench-quick: ## as `make bench`, with fewer orders and one run of each
 	@$(BENCH) --quick
 
-# Clippy runs twice, because --all-targets skips the tests that have `test = false`. With --examples, `cargo doc` reuses the
-# dependencies that Clippy has checked. It omits the programs that have the name of their library.
+# Clippy runs twice, because --all-targets skips the tests that have `test = false`.
+# With --examples, `cargo doc` reuses the dependencies that Clippy has checked. The programs are listed because --bins
+# would add those that have the name of their library.
 check: ## check formatting, lints, documentation, dependencies and licences
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --features overdue/otel -- --deny warnings
