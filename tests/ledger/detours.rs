@@ -8,6 +8,7 @@ use sqlx::mysql::MySqlConnection;
 use time::OffsetDateTime;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::ledger::history;
 use crate::sale::{Action, Detour, Payment, Sale};
 use crate::shop_code::{Order, OrderTable, ShopCode, lines_of, must_change};
 use crate::stage::{Stage, TIMEOUT_S};
@@ -161,14 +162,17 @@ async fn update<S: ShopCode>(shop: &mut MySqlConnection, order: &Order, from: u1
 
 /// Polls rarely, because dozens of customers wait at the same time.
 async fn wait_for_copy(stage: &Stage, order: &Order, condition: &str) {
-    let query = format!(
-        "select count(*) from orders where id = '{}' and {condition}",
-        order.id.unwrap()
-    );
+    let id = order.id.unwrap();
+    let query = format!("select count(*) from orders where id = '{id}' and {condition}");
     let started = Instant::now();
 
     while stage.world.query_i64(&query).await == 0 {
-        assert!(started.elapsed() < Duration::from_mins(3), "timed out: {query}");
+        assert!(
+            started.elapsed() < Duration::from_mins(3),
+            "order {} timed out: {query}\n    {}",
+            order.number,
+            history(stage, id).await
+        );
         sleep(Duration::from_secs(1)).await;
     }
 }

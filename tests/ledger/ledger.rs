@@ -26,7 +26,14 @@ type Orders = HashMap<String, OrderState>;
 
 /// Returns Overdue's trail of an order, for failure reports.
 pub(crate) async fn history(stage: &Stage, id: u64) -> String {
-    let query = "select concat_ws(' ', at, actor, step, detail) from order_trail where subject = $1 order by at";
+    let query = "
+        select concat_ws(' ', at, actor, step, detail) from order_trail where subject = $1
+        union all
+        select concat_ws(' ', at, actor, from_status, '->', to_status, reason, idempotency_key)
+        from order_log where order_id = $1
+        union all
+        select concat_ws(' ', now(), status, 'with the deadline', payment_deadline) from orders where id = $1
+        order by 1";
     let steps: Vec<String> = sqlx::query_scalar(query)
         .bind(id.to_string())
         .fetch_all(&stage.world.pool)
