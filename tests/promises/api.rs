@@ -171,7 +171,6 @@ async fn a_manual_close_is_idempotent() {
 
     // A duplicate is rejected while the first request is blocked in the database.
     let gate = world.block_at("insert on order_log").await;
-    world.execute("alter function pass_gate() set lock_timeout = 0").await;
     let first = server.close(id, "k-1", "customer called");
     let second = async {
         eventually("the first request is blocked", async || {

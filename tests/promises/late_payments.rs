@@ -204,23 +204,11 @@ async fn a_concurrent_checkout_keeps_the_last_item() {
         .await;
         checkout.commit().await.unwrap();
     };
-    let paying = async {
-        // Each attempt uses a new store, because a store stops waiting for stock that has been locked for long.
-        loop {
-            let reply = world
-                .store()
-                .pay(&[payment(&id, 0)], &Actor::on_timeout("worker"), None)
-                .await;
-            match reply.map(|mut reply| reply.items.remove(&id)) {
-                Ok(Some(ItemReply::Done(outcome))) => break outcome,
-                Ok(_) | Err(store::StoreError::Slow(_)) => {}
-                Err(error) => panic!("{error}"),
-            }
-        }
-    };
-    let (outcome, ()) = tokio::join!(paying, commit);
+    let store = world.patient_store().await;
+    let paying = async { store.pay(&[payment(&id, 0)], &Actor::on_timeout("worker"), None).await };
+    let (reply, ()) = tokio::join!(paying, commit);
 
-    assert_eq!(outcome, Late);
+    assert_eq!(reply.unwrap().items[&id], ItemReply::Done(Late));
     assert_eq!(world.stock_levels("tea").await, Stock::available(0).reserved(1));
     world.close().await;
 }

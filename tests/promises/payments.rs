@@ -14,7 +14,7 @@ use gateway_sim::{Call, InjectedFault, Simulator, State};
 use order::{CloseRules, OrderId};
 use shop::Order;
 use tests::{AmqpClient, Roles, Stock, World, eventually, fast_gateway_settings, gateways, simulator};
-use worker::{GatewaySettings, PipelineSettings};
+use worker::{GatewaySettings, Gateways, PipelineSettings};
 
 use crate::helpers::{count_rows, wait_for_lock_waiters, wait_for_rows};
 
@@ -49,11 +49,22 @@ impl PaymentFixture {
     }
 
     pub(crate) async fn with_settings(settings: GatewaySettings) -> Self {
+        let start =
+            async |world: &World, gateways| world.start_worker_with_gateways(gateways, PipelineSettings::default());
+        Self::with_worker(settings, start).await
+    }
+
+    /// Starts a worker that waits for locked orders.
+    async fn for_race() -> Self {
+        Self::with_worker(fast_gateway_settings(), World::start_patient_worker).await
+    }
+
+    async fn with_worker(settings: GatewaySettings, start: impl AsyncFnOnce(&World, Gateways) -> Roles) -> Self {
         let world = World::new().await;
         let simulator = simulator().await;
         world.add_stock("tea", 100_000).await;
         let amqp = world.amqp_client().await;
-        let worker = world.start_worker_with_gateways(gateways(&simulator, settings), PipelineSettings::default());
+        let worker = start(&world, gateways(&simulator, settings)).await;
         Self {
             world,
             simulator,
@@ -214,7 +225,7 @@ async fn an_order_closes_only_after_a_query_a_close_and_a_confirm() {
 /// The order was loaded as one without a payment; the customer goes to the gateway before it is closed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_started_between_load_and_close_is_queried() {
-    let fixture = PaymentFixture::start().await;
+    let fixture = PaymentFixture::for_race().await;
     let order = fixture.world.overdue_order("tea").await;
 
     let mut transaction = fixture.world.lock_order(&order.id).await;
@@ -382,7 +393,7 @@ async fn a_response_about_one_trade_does_not_apply_to_its_replacement() {
 /// The gateway has confirmed the close, but the shop records a cash payment before the order is closed.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_between_confirm_and_settle_wins() {
-    let fixture = PaymentFixture::start().await;
+    let fixture = PaymentFixture::for_race().await;
     let order = fixture.create_order(&[]).await;
 
     let mut payment = fixture.world.lock_order(&order.id).await;

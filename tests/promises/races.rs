@@ -3,7 +3,7 @@
 use sqlx::{AssertSqlSafe, Connection};
 use store::{Actor, CloseRequest, ItemReply};
 use tests::{Stock, World, eventually};
-use worker::PipelineSettings;
+use worker::{Gateways, PipelineSettings};
 
 const LOGGED_CLOSES: &str = "select count(*) from order_log where to_status = 'closed'";
 
@@ -23,7 +23,7 @@ async fn a_payment_between_load_and_close_wins() {
         .await
         .unwrap();
 
-    let worker = world.start_worker();
+    let worker = world.start_patient_worker(Gateways::none()).await;
     let amqp = world.amqp_client().await;
     amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("closing waits for the payment", async || {
@@ -70,7 +70,7 @@ async fn an_extension_between_load_and_close_wins() {
         .await
         .unwrap();
 
-    let worker = world.start_worker();
+    let worker = world.start_patient_worker(Gateways::none()).await;
     let amqp = world.amqp_client().await;
     amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("closing waits for the extension", async || {
@@ -102,8 +102,8 @@ async fn two_workers_close_the_same_order_once() {
         ..PipelineSettings::default()
     };
     let workers = [
-        world.start_worker_with(settings.clone()),
-        world.start_worker_with(settings),
+        world.start_worker_with_store(world.patient_store().await, Gateways::none(), settings.clone()),
+        world.start_worker_with_store(world.patient_store().await, Gateways::none(), settings),
     ];
 
     let amqp = world.amqp_client().await;
@@ -115,7 +115,6 @@ async fn two_workers_close_the_same_order_once() {
     .await;
     lock_holder.commit().await.unwrap();
 
-    // Count outcomes, not messages: on a busy machine a lock wait may time out, and the message is retried.
     eventually("both workers have finished", async || {
         let [first, second] = workers.each_ref().map(|worker| worker.counters());
         first.closed + first.unchanged + second.closed + second.unchanged == 2
@@ -141,7 +140,7 @@ async fn a_close_releases_the_current_items_if_they_changed_after_the_load() {
     let order = world.overdue_order("tea").await;
 
     let mut change = world.lock_order(&order.id).await;
-    let worker = world.start_worker();
+    let worker = world.start_patient_worker(Gateways::none()).await;
     let amqp = world.amqp_client().await;
     amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("closing waits for the change", async || {
@@ -207,7 +206,7 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
             })
             .collect();
 
-        let store = world.store();
+        let store = world.patient_store().await;
         let actor = Actor::on_timeout("test");
         let settling = tokio::spawn(async move { store.settle(&requests, &actor, None).await.unwrap().items });
         eventually("the store waits for the first row", async || {

@@ -281,7 +281,8 @@ async fn a_briefly_locked_refund_is_retried_immediately() {
     let order = create_order_paid_late(&world, &simulator, &[]).await;
     notify(&world, &gateways, simulator.notification(order.id.as_str())).await;
 
-    let gate = world.block_at("update of attempts on refunds").await;
+    let mut gate = world.block_at("update of attempts on refunds").await;
+    gate.enable_lock_timeout().await;
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
 
     // The worker waits for the lock, times out, and tries again.

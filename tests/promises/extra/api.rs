@@ -269,8 +269,6 @@ async fn a_retry_succeeds_if_the_server_crashed_after_making_the_change() {
 
     // Kill the server after it has created the order, but before it stores the response.
     let gate = world.block_at("update of status on api_requests").await;
-    // Otherwise the lock timeout could end the wait before the test kills the server.
-    world.execute("alter function pass_gate() set lock_timeout = 0").await;
 
     let interrupted = tokio::spawn({
         let request = server.client.post(format!("{}/orders", server.base)).bearer_auth(TOKEN);

@@ -22,8 +22,7 @@ async fn sigterm_finishes_current_batches_and_leaves_the_rest_queued() {
         amqp.publish_due(order.id.as_str().as_bytes()).await;
     }
 
-    let mut gate = world.block_at("insert on order_log").await;
-    gate.disable_lock_timeout().await;
+    let gate = world.block_at("insert on order_log").await;
 
     let arguments = [
         "run",

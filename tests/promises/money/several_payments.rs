@@ -225,10 +225,8 @@ async fn a_trade_closed_at_one_gateway_does_not_close_an_order_paid_at_another()
     let order = world.order_at_gateway(&simulator, &[]).await;
 
     let mut transaction = world.lock_order(&order.id).await;
-    let worker = world.start_worker_with_gateways(
-        gateways_of(&simulator, &other_gateway, fast_gateway_settings()),
-        PipelineSettings::default(),
-    );
+    let gateways = gateways_of(&simulator, &other_gateway, fast_gateway_settings());
+    let worker = world.start_patient_worker(gateways).await;
     let amqp = world.amqp_client().await;
     amqp.publish_due(order.id.as_str().as_bytes()).await;
     wait_for_lock_waiters(&world, 1).await;

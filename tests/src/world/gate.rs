@@ -16,13 +16,14 @@ pub struct Gate {
 }
 
 impl World {
-    /// Makes every `event` (such as `insert on order_log`) wait until the gate is opened.
+    /// Makes every `event` (such as `insert on order_log`) wait until the gate is opened, regardless of
+    /// `lock_timeout`.
     pub async fn block_at(&self, event: &str) -> Gate {
         let mut lock_holder = PgConnection::connect(&self.database_url).await.expect("a connection");
         execute(&mut lock_holder, &format!("select pg_advisory_lock({LOCK_ID})")).await;
 
         self.execute(&format!(
-            "create function pass_gate() returns trigger language plpgsql as $$
+            "create function pass_gate() returns trigger language plpgsql set lock_timeout = 0 as $$
              begin
                  perform pg_advisory_xact_lock_shared({LOCK_ID});
                  return case when tg_op = 'DELETE' then old else new end;
@@ -36,9 +37,9 @@ impl World {
 }
 
 impl Gate {
-    /// Keeps statements waiting at the gate beyond their `lock_timeout`, which for a worker is under a second.
-    pub async fn disable_lock_timeout(&mut self) {
-        execute(&mut self.lock_holder, "alter function pass_gate() set lock_timeout = 0").await;
+    /// Lets statements give up after their `lock_timeout`, which for a worker is under a second.
+    pub async fn enable_lock_timeout(&mut self) {
+        execute(&mut self.lock_holder, "alter function pass_gate() reset lock_timeout").await;
     }
 
     /// Lets the waiting statements pass, and blocks later ones. Returns when the released transactions have ended.

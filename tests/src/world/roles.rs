@@ -116,6 +116,19 @@ impl World {
         ))
     }
 
+    /// Returns a store that waits for locked rows, for tests that force a race. Other stores give up within a second,
+    /// so that a test on a busy machine may never see them wait. This one has a single connection.
+    pub async fn patient_store(&self) -> Arc<dyn OrderStore> {
+        let client = self.client(1, Purpose::Settle);
+        client.execute("set lock_timeout = 0", &[]).await.expect("a session");
+        Arc::new(PostgresStore::with_time_limit(client, self.statement_timeout))
+    }
+
+    /// Starts a worker with a [`World::patient_store`].
+    pub async fn start_patient_worker(&self, gateways: Gateways) -> Roles {
+        self.start_worker_with_store(self.patient_store().await, gateways, PipelineSettings::default())
+    }
+
     /// Returns a handler for the payment notifications of these gateways.
     #[must_use]
     pub fn notifications(&self, gateways: &Gateways) -> Notifications {
