@@ -32,7 +32,7 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
     // Retries after lock timeouts, like a worker.
     let closing = async {
         loop {
-            match connector.close(&due).await {
+            match connector.close(&due, None).await {
                 Err(error) => assert_eq!(error.kind, ErrorKind::Slow),
                 Ok((_, verdicts)) => return verdicts,
             }

@@ -229,7 +229,7 @@ pub(crate) async fn close(connector: &dyn Connector, ids: &[&str]) -> Result<Vec
         orders.push((id(order), load(connector, order).await.revision));
     }
 
-    let (_, verdicts) = connector.close(&orders).await?;
+    let (_, verdicts) = connector.close(&orders, None).await?;
     Ok(orders.iter().map(|(id, _)| verdicts[id].clone().unwrap()).collect())
 }
 

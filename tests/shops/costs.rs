@@ -15,6 +15,7 @@ fn pending_order(number: u32) -> RemoteOrder {
         id: id(&number.to_string()),
         status: OrderStatus::Pending,
         deadline: Deadline::at(OffsetDateTime::now_utc() + time::Duration::HOUR),
+        previous_deadline: None,
         amount: Money {
             minor: 1,
             currency: "CNY".to_owned(),

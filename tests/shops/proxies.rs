@@ -100,7 +100,7 @@ async fn an_error_after_a_commit_is_uncertain_unless_it_means_a_rollback() {
         };
 
         let connector = shop.connector_at(&start_failing_proxy(&shop, COMMIT_REQUEST, code).await);
-        let result = connector.close(&[(order.clone(), loaded.revision.clone())]).await;
+        let result = connector.close(&[(order.clone(), loaded.revision.clone())], None).await;
 
         let outcome = result.ok().map(|(_, outcomes)| outcomes[&order].clone());
         assert_eq!(outcome, expected, "{code}");

@@ -16,6 +16,7 @@ async fn report(world: &World, order: &str, payments: &[RemotePayment]) -> Remot
         id: id(order),
         status: OrderStatus::Pending,
         deadline: deadline_of(world, order).await,
+        previous_deadline: None,
         amount: cny(1999),
         created_at: None,
         payments: payments.to_vec(),

@@ -1,6 +1,6 @@
 //! The connector trait, and the settings that its callers need.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use async_trait::async_trait;
 use order::OrderId;
@@ -36,9 +36,13 @@ pub trait Connector: Send + Sync + 'static {
     /// Returns the orders that must close together with an order of this revision, including itself.
     fn group(&self, revision: &str) -> Vec<OrderId>;
 
-    /// Closes the orders that still have the given revision, with the same result as closing them one after another.
-    /// All orders of a group must be given. An error means that none was closed.
-    async fn close(&self, orders: &[(OrderId, String)]) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError>;
+    /// Closes the orders that still have the given revision and pass the guard, with the same result as closing them
+    /// one after another. All orders of a group must be given. An error means that none was closed.
+    async fn close(
+        &self,
+        orders: &[(OrderId, String)],
+        guard: Option<&dyn CloseGuard>,
+    ) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError>;
 
     /// Records a payment for the waiting orders of its trade, and returns them. After an error, the result is unknown.
     async fn record_payment(&self, payment: &MissedPayment) -> Result<Vec<OrderId>, ConnectorError>;
@@ -76,6 +80,14 @@ pub trait Connector: Send + Sync + 'static {
 
     /// Returns the most recent paid orders.
     async fn newest_paid(&self, orders_max: usize) -> Result<Vec<OrderId>, ConnectorError>;
+}
+
+/// Last check before a close. A revision is not enough, because an order that is closed and reopened gets it back.
+#[async_trait]
+pub trait CloseGuard: Sync {
+    /// Returns those of these orders that must stay open, or the reason why that is unknown. The shop's rows are locked
+    /// during the call, so it needs a short time limit.
+    async fn outdated_among(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, String>;
 }
 
 /// Settings of a connector.

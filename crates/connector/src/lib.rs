@@ -15,7 +15,7 @@ mod shop_status;
 mod shop_view;
 
 pub use self::comparison::{Agreement, CloseComparison, CloseDiff, CompareRequest};
-pub use self::connector::{Connector, Profile};
+pub use self::connector::{CloseGuard, Connector, Profile};
 pub use self::error::{ConnectorError, ErrorKind};
 pub use self::gateway_name::GatewayName;
 pub use self::orders::{MissedPayment, OrderLookup, OrderTimes, TableOrder, Trade};

@@ -102,6 +102,8 @@ pub struct ReportedOrder {
     pub deadline: Deadline,
     /// Deadline as the shop states it. `deadline` is later if Overdue protects the customer's time to pay.
     pub stated_deadline: Deadline,
+    /// See [`store::RemoteOrder::previous_deadline`].
+    pub previous_deadline: Option<Deadline>,
     /// See [`store::LoadedOrder::trades_open_until`].
     pub trades_open_until: Option<Deadline>,
     /// Values by which the shop detects that the order has changed since it was loaded, in its own form.
@@ -115,6 +117,12 @@ pub struct ReportedOrder {
 }
 
 impl ReportedOrder {
+    /// Returns true if another load has extended the copy's deadline to `stored` since this report was made.
+    pub(crate) fn is_outdated(&self, stored: Deadline) -> bool {
+        self.previous_deadline
+            .is_some_and(|previous| stored > previous.max(self.deadline))
+    }
+
     /// Returns the creation of the order, if the shop reports its time.
     #[must_use]
     pub fn creation(&self) -> Option<Creation> {

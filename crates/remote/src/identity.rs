@@ -189,6 +189,7 @@ mod tests {
                 status,
                 deadline: Deadline::at(created_at + Duration::HOUR),
                 stated_deadline: Deadline::at(created_at + Duration::HOUR),
+                previous_deadline: None,
                 trades_open_until: None,
                 revision: Revision(String::new()),
                 amount: Money {

@@ -200,7 +200,11 @@ impl OrderStore for RemoteStore {
         items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
         items.extend(reused_ids.load_replaced(deleted.iter().copied()).await?);
 
-        let copies = self.update_copies(&reported, time, gateway).await?;
+        let mut copies = self.update_copies(&reported, time, gateway).await?;
+        for (id, _) in copies.extract_if(|id, copy| reported[id].is_outdated(copy.facts.deadline)) {
+            items.insert(id, ItemReply::Changed);
+        }
+
         let reconciler = Reconciler {
             shop: &*self.shop,
             table: &self.table,

@@ -22,6 +22,7 @@ pub(crate) fn remote_order(id: &OrderId, order: &ReportedOrder) -> RemoteOrder {
         id: id.clone(),
         status: order.status.order_status(),
         deadline: order.deadline,
+        previous_deadline: order.previous_deadline,
         amount: order.amount.clone(),
         created_at: order.created_at,
         payments: order.payments.clone(),

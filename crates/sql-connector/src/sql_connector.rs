@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    CloseComparison, CompareRequest, Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed, OrderLookup,
-    Outcome, Profile, Report, Sample, SampleDetail, TablePart, Trade, Verdicts,
+    CloseComparison, CloseGuard, CompareRequest, Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed,
+    OrderLookup, Outcome, Profile, Report, Sample, SampleDetail, TablePart, Trade, Verdicts,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
@@ -106,8 +106,12 @@ impl Connector for SqlConnector {
         Revision::order_ids(revision)
     }
 
-    async fn close(&self, orders: &[(OrderId, String)]) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError> {
-        Ok(self.closer.close(orders).await?)
+    async fn close(
+        &self,
+        orders: &[(OrderId, String)],
+        guard: Option<&dyn CloseGuard>,
+    ) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError> {
+        Ok(self.closer.close(orders, guard).await?)
     }
 
     async fn record_payment(&self, payment: &MissedPayment) -> Result<Vec<OrderId>, ConnectorError> {

@@ -2,6 +2,7 @@
 
 mod checks;
 mod deadlines;
+mod delayed;
 mod overtaken;
 mod stage;
 mod unclassified;

@@ -91,6 +91,6 @@ pub(crate) async fn try_close(connector: &Arc<dyn Connector>, ids: &[OrderId]) -
         })
         .collect();
 
-    let (_, results) = connector.close(&revisions).await?;
+    let (_, results) = connector.close(&revisions, None).await?;
     Ok(ids.iter().map(|id| results[id].clone().unwrap()).collect())
 }

@@ -166,6 +166,7 @@ fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline
         id: id.clone(),
         status: OrderStatus::Pending,
         deadline: deadline.unwrap_or(Deadline::at(created_at)),
+        previous_deadline: None,
         amount,
         created_at: Some(created_at),
         payments: vec![payment],

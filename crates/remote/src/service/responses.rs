@@ -116,6 +116,7 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
         status: OrderStatus::into(status),
         deadline,
         stated_deadline: deadline,
+        previous_deadline: None,
         trades_open_until: None,
         revision,
         amount: Money { minor, currency },

@@ -1,6 +1,7 @@
 //! Backend for orders in the shop's database. It adds Overdue's own records to the results of a [`Connector`]: verified
 //! deadlines, and the gateways that can be queried.
 
+mod close_guard;
 mod deadlines;
 mod errors;
 mod payments;
@@ -19,6 +20,7 @@ use store::{
 };
 use time::OffsetDateTime;
 
+use self::close_guard::CopyGuard;
 pub(crate) use self::deadlines::{CheckedDeadlines, Deadlines, Source};
 pub use self::errors::store_error;
 use self::reading::{Reading, trades_open_until};
@@ -90,7 +92,8 @@ impl OrderBackend for TableBackend {
             .map(|request| (request.id.clone(), revision(request).unwrap_or_default()))
             .collect();
 
-        let (now, verdicts) = self.connector.close(&orders).await.map_err(store_error)?;
+        let guard = CopyGuard::new(&self.table, requests);
+        let (now, verdicts) = self.connector.close(&orders, Some(&guard)).await.map_err(store_error)?;
         Ok(Settled {
             now,
             verdicts,
@@ -187,7 +190,7 @@ impl TableBackend {
         }
 
         let open_until = trades_open_until(&order, known, self.connector.profile());
-        LoadResult::Order(reported(order, open_until, gateways))
+        LoadResult::Order(reported(order, known, open_until, gateways))
     }
 
     /// Returns the gateway of a trade that may be paid, but that Overdue cannot query because the gateway is not
@@ -204,7 +207,12 @@ impl TableBackend {
 }
 
 /// Returns the order with those trades whose gateways are queried. Without such a trade, the status alone decides.
-fn reported(order: TableOrder, trades_open_until: Option<Deadline>, gateways: &HashSet<String>) -> ReportedOrder {
+fn reported(
+    order: TableOrder,
+    known: Option<&KnownOrder>,
+    trades_open_until: Option<Deadline>,
+    gateways: &HashSet<String>,
+) -> ReportedOrder {
     let payment = |gateway: String, trade_no| RemotePayment {
         gateway,
         trade_no,
@@ -227,6 +235,7 @@ fn reported(order: TableOrder, trades_open_until: Option<Deadline>, gateways: &H
         status: order.status,
         deadline: order.deadline,
         stated_deadline: order.times.deadline,
+        previous_deadline: known.and_then(|known| known.deadline),
         trades_open_until,
         revision: Revision(order.revision),
         amount: order.amount,

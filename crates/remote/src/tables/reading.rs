@@ -24,11 +24,14 @@ impl Reading {
         let (mut now, mut orders) = connector.load(ids).await.map_err(store_error)?;
         let known = known_orders(client, &orders.keys().collect::<Vec<_>>()).await?;
 
-        // An order also looks reopened if it was closed between the two queries.
-        let looks_reopened = known.iter().any(|(id, known)| {
-            known.is_inactive && matches!(&orders[id], OrderLookup::Order(order) if order.status == ShopStatus::Pending)
+        // If a row and its record disagree, the record may be the newer one: another task may have closed the order, or
+        // seen it reopened, between the two queries.
+        let may_be_outdated = known.iter().any(|(id, known)| match &orders[id] {
+            OrderLookup::Order(order) if known.is_inactive => order.status == ShopStatus::Pending,
+            OrderLookup::Order(order) => order.status.is_inactive(),
+            OrderLookup::Unusable(_) | OrderLookup::Blocked(_) => false,
         });
-        if looks_reopened {
+        if may_be_outdated {
             (now, orders) = connector.load(ids).await.map_err(store_error)?;
         }
 

@@ -10,7 +10,7 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-use connector::{ErrorKind, NoVerdict, Outcome, Verdicts};
+use connector::{CloseGuard, ErrorKind, NoVerdict, Outcome, Verdicts};
 use order::OrderId;
 use time::OffsetDateTime;
 
@@ -47,11 +47,12 @@ impl Closer {
     pub(crate) async fn close(
         &self,
         orders: &[(OrderId, String)],
+        guard: Option<&dyn CloseGuard>,
     ) -> Result<(OffsetDateTime, Verdicts<Outcome>), SqlError> {
         let mut batch = Batch::new(orders);
 
         while let Some(part) = batch.queue.pop_front() {
-            match self.transact(&part).await {
+            match self.transact(&part, guard).await {
                 Ok(committed) => batch.add_commit(committed),
                 Err(error) if error.is_about_orders() => {
                     if let Some(row) = error.blame.locked_row.clone() {

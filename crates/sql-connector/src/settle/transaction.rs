@@ -1,10 +1,10 @@
 //! Closes some orders in one transaction, and restarts it after conflicts and deadlocks.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use connector::{ErrorKind, OrderLookup, ShopStatus};
+use connector::{CloseGuard, ErrorKind, OrderLookup, ShopStatus};
 use order::OrderId;
 use time::OffsetDateTime;
 
@@ -75,7 +75,11 @@ impl Closer {
     }
 
     /// Closes these groups in one transaction, which is restarted after a conflict or deadlock.
-    pub(super) async fn transact(&self, groups: &[DueGroup]) -> Result<Committed, SqlError> {
+    pub(super) async fn transact(
+        &self,
+        groups: &[DueGroup],
+        guard: Option<&dyn CloseGuard>,
+    ) -> Result<Committed, SqlError> {
         let mut locking = Locking::default();
         let mut retries = 0;
 
@@ -84,7 +88,7 @@ impl Closer {
             let result = self
                 .database
                 .pool
-                .call(async |connection| self.attempt(connection, groups, &locking).await)
+                .call(async |connection| self.attempt(connection, groups, guard, &locking).await)
                 .await
                 .flatten();
 
@@ -116,6 +120,7 @@ impl Closer {
         &self,
         connection: &mut Connection,
         groups: &[DueGroup],
+        guard: Option<&dyn CloseGuard>,
         locking: &Locking,
     ) -> Result<Result<Committed, SqlError>, SqlError> {
         let schema = self.database.schema(connection).await?;
@@ -132,7 +137,7 @@ impl Closer {
 
         let has_server_lock = self.turns.lock_server(connection).await;
         connection.begin().await?;
-        let result = close_unchanged(connection, job, groups).await;
+        let result = close_unchanged(connection, job, groups, guard).await;
 
         match result {
             Ok(_) => connection.commit().await?,
@@ -152,18 +157,30 @@ impl Closer {
     }
 }
 
-/// Locks the orders, and closes the groups that still have their revision.
+/// Locks the orders, and closes the groups that still have their revision and pass the guard.
 async fn close_unchanged(
     connection: &mut Connection,
     job: Job<'_>,
     groups: &[DueGroup],
+    guard: Option<&dyn CloseGuard>,
 ) -> Result<Committed, SqlError> {
     let ids: Vec<OrderId> = groups.iter().flat_map(|group| group.ids.clone()).collect();
     lock_orders(connection, job.schema.file, &job.schema.columns.padded_ids(&ids)).await?;
-    let snapshot = read(connection, job.schema, &ids).await?;
+
+    let ask_guard = async {
+        match guard {
+            Some(guard) => guard.outdated_among(&ids).await.map_err(SqlError::unreachable),
+            None => Ok(HashSet::new()),
+        }
+    };
+    let (snapshot, outdated) = tokio::join!(read(connection, job.schema, &ids), ask_guard);
+    let snapshot = snapshot?;
     let read_at = Instant::now();
 
-    let orders = snapshot.orders();
+    let mut orders = snapshot.orders();
+    for id in outdated? {
+        orders.remove(&id);
+    }
     let (mut closed, changed): (Vec<_>, Vec<_>) = groups.iter().cloned().partition(|group| group.is_unchanged(&orders));
 
     let ready: Vec<Vec<OrderId>> = closed.iter().map(|group| group.ids.clone()).collect();

@@ -208,6 +208,18 @@ impl RemoteOrderTable {
             .collect())
     }
 
+    /// Returns the orders of those requests whose row has ended, or has a later deadline than the request.
+    pub async fn outdated_closes(&self, requests: &[&CloseRequest]) -> Result<HashSet<OrderId>, StoreError> {
+        let ids = array_of(requests, |request| request.id.as_str());
+        let deadlines = array_of(requests, |request| request.deadline.instant());
+
+        // Deadlines are clamped as in upsert_orders.sql.
+        let find = "select o.id from unnest($1::text[], $2::timestamptz[]) as request (id, deadline)
+                    join orders o on o.id = request.id
+                    where o.status <> 'pending' or o.payment_deadline > greatest(request.deadline, '2000-01-01Z')";
+        order_ids(&self.store.client.query(find, &[&ids, &deadlines]).await?, "id")
+    }
+
     /// Writes the event `payment.unrecorded` for payments that a gateway has received and the shop has not recorded.
     /// Each payment gets the event once.
     pub async fn announce_unrecorded(&self, payments: &[&Payment]) -> Result<(), StoreError> {

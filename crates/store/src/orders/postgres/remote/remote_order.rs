@@ -12,6 +12,9 @@ pub struct RemoteOrder {
     pub status: OrderStatus,
     /// Time until which the order can be paid.
     pub deadline: Deadline,
+    /// Stored deadline from which `deadline` was derived, if any. A row whose deadline is now later than both stays as
+    /// it is, because a newer report has extended it.
+    pub previous_deadline: Option<Deadline>,
     /// Amount to be paid.
     pub amount: Money,
     /// Time of creation, if the service reports it.

@@ -1,5 +1,6 @@
 //! Converts remote orders to the arrays that `upsert_orders.sql` takes.
 
+use order::Deadline;
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
@@ -12,8 +13,8 @@ pub(super) const UPSERT: &str = include_str!("upsert_orders.sql");
 /// Maximum number of orders per call of `UPSERT`, whose time grows with orders times payments.
 pub(super) const ORDERS_MAX: usize = 256;
 
-/// Parameters of [`UPSERT`], in their order. The fields up to `created_at` have an element per order, and those from
-/// `payment_ids` on have an element per payment.
+/// Parameters of [`UPSERT`], in their order. The fields before `payment_ids` have an element per order, and the others
+/// one per payment.
 #[derive(Default)]
 pub(super) struct UpsertColumns<'a> {
     ids: Vec<&'a str>,
@@ -22,6 +23,7 @@ pub(super) struct UpsertColumns<'a> {
     amounts: Vec<i64>,
     currencies: Vec<&'a str>,
     created_at: Vec<Option<OffsetDateTime>>,
+    previous_deadlines: Vec<Option<OffsetDateTime>>,
     payment_ids: Vec<&'a str>,
     gateways: Vec<&'a str>,
     trade_nos: Vec<Option<&'a str>>,
@@ -39,6 +41,9 @@ impl<'a> UpsertColumns<'a> {
             columns.amounts.push(order.amount.minor);
             columns.currencies.push(order.amount.currency.as_str());
             columns.created_at.push(order.created_at);
+            columns
+                .previous_deadlines
+                .push(order.previous_deadline.map(Deadline::instant));
 
             for payment in &order.payments {
                 columns.payment_ids.push(order.id.as_str());
@@ -56,7 +61,7 @@ impl<'a> UpsertColumns<'a> {
         &self.ids
     }
 
-    pub(super) fn parameters(&self) -> [&(dyn ToSql + Sync); 11] {
+    pub(super) fn parameters(&self) -> [&(dyn ToSql + Sync); 12] {
         [
             &self.ids,
             &self.statuses,
@@ -64,6 +69,7 @@ impl<'a> UpsertColumns<'a> {
             &self.amounts,
             &self.currencies,
             &self.created_at,
+            &self.previous_deadlines,
             &self.payment_ids,
             &self.gateways,
             &self.trade_nos,

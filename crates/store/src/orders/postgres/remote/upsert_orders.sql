@@ -5,7 +5,7 @@
 -- 3. `default_payment`, `reported` and `at_replaced_account` list every payment that a gateway may have.
 -- 4. `attempts` keeps those that are new or changed, and the final insert writes them.
 --
--- The arrays up to $6 have one element per order, and the others one per payment.
+-- The arrays up to $7 have one element per order, and the others one per payment.
 --
 -- $1: order IDs.
 -- $2: statuses.
@@ -13,11 +13,12 @@
 -- $4: amounts.
 -- $5: currencies.
 -- $6: times of creation, or null.
--- $7: order ID of each payment.
--- $8: gateway of each payment.
--- $9: trade number of each payment; null means the order ID.
--- $10: prepay of each payment, which is the shop's progress in creating the trade: none, attempted or created.
--- $11: start of each payment, or null.
+-- $7: stored deadlines from which $3 was derived, or null.
+-- $8: order ID of each payment.
+-- $9: gateway of each payment.
+-- $10: trade number of each payment; null means the order ID.
+-- $11: prepay of each payment, which is the shop's progress in creating the trade: none, attempted or created.
+-- $12: start of each payment, or null.
 
 -- This setting makes the triggers on `payments` store the rows unchecked. Otherwise they would reject payments of ended
 -- orders, as they do for a checkout.
@@ -28,8 +29,9 @@ with setting as materialized (
 -- One row per order. `due_at` is the deadline, clamped to the range of Rust's time types.
 report as materialized (
     select report.*, greatest(least(deadline, '9000-01-01Z'), '2000-01-01Z') as due_at
-    from setting, unnest($1::text[], $2::text[], $3::timestamptz[], $4::bigint[], $5::text[], $6::timestamptz[])
-        as report (id, status, deadline, amount_minor, currency, created_at)
+    from setting, unnest($1::text[], $2::text[], $3::timestamptz[], $4::bigint[], $5::text[], $6::timestamptz[],
+                         $7::timestamptz[])
+        as report (id, status, deadline, amount_minor, currency, created_at, previous_deadline)
 ),
 
 -- An order that has a row keeps its status, which set_statuses.sql changes. An order that the shop closed before it had
@@ -48,6 +50,9 @@ stored as (
     order by id collate "C"
     on conflict (id) do update
     set amount_minor = excluded.amount_minor, currency = excluded.currency, payment_deadline = excluded.payment_deadline
+    -- A delayed report must not take back the time that a newer one has given to a reopened order.
+    where excluded.payment_deadline >= o.payment_deadline
+       or not exists (select from report where report.id = o.id and report.previous_deadline < o.payment_deadline)
     returning o.id
 ),
 
@@ -59,7 +64,7 @@ stored as (
 default_payment as (
     select report.id, case when report.id ~ coalesce(g.trade_nos, '') then g.name else 'none' end as gateway
     from report join gateways g on g.is_default
-    where report.id <> all ($7)
+    where report.id <> all ($8)
       and (report.id !~ coalesce(g.trade_nos, '')
            or (report.status = 'pending' and exists (select from payments p where p.order_id = report.id offset 0)))
 ),
@@ -73,14 +78,14 @@ mistaken as (
     from report
     where p.order_id = report.id and (p.state = 'open') is true and p.gateway <> 'none'
       and not exists (select from gateways g where g.name = p.gateway)
-      and not exists (select from unnest($7::text[], $8::text[]) as paid (id, gateway)
+      and not exists (select from unnest($8::text[], $9::text[]) as paid (id, gateway)
                       where paid.id = p.order_id and paid.gateway = p.gateway)
 ),
 
 -- One row per payment: those that the shop has reported, and the assumed ones at the default gateway.
 reported as (
     select id, gateway, coalesce(trade_no, id) as number, prepay, begun_at
-    from unnest($7::text[], $8::text[], $9::text[], $10::text[], $11::timestamptz[])
+    from unnest($8::text[], $9::text[], $10::text[], $11::text[], $12::timestamptz[])
         as paid (id, gateway, trade_no, prepay, begun_at)
     union all
     select id, gateway, id, 'attempted', null from default_payment
