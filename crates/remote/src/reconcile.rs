@@ -31,10 +31,11 @@ pub(crate) struct Reconciler<'a> {
 
 impl Reconciler<'_> {
     /// Updates Overdue's table for all orders that have another status there than at the shop. Returns replies for the
-    /// orders that must be loaded again, or need an operator.
+    /// orders that must be loaded again, or need an operator. Reopened rows of a shop's table get their stored deadline
+    /// in `reported`.
     pub(crate) async fn reconcile(
         &self,
-        reported: &HashMap<OrderId, ReportedOrder>,
+        reported: &mut HashMap<OrderId, ReportedOrder>,
         copies: &HashMap<OrderId, LoadedOrder>,
     ) -> Result<Replies, StoreError> {
         let statuses = self.local_statuses(copies).await?;
@@ -46,7 +47,7 @@ impl Reconciler<'_> {
         let mut paid_or_cancelled_at_shop = Vec::new();
         let mut ended_locally = Vec::new();
 
-        for (id, order) in reported {
+        for (id, order) in &*reported {
             let Some(&local) = statuses.get(id) else { continue };
 
             match (local, order.status) {
@@ -94,7 +95,7 @@ impl Reconciler<'_> {
             .await?;
         ShopRechecks::new(self.table.client().clone()).add(&overwritten).await?;
         if !ended_locally.is_empty() {
-            replies.extend(self.reload_ended(&ended_locally, &statuses).await?);
+            replies.extend(self.reload_ended(&ended_locally, &statuses, reported).await?);
         }
 
         Ok(replies)
@@ -143,7 +144,12 @@ impl Reconciler<'_> {
     /// Handles orders that do not wait in Overdue's table, and had another status at the shop. The shop's report may be
     /// older than Overdue's row, so the orders are loaded from the shop again. If the difference remains, Overdue's
     /// table takes the shop's status, with the exceptions below.
-    async fn reload_ended(&self, ids: &[OrderId], statuses: &Statuses) -> Result<Replies, StoreError> {
+    async fn reload_ended(
+        &self,
+        ids: &[OrderId],
+        statuses: &Statuses,
+        reported: &mut HashMap<OrderId, ReportedOrder>,
+    ) -> Result<Replies, StoreError> {
         let (_, mut reloaded) = self.shop.load(ids).await?;
 
         let mut status_changes = Vec::new();
@@ -170,6 +176,11 @@ impl Reconciler<'_> {
                 ShopStatus::Pending => {
                     pending.push(close_request(id, &order));
                     pending_copies.push(remote_order(id, &order));
+                    if self.uses_shop_tables()
+                        && let Some(first) = reported.get_mut(id)
+                    {
+                        first.deadline = first.deadline.max(order.deadline);
+                    }
                 }
                 // Overdue's table has the status closed only for Overdue's own closes.
                 ShopStatus::Closed => status_changes.push(StatusChange {

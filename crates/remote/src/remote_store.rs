@@ -210,7 +210,7 @@ impl OrderStore for RemoteStore {
             table: &self.table,
             begun: self.begun.as_ref(),
         };
-        let unresolved = reconciler.reconcile(&reported, &copies).await?;
+        let unresolved = reconciler.reconcile(&mut reported, &copies).await?;
 
         reconciler.cancel_deleted(&deleted).await?;
         self.load_deleted(&mut items).await?;

@@ -60,11 +60,10 @@ async fn a_delayed_close_leaves_a_reopened_order_open() {
         "before the next load"
     );
 
-    load_for_close(&store).await;
+    let current = load_for_close(&store).await;
     assert_eq!(close(&store, &delayed).await, ItemReply::Changed, "after the next load");
     assert_eq!(stage.state().await, "UNPAID, stock 100");
 
-    let current = load_for_close(&store).await;
     assert!(matches!(close(&store, &current).await, ItemReply::Done(_)));
     stage.finish().await;
 }
