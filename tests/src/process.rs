@@ -143,8 +143,17 @@ impl Process {
 
     /// Sends SIGTERM.
     pub async fn terminate(&self) {
+        self.signal("TERM").await;
+    }
+
+    /// Sends a signal, such as `STOP`.
+    pub async fn signal(&self, name: &str) {
         let id = self.id().to_string();
-        let status = Command::new("kill").args(["-TERM", &id]).status().await.expect("kill");
+        let status = Command::new("kill")
+            .args(["-s", name, &id])
+            .status()
+            .await
+            .expect("kill");
 
         assert!(status.success());
     }

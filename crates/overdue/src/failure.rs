@@ -142,7 +142,7 @@ impl From<BrokerError> for Failure {
             | BrokerError::Blocked
             | BrokerError::ConnectionLimit(_)
             | BrokerError::AccessRefused(_) => Kind::Unreachable,
-            BrokerError::Protocol(_) => Kind::Other,
+            BrokerError::QueueNotStarted(_) | BrokerError::Protocol(_) => Kind::Other,
         };
 
         Self {

@@ -9,9 +9,42 @@ use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel};
 use reqwest::Method;
 use serde_json::json;
-use tests::{World, env, eventually, management};
+use tests::{World, env, eventually, management, run_script};
 
 use crate::topology::{live_topology, standard_topology};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn declare_retries_queues_that_the_broker_fails_to_start() {
+    let world = World::new().await;
+    management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.delay.5s"], None).await;
+    let evaluate = async |erlang: String| run_script("local", &["rabbitmqctl", "eval", &erlang]).await;
+    let process_name = |queue| format!("'{}_{queue}'", world.vhost);
+
+    // A queue fails with `cluster_not_formed` while another Erlang process has its name.
+    let queues = ["overdue.v1.delay.5s", "overdue.v1.owner"];
+    let names = queues.map(process_name).join(", ");
+    evaluate(format!(
+        "[register(Name, spawn(timer, sleep, [600000])) || Name <- [{names}]]."
+    ))
+    .await;
+
+    let mut command = world.start(&["topology", "declare"]);
+    for queue in queues {
+        command.wait_for_log(queue).await;
+
+        // On a busy machine, the command would use up its attempts while rabbitmqctl starts.
+        command.signal("STOP").await;
+        evaluate(format!("exit(whereis({}), kill).", process_name(queue))).await;
+        command.signal("CONT").await;
+    }
+
+    assert!(command.wait_for_exit().await.success());
+    assert!(command.log_text().contains("cluster_not_formed"));
+    assert!(!command.log_text().contains("not marked"));
+    assert!(world.run_cli(&["topology", "verify"]).await.status.success());
+
+    world.close().await;
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn importing_definitions_and_declaring_create_the_same_topology() {

@@ -3,11 +3,15 @@
 use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::FieldTable;
 use lapin::{Channel, ExchangeKind};
+use support::retry::Policy;
 
 use super::inspection::{Inspection, find_queue, inspect};
 use crate::message::amqp_json::json_to_headers;
 use crate::topology::{Arguments, Exchange, Queue};
 use crate::{Broker, BrokerError, Topology};
+
+/// Attempts to create queues that RabbitMQ fails to start. With [`Policy::RECONNECT`], they span about 35 s.
+const ATTEMPTS_MAX: u32 = 9;
 
 /// Creates missing objects, and then removes the bindings of earlier versions. Objects that already exist with the same
 /// arguments stay as they are.
@@ -15,32 +19,64 @@ use crate::{Broker, BrokerError, Topology};
 /// # Errors
 /// [`BrokerError::Topology`] if an object exists with other arguments. The objects before it are created.
 /// [`BrokerError::QueueLimit`] if the broker allows too few queues. The queues that this call has created are deleted
-/// again.
+/// again. [`BrokerError::QueueNotStarted`] if the broker keeps failing to start a queue.
 pub async fn declare(topology: &Topology, broker: &Broker) -> Result<(), BrokerError> {
+    let missing = inspect(broker, "topology", async |inspection| {
+        missing_queues(topology, &inspection).await
+    })
+    .await?;
+
+    let result = retry_queue_start(Policy::RECONNECT, || {
+        inspect(broker, "topology", async |inspection| {
+            declare_on(topology, &inspection.channel().await?)
+                .await
+                .map_err(|error| broker.error(&error))
+        })
+    })
+    .await;
+    let Err(BrokerError::QueueLimit(limit_error)) = result else {
+        return result;
+    };
+
+    // The queues that this call has created would use up the limit, so that a smaller topology could not be declared
+    // either. They are not bound yet, so they have no messages.
+    delete_queues(&missing, broker).await?;
+
+    Err(BrokerError::QueueLimit(format!(
+        "{limit_error}, and this topology has {}",
+        topology.queues.len()
+    )))
+}
+
+/// Repeats a declaration while RabbitMQ fails to start a queue, as it does under load. RabbitMQ then deletes the queue
+/// and closes the connection, so each attempt must open its own.
+pub(super) async fn retry_queue_start<F>(pauses: Policy, declare: impl Fn() -> F) -> Result<(), BrokerError>
+where
+    F: Future<Output = Result<(), BrokerError>>,
+{
+    for attempt in 1..ATTEMPTS_MAX {
+        match declare().await {
+            Err(BrokerError::QueueNotStarted(reason)) => {
+                tracing::warn!(reason, attempt, "the broker cannot start a queue; retrying");
+                tokio::time::sleep(pauses.delay(attempt)).await;
+            }
+            result => return result,
+        }
+    }
+
+    declare().await
+}
+
+async fn delete_queues(queues: &[&str], broker: &Broker) -> Result<(), BrokerError> {
     inspect(broker, "topology", async |inspection| {
-        let missing = missing_queues(topology, &inspection).await?;
-
-        let result = declare_on(topology, &inspection.channel().await?).await;
-        let limit_error = match result.map_err(|error| broker.error(&error)) {
-            Err(BrokerError::QueueLimit(message)) => message,
-            other => return other,
-        };
-
-        // The queue limit was reached, so the queues that this call has created are deleted again. Otherwise they would
-        // use up the limit, and a smaller topology could not be declared either. They are not bound yet, so they have
-        // no messages.
         let channel = inspection.channel().await?;
-        for queue in missing {
+        for &queue in queues {
             channel
                 .queue_delete(queue.into(), QueueDeleteOptions::default())
                 .await
                 .map_err(|error| broker.error(&error))?;
         }
-
-        Err(BrokerError::QueueLimit(format!(
-            "{limit_error}, and this topology has {}",
-            topology.queues.len()
-        )))
+        Ok(())
     })
     .await
 }
@@ -124,4 +160,36 @@ pub(crate) async fn declare_queue(queue: &Queue, channel: &Channel) -> Result<()
 
 fn field_table(arguments: &Arguments) -> FieldTable {
     arguments.as_object().map(json_to_headers).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+    use std::time::Duration;
+
+    use super::*;
+
+    const NO_PAUSES: Policy = Policy {
+        initial: Duration::ZERO,
+        max: Duration::ZERO,
+    };
+
+    #[tokio::test]
+    async fn only_failed_starts_are_retried_and_not_for_ever() {
+        for (error, expected_attempts) in [
+            (BrokerError::QueueNotStarted(String::new()), ATTEMPTS_MAX),
+            (BrokerError::Topology(String::new()), 1),
+        ] {
+            let attempts = Cell::new(0);
+
+            let result = retry_queue_start(NO_PAUSES, || async {
+                attempts.update(|count| count + 1);
+                Err(error.clone())
+            })
+            .await;
+
+            assert_eq!(result.unwrap_err().to_string(), error.to_string());
+            assert_eq!(attempts.get(), expected_attempts);
+        }
+    }
 }

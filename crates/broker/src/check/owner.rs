@@ -13,8 +13,9 @@ use lapin::options::{QueueBindOptions, QueueDeleteOptions};
 use lapin::types::FieldTable;
 use lapin::{BasicProperties, Channel};
 use serde_json::json;
+use support::retry::Policy;
 
-use super::declare::declare_queue;
+use super::declare::{declare_queue, retry_queue_start};
 use super::inspection::inspect;
 use crate::topology::{LANES_EXCHANGE, Queue};
 use crate::{Broker, BrokerError, OutgoingMessage, PublishError, Publisher};
@@ -129,10 +130,12 @@ fn owner(is_routed: &[bool]) -> VhostOwner {
 
 /// Marks the virtual host as that of this database, and replaces an existing marker.
 pub async fn claim_vhost(broker: &Broker, identity: &DatabaseIdentity) -> Result<(), BrokerError> {
-    inspect(broker, "owner", async |inspection| {
-        replace_marker(&inspection.channel().await?, identity)
-            .await
-            .map_err(|error| broker.error(&error))
+    retry_queue_start(Policy::RECONNECT, || {
+        inspect(broker, "owner", async |inspection| {
+            replace_marker(&inspection.channel().await?, identity)
+                .await
+                .map_err(|error| broker.error(&error))
+        })
     })
     .await
 }

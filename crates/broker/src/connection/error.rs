@@ -58,6 +58,11 @@ pub enum BrokerError {
          for every process and command; docs/operations.md#small-rabbitmq-plans has the numbers"
     )]
     QueueLimit(String),
+    /// The broker has accepted a new queue, but could not start it.
+    #[error(
+        "the broker cannot start a queue: {0}. Check that its nodes run and are not overloaded, then repeat the command"
+    )]
+    QueueNotStarted(String),
     /// An object of the topology is missing, or has other arguments.
     #[error(
         "the broker's topology does not match: {0}; `overdue topology verify` lists the differences, `overdue \
@@ -86,6 +91,8 @@ impl BrokerError {
                     // its modules `rabbit_reader` and `rabbit_channel`).
                     _ if text.contains("connection limit") => Self::ConnectionLimit(text),
                     _ if text.contains("queue limit") => Self::QueueLimit(text),
+                    // The usual reason is `cluster_not_formed`. With long node names, it is cut off at 255 bytes.
+                    _ if text.starts_with("INTERNAL_ERROR - Cannot declare") => Self::QueueNotStarted(text),
                     // NOT_ALLOWED is the reply if the virtual host does not exist, or the user has no access to it.
                     AMQPErrorKind::Soft(AMQPSoftError::ACCESSREFUSED)
                     | AMQPErrorKind::Hard(AMQPHardError::NOTALLOWED) => Self::AccessRefused(text),
@@ -115,7 +122,11 @@ impl BrokerError {
     #[must_use]
     pub fn is_outage(&self) -> bool {
         match self {
-            Self::Timeout { .. } | Self::Unreachable { .. } | Self::ConnectionLimit(_) | Self::Blocked => true,
+            Self::Timeout { .. }
+            | Self::Unreachable { .. }
+            | Self::ConnectionLimit(_)
+            | Self::QueueNotStarted(_)
+            | Self::Blocked => true,
             // RabbitMQ also reports NOT_FOUND for a queue that exists, but has no leader or is on a node that does not
             // run. Only the text shows the difference.
             Self::Topology(text) => text.contains("due to timeout") || text.contains("is down or inaccessible"),
@@ -174,6 +185,19 @@ mod tests {
         ] {
             let error = BrokerError::from_lapin(&kind.clone().into(), "here");
             assert!(error.is_outage(), "{kind:?}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_queue_that_did_not_start_is_recognized_even_if_the_reason_is_cut_off() {
+        for text in [
+            "INTERNAL_ERROR - Cannot declare a queue 'queue 'a' in vhost 'b'' on node 'c': cluster_not_formed",
+            "INTERNAL_ERROR - Cannot declare quorum queue 'a' in vhost 'b' on node 'c' with leader on node 'rabbit@...",
+        ] {
+            let error = BrokerError::from_lapin(&amqp_error(AMQPHardError::INTERNALERROR, text).into(), "here");
+
+            assert!(matches!(error, BrokerError::QueueNotStarted(_)), "{error}");
+            assert!(error.is_outage());
         }
     }
 
