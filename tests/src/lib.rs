@@ -12,6 +12,7 @@ mod dev_folder;
 mod endpoints;
 mod eventually;
 mod gateway;
+mod heavy;
 pub mod manual;
 mod mysql_server;
 mod pgbouncer;
@@ -22,6 +23,7 @@ mod proxy;
 mod receiver;
 mod repository;
 mod resolver;
+mod restore;
 mod seed;
 mod servers;
 mod shop_service;
@@ -42,6 +44,7 @@ pub use gateway::{
     alipay_environment, alipay_settings, fast_gateway_command, fast_gateway_settings, gateways, gateways_of, key_file,
     keys, service_settings, simulator, v3_credentials, wechat, wechat_environment, wechat_settings, wechat_v2_gateways,
 };
+pub use heavy::heavy_load_permit;
 pub use mysql_server::{MySqlKind, MySqlServer, free_port};
 pub use pgbouncer::PgBouncer;
 pub use pika::Poison;
@@ -50,8 +53,9 @@ pub use proxy::Proxy;
 pub use receiver::{Received, Receiver, Reply};
 pub use repository::{read, repository, shop_file_text, shop_tables, sql_files};
 pub use resolver::use_own_resolver;
+pub use restore::{restore_servers, restore_servers_on_panic};
 pub use seed::seed;
-pub use servers::{env, management, restore_servers, restore_servers_on_panic, set_consumer_timeout, use_servers};
+pub use servers::{env, management, set_consumer_timeout, use_servers};
 pub use shop_service::{Fault, SHOP_KEY, ShopExchange, ShopOrder, ShopService};
 pub use stock::Stock;
 pub use table_reads::{TableReads, read_by, reads, scanned_by};

@@ -1,12 +1,14 @@
 //! Creates and deletes the databases and virtual hosts of worlds.
 //!
-//! A world is named `t<process ID>_<count>`, so that a later run can recognize and delete leftovers.
+//! A world is named `t<process ID>_<count>`, so that a later process can recognize leftovers. It deletes the worlds of
+//! failed tests, and reuses the virtual hosts of the others.
 //!
-//! Mutation testing (`make guards`) is different: it has several parallel *slots*, each of which runs one process per
-//! test. There, names start with the slot, all processes share one template database, and each process reuses the
-//! virtual hosts of its predecessor.
+//! Mutation testing (`make guards`) has several parallel *slots*, each of which runs one process per test. There, names
+//! start with the slot, and all processes share one template database.
 
+use std::fs::File;
 use std::path::PathBuf;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use broker::Topology;
@@ -19,6 +21,9 @@ use url::Url;
 use crate::servers::{install, with_path};
 use crate::{env, management, vhosts};
 
+/// Number of virtual hosts that a process takes over. Even idle ones keep the broker busy.
+const REUSED_MAX: usize = 12;
+
 /// Returns the name of the slot of `make guards` in which this process runs.
 fn slot() -> Option<String> {
     let folder = PathBuf::from(std::env::var_os("GUARDS_FOLDER")?);
@@ -30,7 +35,7 @@ fn template() -> String {
     if slot().is_some() {
         "guards_template".to_owned()
     } else {
-        format!("t{}_0", std::process::id())
+        format!("{}0", name_prefix())
     }
 }
 
@@ -38,12 +43,26 @@ fn template() -> String {
 pub(crate) fn new_name() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(1);
 
-    let prefix = slot().map_or("t".to_owned(), |slot| slot + "_");
-    format!(
-        "{prefix}{}_{}",
-        std::process::id(),
-        COUNT.fetch_add(1, Ordering::Relaxed)
-    )
+    format!("{}{}", name_prefix(), COUNT.fetch_add(1, Ordering::Relaxed))
+}
+
+fn name_prefix() -> String {
+    let slot = slot().map_or("t".to_owned(), |slot| slot + "_");
+    format!("{slot}{}_", std::process::id())
+}
+
+/// Returns true if this process may reuse and delete leftovers. Only one process at a time may, because a reused
+/// virtual host keeps its name, and still looks like a leftover to others.
+fn owns_leftovers() -> bool {
+    static LOCK: LazyLock<Option<File>> = LazyLock::new(|| {
+        let url: Url = env("OVERDUE_DATABASE_URL").parse().expect("a URL");
+        let name = format!("overdue-tests-{}.lock", url.port().unwrap_or_default());
+
+        let file = File::create(std::env::temp_dir().join(name)).ok()?;
+        file.try_lock().ok().map(|()| file)
+    });
+
+    LOCK.is_some()
 }
 
 /// Returns true if the process that created a world has exited. Must be called before this process creates one, because
@@ -58,10 +77,10 @@ fn is_left_over(name: &str) -> bool {
     };
     process
         .parse()
-        .is_ok_and(|id: u32| id == std::process::id() || !local::is_running(id))
+        .is_ok_and(|id: u32| id == std::process::id() || (owns_leftovers() && !local::is_running(id)))
 }
 
-/// Deletes the databases of earlier runs and creates the template, once for the process.
+/// Deletes the worlds of earlier runs and creates the template, once for the process.
 pub(crate) async fn prepare_servers() {
     static PREPARED: OnceCell<()> = OnceCell::const_new();
     install();
@@ -69,6 +88,11 @@ pub(crate) async fn prepare_servers() {
     let prepare = async || {
         let mut admin = admin_connection().await;
         for name in databases(&mut admin).await.iter().filter(|name| is_left_over(name)) {
+            // A test that has left its database may also have left limits or clients in its virtual host.
+            let is_template = name.ends_with("_0");
+            if slot().is_none() && !is_template {
+                delete_vhost(name).await;
+            }
             delete_database(name).await;
         }
 
@@ -108,16 +132,22 @@ async fn compact_catalogue(template: &mut PgConnection) {
     execute(template, &format!("vacuum full {tables}")).await;
 }
 
-/// Deletes the virtual hosts of earlier runs, once for the process. A slot takes over those that have this topology.
-pub(crate) async fn prepare_broker(topology: &Topology) {
+/// Takes over the leftover virtual hosts that have the `reusable` topology, and deletes the others. Only the first call
+/// of a process has an effect.
+pub(crate) async fn prepare_broker(reusable: Option<&Topology>) {
     static PREPARED: OnceCell<()> = OnceCell::const_new();
 
     let prepare = async || {
+        let mut reused = 0;
         for name in vhost_names().await.iter().filter(|name| is_left_over(name)) {
             // If an earlier process had the ID of this one, a new world could get the same name.
-            let can_reuse = slot().is_some_and(|slot| !name.starts_with(&format!("{slot}_{}_", std::process::id())));
-            let is_reused = can_reuse && vhosts::take_over(name, topology).await;
-            if !is_reused {
+            if let Some(topology) = reusable
+                && reused < REUSED_MAX
+                && !name.starts_with(&name_prefix())
+                && vhosts::take_over(name, topology).await
+            {
+                reused += 1;
+            } else {
                 delete_vhost(name).await;
             }
         }

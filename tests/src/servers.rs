@@ -1,23 +1,19 @@
 //! Locates and administers the PostgreSQL and RabbitMQ servers that the tests share.
 
 use std::collections::HashMap;
-use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Client, Method, StatusCode};
 use serde_json::Value;
-use sqlx::{Connection as _, PgConnection};
 use url::Url;
 
 use crate::run_script;
 
-/// RabbitMQ's defaults for [`set_consumer_timeout`].
-const DEFAULT_CONSUMER_TIMEOUT_MS: u32 = 1_800_000;
-const DEFAULT_CHECK_INTERVAL_MS: u32 = 60_000;
+/// A busy RabbitMQ 4.3 needs over a minute to delete the queues of a virtual host.
+const MANAGEMENT_TIMEOUT: Duration = Duration::from_mins(5);
 
 const PUT_ATTEMPTS_MAX: u32 = 5;
 
@@ -43,45 +39,6 @@ pub fn use_servers(overrides: Option<HashMap<String, String>>) {
     *OVERRIDES.lock() = overrides.unwrap_or_default();
 }
 
-/// Runs a test that breaks servers. If it panics, the local servers are restored for later tests.
-///
-/// # Panics
-/// If `test` panics.
-pub async fn restore_servers_on_panic<T>(test: impl Future<Output = T>) -> T {
-    match AssertUnwindSafe(test).catch_unwind().await {
-        Ok(output) => output,
-        Err(panic) => {
-            restore_servers().await;
-            resume_unwind(panic)
-        }
-    }
-}
-
-/// Restores the local servers to their state after `make up`: running, with no standby and no cluster.
-///
-/// # Panics
-/// If they do not start.
-pub async fn restore_servers() {
-    use_servers(None);
-    run_script("cluster", &["down"]).await;
-    run_script("local", &["standby-down"]).await;
-    run_script("local", &["up"]).await;
-    set_consumer_timeout(DEFAULT_CONSUMER_TIMEOUT_MS, DEFAULT_CHECK_INTERVAL_MS).await;
-
-    let mut connection = PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
-        .await
-        .expect("PostgreSQL is reachable");
-    for statement in [
-        "alter system reset synchronous_standby_names",
-        "select pg_reload_conf()",
-    ] {
-        sqlx::raw_sql(statement)
-            .execute(&mut connection)
-            .await
-            .expect(statement);
-    }
-}
-
 /// Sets how long the local broker waits for an acknowledgement, and how often it checks. From RabbitMQ 4.3 on, the
 /// timeout that a consumer requests takes precedence.
 pub async fn set_consumer_timeout(timeout_ms: u32, check_interval_ms: u32) {
@@ -103,7 +60,7 @@ pub async fn management(method: Method, path: &[&str], body: Option<Value>) -> V
     // It skips the system's CA certificates, which take longer to load than most requests take.
     let client = Client::builder()
         .tls_certs_only([])
-        .timeout(Duration::from_secs(60))
+        .timeout(MANAGEMENT_TIMEOUT)
         .build()
         .expect("an HTTP client");
 

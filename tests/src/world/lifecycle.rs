@@ -25,7 +25,7 @@ impl World {
     pub async fn with_timeouts(timeouts: &[&str]) -> Self {
         prepare_servers().await;
         let standard = Topology::new(&standard_lanes_with(&[]));
-        prepare_broker(&standard).await;
+        prepare_broker(Some(&standard)).await;
 
         let spare = vhosts::take(&standard).await;
         let has_all_lanes = spare.is_some() && timeouts.is_empty();
@@ -65,7 +65,7 @@ impl World {
     /// Creates a world whose virtual host is empty.
     pub async fn without_topology(timeouts: &[&str]) -> Self {
         prepare_servers().await;
-        prepare_broker(&Topology::new(&standard_lanes_with(&[]))).await;
+        prepare_broker(Some(&Topology::new(&standard_lanes_with(&[])))).await;
         Self::with_name(new_vhost().await, timeouts).await
     }
 
