@@ -40,53 +40,30 @@ pub(crate) fn order_body_with_sku(id: &str, sku: &str, quantity: i64, timeout_s:
 /// A response is a consistent snapshot: if its log has the cancellation, its status is `cancelled` too.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_and_its_log_are_read_in_one_statement() {
-    const FROM_LOG_LOCKS: &str = "from pg_locks l join pg_database d on d.oid = l.database
-        where d.datname = current_database() and l.relation = 'order_log'::regclass";
-
     let world = World::new().await;
     world.add_stock("tea", 50).await;
     let server = Server::start(&world, &[]).await;
+    server.post("/orders", order_body("A-1", 1, 1800)).await;
 
-    // A read waits only 100 ms for a lock. If the machine is too slow for that, retry with another order.
-    for attempt in 1.. {
-        let id = format!("A-{attempt}");
-        server.post("/orders", order_body(&id, 1, 1800)).await;
+    // The triggers of the cancellation would wait at the gate too.
+    world.execute("alter table orders disable trigger user").await;
+    let gate = world.block_reads_of("orders").await;
 
-        // Warm up the connection, so that its statement is already prepared.
-        let path = format!("/orders/{id}");
-        assert_eq!(server.get(&path).await.1["status"], "pending");
+    let cancel_during_read = async {
+        eventually("the read waits", async || world.lock_waiter_count().await > 0).await;
+        let cancel = "update ungated_orders set status = 'cancelled';
+                      insert into order_log (order_id, from_status, to_status, reason, actor)
+                      values ('A-1', 'pending', 'cancelled', 'x', 'shop')";
+        world.execute(cancel).await;
+        gate.open().await;
+    };
+    let ((_, during), ()) = tokio::join!(server.get("/orders/A-1"), cancel_during_read);
+    let (_, after) = server.get("/orders/A-1").await;
 
-        // This transaction commits as soon as the read blocks on the log table.
-        let cancel = format!(
-            "begin;
-             lock table order_log in access exclusive mode;
-             update orders set status = 'cancelled' where id = '{id}';
-             insert into order_log (order_id, from_status, to_status, reason, actor)
-             values ('{id}', 'pending', 'cancelled', 'x', 'shop');
-             do $$ begin
-                 for i in 1..5000 loop
-                     exit when exists (select {FROM_LOG_LOCKS} and not granted);
-                     perform pg_sleep(0.001);
-                 end loop;
-             end $$;
-             commit"
-        );
-        let read_order = async {
-            let is_locked = format!("select count(*) {FROM_LOG_LOCKS} and mode = 'AccessExclusiveLock'");
-            eventually("the log is locked", async || world.query_i64(&is_locked).await == 1).await;
-            server.get(&path).await
-        };
-
-        let ((), (status, body)) = tokio::join!(world.execute(&cancel), read_order);
-        if status == StatusCode::SERVICE_UNAVAILABLE {
-            assert!(attempt < 20, "{body}");
-            continue;
-        }
-
+    assert_eq!(after["status"], "cancelled");
+    for body in [during, after] {
         let last_entry = body["log"].as_array().unwrap().last().unwrap();
-        assert_eq!(body["status"], "cancelled");
-        assert_eq!(last_entry["to"], "cancelled");
-        break;
+        assert_eq!(last_entry["to"], body["status"], "{body}");
     }
 
     world.close().await;

@@ -6,13 +6,12 @@ use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{InjectedFault, State};
 use sqlx::PgTransaction;
-use store::{Actor, ItemReply, PaymentOutcome};
+use store::{Actor, PaymentOutcome};
 use tests::{Stock, World, eventually, fast_gateway_settings, gateways};
-use worker::{GatewaySettings, NotificationError, NotificationOutcome, PipelineSettings};
+use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
 use crate::refunds::{
-    close_request, create_order_paid_late, deliver, is_transient, notify, refund_no, refund_state, set_up,
-    wait_for_refund_state,
+    close_request, create_order_paid_late, deliver, notify, refund_no, refund_state, set_up, wait_for_refund_state,
 };
 
 #[tokio::test(flavor = "multi_thread")]
@@ -112,30 +111,16 @@ enum Winner {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_order_lock_decides_a_race_between_close_and_notification() {
-    const RETRIES_MAX: u32 = 10;
-
-    for winner in [Winner::Notification, Winner::Close] {
-        // Lock waits are short, so on a slow machine the first operation may time out before the second starts.
-        let mut retries = 0;
-        while !try_race(winner).await {
-            retries += 1;
-            assert!(retries <= RETRIES_MAX, "{winner:?}: every race timed out");
-        }
-    }
+    assert_race_is_won_by(Winner::Notification).await;
+    assert_race_is_won_by(Winner::Close).await;
 }
 
-/// Queues both operations behind a lock, releases it, and checks the outcome. Returns false if either timed out.
-async fn try_race(winner: Winner) -> bool {
+/// Queues both operations behind a lock, releases it, and checks the outcome.
+async fn assert_race_is_won_by(winner: Winner) {
     let (world, simulator, gateways) = set_up().await;
-    let store = world.store();
-    let notifications = world.notifications(&gateways);
+    let store = world.patient_store().await;
+    let notifications = world.notifications_with_store(world.patient_store().await, &gateways);
     let actor = Actor::on_timeout("test");
-
-    // Open the connections and prepare the statements, so that the second operation starts quickly.
-    let warm_up = world.order_at_gateway(&simulator, &[]).await;
-    let _ = store.settle(&[close_request(&warm_up)], &actor, None).await;
-    simulator.ledger().pay_closed(warm_up.id.as_str());
-    deliver(&notifications, simulator.notification(warm_up.id.as_str())).await;
 
     let order = world.order_at_gateway(&simulator, &[]).await;
     let lock = world.lock_order(&order.id).await;
@@ -154,22 +139,6 @@ async fn try_race(winner: Winner) -> bool {
         }
     };
 
-    let notification_timed_out = matches!(
-        &notified,
-        Err(NotificationError::Later(..) | NotificationError::Store(_))
-    );
-    let close_timed_out = match &closed {
-        Ok(settled) => settled
-            .items
-            .values()
-            .any(|reply| matches!(reply, ItemReply::Locked(_))),
-        Err(error) => is_transient(error),
-    };
-    if notification_timed_out || close_timed_out {
-        world.close().await;
-        return false;
-    }
-
     let outcome = notified.unwrap();
     let closed_orders = closed.unwrap().items.len();
     let stock = world.stock_levels("tea").await;
@@ -187,7 +156,6 @@ async fn try_race(winner: Winner) -> bool {
     }
 
     world.close().await;
-    true
 }
 
 /// Starts two operations so that they wait for the lock in this sequence, then releases it and returns their results.
@@ -199,13 +167,13 @@ async fn run_queued_behind<A: Send + 'static, B: Send + 'static>(
 ) -> (A, B) {
     let first = tokio::spawn(first);
     eventually("the first operation waits for the lock", async || {
-        first.is_finished() || world.lock_waiter_count().await == 1
+        world.lock_waiter_count().await == 1
     })
     .await;
 
     let second = tokio::spawn(second);
     eventually("both operations wait for the lock", async || {
-        first.is_finished() || second.is_finished() || world.lock_waiter_count().await == 2
+        world.lock_waiter_count().await == 2
     })
     .await;
 

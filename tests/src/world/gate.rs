@@ -1,6 +1,6 @@
-//! Pauses statements at a chosen write, so that tests can arrange races and crashes deterministically.
+//! Pauses statements at a chosen read or write, so that tests can arrange races and crashes deterministically.
 //!
-//! A trigger waits for an advisory lock, which the [`Gate`] holds on a separate connection.
+//! A trigger or view waits for an advisory lock, which the [`Gate`] holds on a separate connection.
 
 use sqlx::{Connection as _, PgConnection};
 
@@ -19,8 +19,7 @@ impl World {
     /// Makes every `event` (such as `insert on order_log`) wait until the gate is opened, regardless of
     /// `lock_timeout`.
     pub async fn block_at(&self, event: &str) -> Gate {
-        let mut lock_holder = PgConnection::connect(&self.database_url).await.expect("a connection");
-        execute(&mut lock_holder, &format!("select pg_advisory_lock({LOCK_ID})")).await;
+        let gate = self.closed_gate().await;
 
         self.execute(&format!(
             "create function pass_gate() returns trigger language plpgsql set lock_timeout = 0 as $$
@@ -32,6 +31,28 @@ impl World {
         ))
         .await;
 
+        gate
+    }
+
+    /// Makes every statement that reads `table` wait after it has taken its snapshot. The table becomes a view of
+    /// `ungated_<table>`, which the test can change meanwhile.
+    pub async fn block_reads_of(&self, table: &str) -> Gate {
+        let gate = self.closed_gate().await;
+
+        self.execute(&format!(
+            "create function pass_gate() returns boolean language sql set lock_timeout = 0
+             as 'select true from pg_advisory_xact_lock_shared({LOCK_ID})';
+             alter table {table} rename to ungated_{table};
+             create view {table} as select * from ungated_{table} where pass_gate()"
+        ))
+        .await;
+
+        gate
+    }
+
+    async fn closed_gate(&self) -> Gate {
+        let mut lock_holder = PgConnection::connect(&self.database_url).await.expect("a connection");
+        execute(&mut lock_holder, &format!("select pg_advisory_lock({LOCK_ID})")).await;
         Gate { lock_holder }
     }
 }

@@ -132,8 +132,14 @@ impl World {
     /// Returns a handler for the payment notifications of these gateways.
     #[must_use]
     pub fn notifications(&self, gateways: &Gateways) -> Notifications {
+        self.notifications_with_store(self.store(), gateways)
+    }
+
+    /// Returns a handler that records payments in this store.
+    #[must_use]
+    pub fn notifications_with_store(&self, store: Arc<dyn OrderStore>, gateways: &Gateways) -> Notifications {
         let client = self.client(8, Purpose::Settle);
-        let store = SharedStore::new(self.store());
+        let store = SharedStore::new(store);
 
         Notifications::new(
             gateways.clone(),
