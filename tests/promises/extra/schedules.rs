@@ -45,10 +45,17 @@ enum GatewayMix {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_schedules_end_with_ledgers_and_books_agreeing_to_the_cent() {
-    for versions in [WeChatVersions::V3, WeChatVersions::V2, WeChatVersions::Both] {
-        println!("WeChat Pay: {versions:?}");
-        run_schedules(versions, GatewayMix::WithoutStripe).await;
-    }
+    run_schedules(WeChatVersions::V3, GatewayMix::WithoutStripe).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn random_schedules_with_wechat_v2_end_with_ledgers_and_books_agreeing_to_the_cent() {
+    run_schedules(WeChatVersions::V2, GatewayMix::WithoutStripe).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn random_schedules_with_both_wechat_versions_end_with_ledgers_and_books_agreeing_to_the_cent() {
+    run_schedules(WeChatVersions::Both, GatewayMix::WithoutStripe).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -57,6 +64,7 @@ async fn random_schedules_with_stripe_end_with_ledgers_and_books_agreeing_to_the
 }
 
 async fn run_schedules(versions: WeChatVersions, mix: GatewayMix) {
+    let _permit = tests::heavy_load_permit().await;
     let seed = tests::seed();
     let mut random = Random(seed);
     let schedules = draw_schedules(&mut random, mix);
@@ -174,7 +182,8 @@ impl Run<'_> {
         let mut restarted_at = Instant::now();
 
         wait_for_zero(&description, async || {
-            tokio::time::sleep(Duration::from_millis(200)).await;
+            // Each comparison reads all orders and trades.
+            tokio::time::sleep(Duration::from_secs(1)).await;
             actors::decide_mismatched_payments(self.world).await;
             actors::pay_free_orders(self.world).await;
 

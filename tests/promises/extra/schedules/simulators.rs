@@ -64,6 +64,8 @@ pub(super) fn start_process(world: &World, simulators: &Simulators) -> Process {
     command
         .env("OVERDUE_HTTP_GATEWAY_URL", simulators.http.service_url())
         .args(["--log", "warn"])
+        // On a busy machine, more calls at once would all time out, and open the circuit again and again.
+        .args(["--gateway-calls-in-flight-max", "16"])
         .args(["--gateway-attempts-max", "500"])
         .args(["--late-payments", "accept"]);
 
