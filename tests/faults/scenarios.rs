@@ -28,7 +28,7 @@ macro_rules! scenarios {
     };
 }
 
-/// The scenario of `make test`.
+/// The scenario of `make test-all PARTS=slow`.
 pub(crate) const SHORT_ROUND: &str = "everything killed once (-9)";
 
 scenarios! {

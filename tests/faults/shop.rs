@@ -361,11 +361,13 @@ pub(crate) async fn subscribe_to_events(world: &World) {
         .expect("the binding");
 }
 
-/// Drains the listener's queue and counts distinct events. Waits up to 30 s for the expected number.
+/// Drains the listener's queue and counts distinct events. Gives up after 30 s without a new one.
 async fn count_events(world: &World, expected: u64) -> u64 {
+    const PATIENCE: Duration = Duration::from_secs(30);
+
     let amqp = world.amqp_client().await;
     let mut ids = std::collections::HashSet::new();
-    let deadline = tokio::time::Instant::now() + Duration::from_secs(30);
+    let mut deadline = tokio::time::Instant::now() + PATIENCE;
 
     while tokio::time::Instant::now() < deadline {
         let message = amqp
@@ -376,7 +378,9 @@ async fn count_events(world: &World, expected: u64) -> u64 {
         match message {
             Some(message) => {
                 let event: Value = serde_json::from_slice(&message.delivery.data).expect("an event");
-                ids.insert(event["id"].to_string());
+                if ids.insert(event["id"].to_string()) {
+                    deadline = tokio::time::Instant::now() + PATIENCE;
+                }
             }
             None if ids.len() as u64 >= expected => break,
             None => tokio::time::sleep(Duration::from_millis(50)).await,
