@@ -1,4 +1,4 @@
-//! The upgrade of a live installation that follows the manual of the last release.
+//! The upgrade of a live installation that was made by hand with the last release.
 
 use std::path::Path;
 
@@ -77,7 +77,7 @@ pub(crate) async fn upgrade() -> String {
     "from the last release's package: settings and mode kept, a waiting order closed".to_owned()
 }
 
-/// The last release watched only while its processes had `OVERDUE_WATCH`.
+/// Setup continues a watch that only `OVERDUE_WATCH` had started.
 async fn watch_by_variable_continues(machine: &Machine) {
     let start = "systemctl stop 'overdue@*'
         echo OVERDUE_WATCH=true >>/etc/overdue/overdue.env
