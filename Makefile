@@ -8,6 +8,8 @@ CARGO := cargo
 PROGRAMS := scripts/build --bins --examples
 # A first build is faster without, and takes half the disk. To work on the code, set it to 1.
 export CARGO_INCREMENTAL ?= 0
+# Property tests draw the same cases in every run, like those that use `tests::seed()`.
+export PROPTEST_RNG_SEED ?= $(or $(OVERDUE_TEST_SEED),1)
 # Eight tests keep two cores busy. Many more would exhaust the connections of PostgreSQL.
 TESTS := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-8} $(LOCAL) $(CARGO) test
 SKIP_SLOW := $$(sed -n 's/^[a-z]/--skip &/p' tests/slow.txt)
@@ -95,9 +97,7 @@ test-failover: build ## lose a primary, RabbitMQ nodes and all data while orders
 	OVERDUE_TEST_FAILOVER=all scripts/test-all failover
 
 test-upgrade: build ## compare the Rust API with the last release, and run both side by side; UPGRADE_FROM=commit runs another
-	scripts/check-api
-	before="$$(scripts/version-before $(UPGRADE_FROM))" && OVERDUE_TEST_VERSION_BEFORE="$$before" \
-	  $(LOCAL) $(CARGO) test --test upgrade -- --nocapture two_versions
+	scripts/test-all api upgrade
 
 test-broker-upgrade: build ## replace RabbitMQ 4.0 by 4.3 while Overdue runs (needs root)
 	newer="$$(scripts/debian forky)" && older="$$(scripts/debian trixie)" && \
@@ -126,14 +126,14 @@ bench-quick: ## as `make bench`, with fewer orders and one run of each
 
 # Clippy runs twice, because --all-targets skips the tests that have `test = false`.
 # With --examples, `cargo doc` reuses the dependencies that Clippy has checked. The programs are listed because --bins
-# would add those that have the name of their library.
+# would add those that have the name of their library. `cargo tree` fails if the fuzzer's lock file is outdated.
 check: ## check formatting, lints, documentation, dependencies and licences
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --features overdue/otel -- --deny warnings
 	$(CARGO) clippy --workspace --test '*' --features overdue/otel -- --deny warnings
 	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --workspace --features overdue/otel --no-deps --document-private-items \
 	  --lib --bin overdue --bin overdue-bench --bin overdue-guards --examples
-	$(CARGO) check --locked --no-default-features --manifest-path fuzz/Cargo.toml
+	$(CARGO) tree --locked --depth 0 --manifest-path fuzz/Cargo.toml
 	scripts/lint
 	scripts/check-layers
 	scripts/check-circles

@@ -35,6 +35,7 @@ mod first_steps;
 mod foreign;
 mod foreign_ids;
 mod foreign_sessions;
+mod fuzz_seeds;
 mod gateway_credentials;
 mod gateway_messages;
 mod helpers;

@@ -1,5 +1,5 @@
 //! Upgrade and rollback: the previous and the current version run side by side while orders flow.
-//! `make test-upgrade` builds the previous version.
+//! `make test-all PARTS=upgrade` builds the previous version.
 
 mod broker;
 mod payments;

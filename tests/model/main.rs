@@ -24,9 +24,6 @@
 //! Time is not modelled: the deadline is past, and every wait that is due has passed. The model assumes one thing about
 //! delays: a prepay that was in flight at the deadline appears at its gateway before `payable_until`.
 
-#![allow(rustdoc::broken_intra_doc_links, reason = "the items exist only in tests")]
-#![cfg(test)]
-
 mod authorizations;
 mod mistake;
 mod properties;
@@ -224,7 +221,7 @@ fn product_items_named_in_the_table_exist() {
         files.iter().any(|path| path.ends_with(name)) || sources.iter().any(|source| defines(source, name))
     };
 
-    let names: Vec<&str> = include_str!("lib.rs")
+    let names: Vec<&str> = include_str!("main.rs")
         .lines()
         .filter_map(|line| line.strip_prefix("//! | [")?.split_once(" | "))
         .flat_map(|(_, product_column)| product_column.split('`').skip(1).step_by(2))
