@@ -10,6 +10,26 @@ concurrency:
   cancel-in-progress: false
 
 jobs:
+  test:
+    name: Test
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:1.95-bookworm@sha256:6258907abe69656e41cd992e0b705cdcfabcbbe3db374f92ed2d47121282d4a1
+      # The first process must reap the servers that tests kill, and PostgreSQL needs more than 64 MB of shared memory.
+      options: --init --shm-size 1g
+    timeout-minutes: 90
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+          fetch-depth: 0 # for the last release
+      - name: Let Git read the checkout, which has another owner than the container's user
+        run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: make test
+      - run: make test-all PARTS="model api upgrade slow ledger"
+
   build:
     name: Build for ${{ matrix.machine }}
     strategy:
@@ -49,10 +69,34 @@ jobs:
             target/dist/overdue.cdx.json
             target/dist/SHA256SUMS
 
+  # Not in a container, because `overdue setup` needs systemd.
+  install:
+    name: Install on ${{ matrix.machine }}
+    needs: build
+    strategy:
+      matrix:
+        include:
+          - { machine: x86_64, runner: ubuntu-24.04 }
+          - { machine: aarch64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@37930b1c2abaa49bbe596cd826c3c89aef350131 # v7.0.0
+        with:
+          name: dist-${{ matrix.machine }}
+          path: dist
+      - run: sudo apt-get update
+      - run: sudo tests/deploy/setup/try-package.sh dist/*.deb
+
   # What can write to others compiles nothing: the image is made of what has been built.
   publish:
     name: Publish
-    needs: build
+    needs: [test, install]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: release

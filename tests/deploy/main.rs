@@ -1,7 +1,7 @@
 //! Builds and validates `deploy/` and the release artifacts, and runs them as far as possible without a container
 //! engine or a cluster. Prints a table with a summary of each check.
 //!
-//! `make test-deploy` runs all checks; `make test-all` runs those that need no release build.
+//! `make test-deploy` runs all checks; `make test-all` and CI run those that need neither root nor a release build.
 
 mod containers;
 mod database;
@@ -50,13 +50,14 @@ const SOURCE_CHECKS: [Check; 14] = [
     ("release workflow", || Box::pin(release::workflow())),
 ];
 
-const RELEASE_CHECKS: [Check; 10] = [
+const RELEASE_CHECKS: [Check; 11] = [
     ("program", || Box::pin(package::program())),
     ("Debian package", || Box::pin(package::debian())),
     ("setup, five commands", || Box::pin(setup::five_commands())),
     ("setup, interrupted", || Box::pin(setup::interrupted())),
     ("setup, shared servers", || Box::pin(setup::shared_servers())),
     ("setup, upgrade", || Box::pin(setup::upgrade())),
+    ("setup, before a release", || Box::pin(setup::release_gate())),
     ("systemd sandbox", || Box::pin(systemd::sandbox())),
     ("archive, licences, bill of materials", || Box::pin(package::archive())),
     ("image", || Box::pin(image::built_and_run())),

@@ -1,15 +1,21 @@
 //! Checks of the release workflow and of the published crates.
 
-use crate::tools::{run_checked, tool};
+use serde_json::json;
+
+use crate::tools::{run_checked, tool, yaml};
 
 const WORKFLOW: &str = ".github/workflows/release.yml";
 
-/// Lints the release workflow.
+/// Lints the release workflow, and checks that it publishes nothing untested.
 pub(crate) async fn workflow() -> String {
     run_checked(tool("check-jsonschema").args(["--builtin-schema", "vendor.github-workflows", WORKFLOW])).await;
     run_checked(tool("zizmor").args(["--offline", "--no-progress", "--persona", "pedantic", WORKFLOW])).await;
 
-    "valid; nothing found by zizmor".to_owned()
+    let jobs = &yaml(WORKFLOW).await["jobs"];
+    assert_eq!(jobs["publish"]["needs"], json!(["test", "install"]));
+    assert_eq!(jobs["library"]["needs"], "publish");
+
+    "valid; nothing found by zizmor; publishes after tests and installation".to_owned()
 }
 
 /// The library for Rust shops can be published together with its workspace dependencies.
