@@ -5,6 +5,7 @@
 mod alipay;
 mod api;
 mod buffering;
+mod ci_report;
 mod clocks;
 mod closing;
 mod commands;
