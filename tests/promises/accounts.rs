@@ -239,7 +239,7 @@ async fn register_gateways(database: &database::Client, gateways: &Gateways) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_notification_repeated_after_an_account_change_is_not_refunded_again() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let old = simulator().await;
     let new = simulator().await;
     world.add_stock("tea", 10).await;

@@ -90,10 +90,13 @@ async fn changes_to_a_buffered_order_take_effect() {
     let relay = world.start_relay();
     let worker = world.start_worker();
 
+    // The short timeouts start only when relay and worker run.
+    let shortened = world.create_order("tea", BUFFER_WINDOW).await;
+    wait_for_buffered_orders(&worker, 1).await;
+
     let soon = Duration::from_secs(8);
     let paid = world.create_order("tea", soon).await;
     let extended = world.create_order("tea", soon).await;
-    let shortened = world.create_order("tea", BUFFER_WINDOW).await;
     let untouched = world.create_order("tea", soon).await;
     wait_for_buffered_orders(&worker, 4).await;
 

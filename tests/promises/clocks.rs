@@ -56,7 +56,7 @@ fn assert_clock_error<T>(result: Result<T, StoreError>) {
 /// The clock jumps after the requests are prepared, so each statement must detect the skew itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_statement_settles_anything_while_the_clocks_differ() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     install_fake_clock(&world).await;
     world.add_stock("tea", 10).await;
     let due = world.overdue_order("tea").await;
@@ -176,7 +176,7 @@ async fn no_follow_up_of_a_refund_is_claimed_while_the_clocks_differ() {
 /// An order's trail shows the time of each attempt, including attempts that changed nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reply_without_rows_has_the_latest_known_time() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
     let ids = [order.id.clone()];

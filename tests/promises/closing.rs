@@ -83,7 +83,7 @@ async fn an_unpaid_order_closes_and_releases_its_stock() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_due_orders_without_payments_close_without_being_loaded() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let due = world.overdue_order("tea").await;
     let waiting = world.create_order("tea", LATER).await;
@@ -124,7 +124,7 @@ async fn only_due_orders_without_payments_close_without_being_loaded() {
 /// An order without a row in `payments` may have been paid at the default gateway, which must be queried first.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let accounts = vec!["a".to_owned()];
     let gateway = GatewayEntry {
@@ -148,7 +148,7 @@ async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
 /// Such an order was reopened while the shop still has its payment.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_whose_refund_needs_an_operator_does_not_close_without_being_loaded() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let undecided = world.overdue_order("tea").await.id;
     let refunding = world.overdue_order("tea").await.id;
@@ -218,9 +218,9 @@ async fn a_short_timeout_does_not_wait_for_a_long_one() {
     let mut short = Vec::new();
     for _ in 0..20 {
         for long in [
-            Duration::from_secs(120),
-            Duration::from_secs(90),
-            Duration::from_secs(31),
+            Duration::from_secs(600),
+            Duration::from_secs(450),
+            Duration::from_secs(301),
         ] {
             world.create_order("tea", long).await;
         }
@@ -280,12 +280,14 @@ async fn ten_duplicates_close_once_and_release_once() {
 async fn an_early_message_waits_for_the_deadline() {
     let world = World::new().await;
     world.add_stock("tea", 5).await;
-    let order = world.create_order("tea", Duration::from_secs(3)).await;
-    world.execute("delete from outbox").await;
+    let order = world.create_order("tea", Duration::from_hours(1)).await;
+    let amqp = world.amqp_client().await;
     let worker = world.start_worker();
+    amqp.wait_for_consumer("overdue.v1.due.payment").await;
 
-    // The outbox row is gone, so this early message is the order's only timeout.
-    publish_due(&world, &order.id).await;
+    // No relay runs, so this early message is the order's only timeout.
+    world.set_deadline(&order.id, 5.0).await;
+    amqp.publish_due(order.id.as_str().as_bytes()).await;
     eventually("the message is rescheduled", async || worker.counters().waiting >= 1).await;
     assert_eq!(world.status(&order.id).await, "pending");
 

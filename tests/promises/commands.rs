@@ -68,7 +68,7 @@ async fn a_newer_or_older_schema_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_migration_with_a_different_checksum_is_rejected() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world
         .execute("update overdue_migrations set checksum = '\\x00' where version = 25")
         .await;
@@ -154,7 +154,7 @@ async fn run_exits_if_a_server_rejects_the_login() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_can_be_created_paid_cancelled_and_shown() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let run_ok = async |arguments: &[&str]| {
         let output = world.run_cli(arguments).await;
         assert_eq!(output.status.code(), Some(0), "{arguments:?}: {}", stderr_of(&output));
@@ -212,7 +212,7 @@ async fn orders_can_be_created_paid_cancelled_and_shown() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_audit_detects_a_violation_of_each_rule() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 50).await;
     for _ in 0..5 {
         world.create_order("tea", Duration::from_hours(1)).await;
@@ -243,7 +243,7 @@ async fn the_audit_detects_a_violation_of_each_rule() {
 /// The fixture has states from real shops in which a payment is lost, or is about to be. Its IDs name the cases.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_audit_reports_every_kind_of_lost_payment() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.execute(include_str!("commands/lost_payments.sql")).await;
 
     let audit = world.run_cli(&["audit", "--json"]).await;
@@ -307,7 +307,7 @@ async fn logs_carry_neither_secrets_nor_bodies() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_right_to_left_override_in_an_id_is_printed_escaped() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let id = "a\u{202e}b";
     world
         .execute(&format!(

@@ -82,8 +82,13 @@ async fn a_channel_closed_by_the_broker_does_not_restart_other_consumers() {
     })
     .await;
 
-    // The broker closes the channel of each attempt to consume a queue that is missing.
+    // The worker is paused, because RabbitMQ 4.3 closes the whole connection of a consumer that subscribes during the
+    // deletion.
+    process.signal("STOP").await;
     management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.due.timer"], None).await;
+    process.signal("CONT").await;
+
+    // The broker closes the channel of each attempt to consume a queue that is missing.
     process.wait_for_log("no queue 'overdue.v1.due.timer'").await;
 
     let order = world.overdue_order("tea").await;

@@ -90,7 +90,7 @@ async fn a_table_shadowed_through_the_search_path_is_reported_at_startup() {
 /// The audit of a very large shop reads tables for longer than any other statement may take.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_audit_has_no_statement_timeout() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     // Replace `timers` with a view that fails if it is read with a statement timeout.
     world
         .execute(

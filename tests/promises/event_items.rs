@@ -83,7 +83,7 @@ async fn closed_and_paid_events_list_their_items_as_documented() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_who_may_not_read_items_writes_events_without_them() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     world.create_order("tea", Duration::from_hours(1)).await;
     let roles = DatabaseRoles::create(&world).await;
@@ -107,7 +107,7 @@ async fn a_user_who_may_not_read_items_writes_events_without_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn oversized_item_lists_are_null_and_outbox_rows_stay_below_one_mebibyte() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     // 99 orders with 600 items (just under the limit of 32 KiB), and one with 700 (above it).
     world
         .execute(

@@ -39,7 +39,7 @@ pub(crate) async fn session_with_locks(world: &World, locks: &str) -> PgConnecti
 /// Splitting the batch to find the locked orders would wait for each lock in turn.
 #[tokio::test(flavor = "multi_thread")]
 async fn one_call_closes_unlocked_orders_and_reports_locked_ones() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 500).await;
     world.add_stock("salt", 500).await;
     let first_free = world.overdue_order("tea").await;

@@ -149,7 +149,7 @@ async fn ids_are_parsed_from_common_message_formats() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_needs_a_valid_trade_number_for_the_default_gateway() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let register = "insert into gateways (name, trade_nos, rule, is_default, default_since)
                     values ('wechat', '^[A-Za-z0-9_|*-]{6,32}$', 'six or more', true, now())";
     world.execute(register).await;

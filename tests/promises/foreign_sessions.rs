@@ -93,7 +93,7 @@ async fn every_function_finds_its_tables_from_a_foreign_search_path() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_data_only_dump_can_be_restored_into_an_existing_schema() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let paid = world.create_order("tea", HOUR).await;
     let open = world.create_order("tea", HOUR).await;
@@ -173,7 +173,7 @@ async fn saving_a_stale_row_does_not_release_stock_twice() {
     let unrelated = world.create_order("tea", HOUR).await;
     let worker = world.start_worker();
     let closed = world.overdue_order("tea").await;
-    let cancelled = world.create_order("tea", Duration::from_secs(3)).await;
+    let cancelled = world.overdue_order("tea").await;
     world.cancel(&cancelled.id).await.unwrap();
 
     publish_due(&world, &closed.id).await;
@@ -374,7 +374,7 @@ async fn an_order_that_is_pending_again_moves_its_stock_once() {
 /// A back office updates many orders in one statement, while customers keep ordering.
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_are_paid_together_after_their_close_take_all_their_stock() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     for _ in 0..3 {
         let id = world.create_order("tea", HOUR).await.id;

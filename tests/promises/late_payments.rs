@@ -153,7 +153,7 @@ async fn the_first_late_payment_revives_the_order_and_the_second_is_refunded() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn revived_orders_get_all_their_stock_or_none_in_order_of_payment() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 4).await;
     world.add_stock("cup", 1).await;
     accept_late_payments(&world).await;
@@ -188,7 +188,7 @@ async fn revived_orders_get_all_their_stock_or_none_in_order_of_payment() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_concurrent_checkout_keeps_the_last_item() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 1).await;
     accept_late_payments(&world).await;
     let id = create_closed_order(&world, &[("tea", 1)]).await;
@@ -215,7 +215,7 @@ async fn a_concurrent_checkout_keeps_the_last_item() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_timed_out_orders_are_revived_and_only_within_the_grace_period() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     accept_late_payments(&world).await;
 
@@ -355,7 +355,7 @@ async fn orders_behind_views_are_revived() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     let store = crate::remote_orders::new_remote_store(&world, &shop);
     store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
@@ -402,7 +402,7 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
 /// The shop closed the order before the revival, but Overdue records that close while it records the payment.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop_keeps() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     let store = crate::remote_orders::new_remote_store(&world, &shop);
     let payments = [payment(&id("raced"), 0)];

@@ -75,7 +75,7 @@ async fn order_ids_in(world: &World, table: &str) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn recent_orders_and_orders_with_unfinished_work_are_kept() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let kept = [
         "cancelled-lately",
         "far-deadline",
@@ -274,7 +274,7 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
 /// Alipay notifies again months after a payment, when the time for refunds ends.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pruned_remote_order_is_not_announced_as_paid_again() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     let store = new_remote_store(&world, &shop);
     let old = payment(&id("old"), -100 * 24 * 60);

@@ -172,7 +172,7 @@ async fn a_close_releases_the_current_items_if_they_changed_after_the_load() {
 /// The test locks the first row, and checks that the last one stays free while the store waits.
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_are_locked_in_the_order_of_their_keys() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     for sku in ["a", "z"] {
         world.add_stock(sku, 5).await;
     }

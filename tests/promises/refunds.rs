@@ -37,7 +37,7 @@ pub(crate) async fn create_order_paid_late(
 }
 
 /// Returns whether a retry can succeed. On a busy machine, any statement may time out.
-pub(crate) fn is_transient(error: &StoreError) -> bool {
+fn is_transient(error: &StoreError) -> bool {
     matches!(
         error,
         StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_)
@@ -378,7 +378,7 @@ async fn a_payment_for_an_order_paid_in_cash_needs_an_operator() {
 /// A slow process may record its retry after another process has handed the refund to an operator.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stale_retry_does_not_take_a_refund_back_from_an_operator() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world
         .execute(
             "insert into refunds

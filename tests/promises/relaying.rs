@@ -96,7 +96,7 @@ async fn an_abandoned_claim_is_taken_over() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn arming_is_part_of_the_callers_transaction() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let deadline = "2030-01-01T00:00:00Z".parse().unwrap();
 
     let mut rolled_back = world.pool.begin().await.unwrap();
@@ -183,7 +183,7 @@ async fn a_message_is_persistent_and_expires_slightly_before_the_lane_ttl() {
     let mut world = World::with_timeouts(&["2s"]).await;
     world.lanes = world.lanes.clone().with_ours(["2s".parse().unwrap()]);
     world.add_stock("tea", 10).await;
-    let order = world.create_order("tea", Duration::from_secs(20)).await;
+    let order = world.create_order("tea", Duration::from_hours(1)).await;
 
     let relay = world.start_relay();
     eventually("the order is published", async || relay.published_orders() == 1).await;

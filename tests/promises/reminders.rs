@@ -109,7 +109,7 @@ async fn a_reminder_arrives_once_by_amqp_and_webhook_and_not_early() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_pending_orders_whose_deadline_was_set_before_the_reminder_time_are_reminded() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let roles = DatabaseRoles::create(&world).await;
     let reminders = Reminders::new(roles.client("worker", Purpose::Settle));
 
@@ -175,7 +175,7 @@ async fn only_pending_orders_whose_deadline_was_set_before_the_reminder_time_are
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_claimed_reminder_is_not_sent_twice_or_after_its_order_has_changed() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let reminders = Reminders::new(world.client(1, Purpose::Settle));
     for id in ["extended", "paid", "twice"] {
         insert_order(&world, id, "21 min", "9 min").await;

@@ -272,7 +272,7 @@ async fn a_paid_order_that_becomes_pending_again_is_parked() {
 /// Clock skew between the shop and Overdue must not count as time in which the trade was missing.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_age_of_a_missing_trade_is_measured_with_one_clock() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.add_order("a", -1);
     shop.change("a", |order| {

@@ -106,7 +106,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_paid_order_without_a_known_transaction_is_not_reopened() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     let orders = new_remote_store(&world, &shop);
     let ids = [OrderId::new("1").unwrap()];

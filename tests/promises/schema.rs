@@ -122,7 +122,7 @@ async fn assert_plans_use_keys(world: &World, when: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flash_sale_uses_key_lookups_regardless_of_table_statistics() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     assert_plans_use_keys(&world, "with empty tables").await;
 
     let old_orders = "

@@ -10,7 +10,7 @@ const LATER: Duration = Duration::from_secs(3600);
 
 #[tokio::test(flavor = "multi_thread")]
 async fn insufficient_stock_or_an_unknown_sku_is_rejected_and_changes_nothing() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     world.add_stock("cup", 1).await;
 
@@ -39,7 +39,7 @@ async fn insufficient_stock_or_an_unknown_sku_is_rejected_and_changes_nothing() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_id_is_used_once_and_a_settled_order_stays_settled() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let new = world.new_order(&[("tea", 1)], LATER);
     world.create(&new).await.unwrap();
@@ -62,7 +62,7 @@ async fn an_id_is_used_once_and_a_settled_order_stays_settled() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_after_the_deadline_is_rejected() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
 
@@ -77,7 +77,7 @@ async fn a_payment_after_the_deadline_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_orders_reserve_the_last_unit_once() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("last", 1).await;
 
     let orders: Vec<_> = (0..8).map(|_| world.new_order(&[("last", 1)], LATER)).collect();
@@ -91,7 +91,7 @@ async fn concurrent_orders_reserve_the_last_unit_once() {
 /// If `order_items` is a view over the shop's table, an order may list a SKU twice.
 #[tokio::test(flavor = "multi_thread")]
 async fn two_lines_of_one_sku_release_the_stock_of_both() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let cancelled = world.create_order("tea", LATER).await;
     let paid = world.create_order("tea", LATER).await;

@@ -184,7 +184,7 @@ async fn the_sweep_regains_leadership_after_losing_its_connection() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_recheck_of_a_missing_trade_is_armed_in_the_closing_transaction() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let simulator = simulator().await;
     world.add_stock("tea", 5).await;
     let order = world.order_without_trade("wechat").await;

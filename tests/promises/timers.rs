@@ -181,7 +181,7 @@ async fn the_timeout_message_of_a_timer_matches_its_documented_schema() {
 
 #[tokio::test]
 async fn a_timer_exists_only_if_its_transaction_commits() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let mut connection = world.connection().await;
 
     let mut transaction = sqlx::Connection::begin(&mut *connection).await.unwrap();
@@ -205,7 +205,7 @@ async fn a_timer_exists_only_if_its_transaction_commits() {
 
 #[tokio::test]
 async fn the_last_arm_call_wins_and_a_repeated_call_changes_nothing() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let mut connection = world.connection().await;
     let arm_at = async |offset_s: u64, data: Option<&str>| {
         let instant = OffsetDateTime::UNIX_EPOCH + Duration::from_secs(2_000_000_000 + offset_s);
@@ -370,7 +370,7 @@ async fn invalid_sql_calls_explain_the_error_and_change_nothing() {
 
 #[tokio::test]
 async fn reordered_commands_are_applied_by_version_number() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let mut connection = world.connection().await;
     let mut call = async |call: &str| {
         sqlx::query(sqlx::AssertSqlSafe(format!("select {call}")))

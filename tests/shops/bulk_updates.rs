@@ -50,7 +50,7 @@ async fn reserved_per_sku(shop: &Shop) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn equal_changes_share_a_statement_and_each_line_counts() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let orders = [
         Order { sku: 1, quantity: 1 },
         Order { sku: 2, quantity: 1 },
@@ -76,7 +76,7 @@ async fn equal_changes_share_a_statement_and_each_line_counts() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_or_rejected_row_keeps_only_its_own_order_open() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let orders = [1, 2, 3, 4, UNKNOWN_SKU].map(|sku| Order { sku, quantity: 2 });
     let shop = open_mall(&world, &orders).await;
     shop.execute(
@@ -97,7 +97,7 @@ async fn a_missing_or_rejected_row_keeps_only_its_own_order_open() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_null_quantity_is_rejected_instead_of_erasing_the_stock() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let orders = [1, 2, 3].map(|sku| Order { sku, quantity: 1 });
     let shop = open_mall(&world, &orders).await;
     shop.edit_file(&[(":sku and lock_stock >= :quantity", ":sku")]);
@@ -113,7 +113,7 @@ async fn a_null_quantity_is_rejected_instead_of_erasing_the_stock() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_key_that_matches_two_rows_does_not_hide_a_missing_row() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let orders = [1, UNKNOWN_SKU].map(|sku| Order { sku, quantity: 1 });
     let shop = open_mall(&world, &orders).await;
 
@@ -132,7 +132,7 @@ async fn a_key_that_matches_two_rows_does_not_hide_a_missing_row() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bulk_update_holds_no_locks_while_it_waits_for_a_customer() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let orders = [1, 2].map(|sku| Order { sku, quantity: 1 });
     let shop = open_mall(&world, &orders).await;
     let mut customer = shop

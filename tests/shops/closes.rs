@@ -147,14 +147,14 @@ async fn orders_of_mall4j_close_as_the_shop_closes_them() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_close_together_record_a_running_points_balance() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "yudao").await;
     assert_running_balance(world, shop).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_released_file_of_yudao_records_the_same_balances() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "yudao").await;
     shop.use_released_file(33);
     assert_running_balance(world, shop).await;

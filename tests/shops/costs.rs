@@ -52,7 +52,7 @@ async fn recording_a_new_order_does_not_read_other_pending_orders() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     let index_reads_to_close = async |order: &str| {
         let store = shop.store(&world);

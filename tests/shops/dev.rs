@@ -7,6 +7,7 @@ use crate::support::mall;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shop_is_only_watched_until_close_or_go_live() {
+    let _permit = tests::heavy_load_permit().await;
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     shop.allow_backdating();

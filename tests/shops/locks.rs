@@ -12,7 +12,7 @@ use crate::support::orders::{actor, assert_done, close, id, load_for_close, repl
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_row_delays_only_the_orders_that_need_it() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
 
     // Only order 101 needs these: its own row, one of its SKUs, and the table to which its points return.
@@ -51,7 +51,7 @@ async fn assert_only_order_101_waits(shop: &Shop, store: &dyn OrderStore, lock_q
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_waiting_close_does_not_deadlock_with_a_customer() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     let store = shop.store(&world);
 
@@ -77,7 +77,7 @@ async fn a_waiting_close_does_not_deadlock_with_a_customer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_update_privilege_on_the_stock_column_suffices() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     shop.execute(
         "create user stocker; grant select, update on mall.oms_order to stocker; grant select on mall.* to stocker;
@@ -93,7 +93,7 @@ async fn an_update_privilege_on_the_stock_column_suffices() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_processes_close_orders_with_the_same_stock_concurrently() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
 
     // 200 due orders, each with one unit of both SKUs.

@@ -139,7 +139,7 @@ fn store_with_service(world: &World, shop: &Shop, service: &tests::ShopService) 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_service_of_the_shop_can_record_a_payment() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "litemall").await;
     let service = tests::ShopService::default();
     service.add_order("401", -60);

@@ -199,7 +199,7 @@ async fn the_watch_reports_an_offset_in_either_direction() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_local_time_that_occurred_twice_counts_as_the_later_one() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = open_empty_mall(&world).await;
     // In this zone, clocks were put back from +09:00 to +08:00 half an hour ago.
     shop.execute(
@@ -233,7 +233,7 @@ async fn a_local_time_that_occurred_twice_counts_as_the_later_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_with_a_common_trade_wait_for_the_one_that_is_postponed() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = open_empty_mall(&world).await;
     shop.edit_file(&[(
         "order_sn as trade_no from oms_order where id in (:orders)",

@@ -200,7 +200,7 @@ async fn invalid_alipay_settings_are_rejected_with_an_explanation() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_id_with_a_hyphen_is_rejected_for_alipay() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
 
     let output = world
         .run_cli(&[

@@ -90,6 +90,7 @@ async fn a_pipeline_receives_more_than_it_settles_itself() {
 async fn killing_a_worker_loses_no_buffered_orders() {
     const ORDERS: i64 = 50_000;
 
+    let _permit = tests::heavy_load_permit().await;
     let mut world = World::new().await;
     world.add_stock("tea", ORDERS).await;
     create_orders(&world, ORDERS, "40 seconds").await;
@@ -191,6 +192,7 @@ async fn a_full_buffer_does_not_delay_a_due_order() {
     // Each of the two pipelines may have received a few more batches when the buffer becomes full.
     const OVERSHOOT_MAX: i64 = 2 * 4 * 2_048 + 256;
 
+    let _permit = tests::heavy_load_permit().await;
     let mut world = world_with_long_buffer().await;
     arm_unknown_orders(&world, ORDERS as u32, "10 minutes").await;
     publish_outbox(&world, ORDERS).await;

@@ -38,6 +38,7 @@ async fn orders_that_arrive_together_are_closed_in_batches() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pipelines_do_not_deadlock_on_hot_skus() {
+    let _permit = tests::heavy_load_permit().await;
     let world = World::new().await;
     for sku in ["a", "b", "c", "d"] {
         world.add_stock(sku, 100_000).await;

@@ -92,6 +92,7 @@ async fn publish_bare_sends_one_message_per_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_small_demo_passes_its_audit() {
+    let _permit = tests::heavy_load_permit().await;
     let world = World::without_topology(&[]).await;
 
     let output = world.run_cli(&["demo", "--orders", "60", "--skus", "7"]).await;

@@ -42,6 +42,7 @@ async fn wait_for_ports_to_close(ports: Ports) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
+    let _permit = tests::heavy_load_permit().await;
     let folder = DevFolder::create();
     let mut dev = start_dev(&folder).await;
 
@@ -72,6 +73,7 @@ async fn the_printed_commands_close_an_order_and_ctrl_c_stops_everything() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_right_after_sigkill_closes_the_stored_order() {
+    let _permit = tests::heavy_load_permit().await;
     let folder = DevFolder::create();
     let dev = start_dev(&folder).await;
     folder.second_terminal(CREATE_ORDER).await;
@@ -85,6 +87,7 @@ async fn a_start_right_after_sigkill_closes_the_stored_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_start_adopts_a_surviving_server_and_moves_a_crashed_one_to_a_free_port() {
+    let _permit = tests::heavy_load_permit().await;
     let folder = DevFolder::create();
     let servers = folder.servers();
     let dev = start_dev(&folder).await;
@@ -108,6 +111,7 @@ async fn a_start_adopts_a_surviving_server_and_moves_a_crashed_one_to_a_free_por
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_settings_of_another_deployment_are_ignored() {
+    let _permit = tests::heavy_load_permit().await;
     let folder = DevFolder::create();
     let mut command = folder.overdue(&["dev", "--payment-timeouts", "7s,45m"]);
     command.envs([
@@ -138,6 +142,7 @@ async fn the_settings_of_another_deployment_are_ignored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_broker_stops_although_its_process_id_file_was_deleted() {
+    let _permit = tests::heavy_load_permit().await;
     let folder = DevFolder::create();
     let dev = start_dev(&folder).await;
 
@@ -149,6 +154,7 @@ async fn the_broker_stops_although_its_process_id_file_was_deleted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_demo_without_urls_leaves_no_data() {
+    let _permit = tests::heavy_load_permit().await;
     let folder = DevFolder::create();
 
     let output = folder.shell("TMPDIR=$PWD overdue demo --orders 20 2>&1").await;
@@ -159,6 +165,7 @@ async fn the_demo_without_urls_leaves_no_data() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_demo_leaves_no_servers() {
+    let _permit = tests::heavy_load_permit().await;
     let folder = DevFolder::create();
     let mut command = folder.overdue(&["demo", "--orders", "20"]);
     command.env("TMPDIR", folder.path());

@@ -360,6 +360,8 @@ async fn a_slow_gateway_does_not_delay_orders_without_a_trade() {
 /// The printed rate is for information, and is not a benchmark.
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_calls_run_concurrently_up_to_the_limit() {
+    let _permit = tests::heavy_load_permit().await;
+
     // A call that timed out would be retried and counted twice.
     let call_timeout = Duration::from_secs(60);
     let scene = PaymentFixture::with_settings(GatewaySettings {

@@ -4,6 +4,7 @@ use tests::World;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_doctor_warns_about_a_million_settled_orders_without_retention() {
+    let _permit = tests::heavy_load_permit().await;
     let world = World::new().await;
     let doctor_warns = async |arguments: &[&str]| {
         let output = world.run_cli(&[&["doctor"], arguments].concat()).await;

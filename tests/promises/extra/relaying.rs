@@ -75,6 +75,7 @@ async fn claims_do_not_rescan_dead_rows() {
     const ORDERS_PER_CLAIM: usize = 500;
     const CLAIMS: usize = 40;
 
+    let _permit = tests::heavy_load_permit().await;
     let world = World::new().await;
     let mut old_transaction = world.pool.begin().await.unwrap();
     // Give it a transaction ID and a snapshot, like a long report that stores its result.

@@ -22,6 +22,7 @@ fn add_overdue_orders(shop: &ShopService, count: usize) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failed_call_is_retried_and_the_order_closes_once() {
+    let _permit = tests::heavy_load_permit().await;
     let cases = [
         ("/orders/load", Fault::OmitOrder("a".to_owned())),
         ("/orders/load", Fault::DuplicateOrder("a".to_owned())),
@@ -190,7 +191,7 @@ async fn the_sweep_finds_orders_of_the_shop_whose_messages_were_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     for number in 0..25 {
         shop.add_order(&format!("lost-{number}"), -5);
@@ -223,7 +224,7 @@ async fn the_sweep_sees_all_orders_of_a_service_with_short_pages() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rate_limit_on_the_sweep_does_not_prevent_closing() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.add_order("a", -5);
     let store = new_remote_store(&world, &shop);

@@ -13,14 +13,15 @@ async fn messages_to_any_shard_close_their_orders_and_unknown_shards_are_parked(
     let amqp = world.amqp_client().await;
     let worker = world.start_worker();
 
-    for key in ["1s.payment", "1s.payment.1", "1s.payment.2"] {
-        let order = world.create_order("tea", Duration::from_secs(3)).await;
-        world.execute("delete from outbox where event is null").await;
+    for shard in ["", ".1", ".2"] {
+        let order = world.create_order("tea", Duration::from_hours(1)).await;
+        amqp.wait_for_consumer(&format!("overdue.v1.due.payment{shard}")).await;
+        world.set_deadline(&order.id, 6.0).await;
 
-        // The message arrives two seconds early, so the worker sends it through a lane again.
+        // No relay runs. This message arrives five seconds early, so the worker sends it through a lane again.
         amqp.publish(
             "overdue.delay",
-            key,
+            &format!("1s.payment{shard}"),
             order.id.as_str().as_bytes(),
             BasicProperties::default(),
         )
@@ -96,7 +97,7 @@ async fn run_command_consumes_the_configured_shards() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_shard_counts_are_rejected() {
-    let world = World::sharded(2).await;
+    let world = World::without_broker().await;
 
     for count in ["0", "65", "many"] {
         let output = world.run_cli(&["topology", "export", "--shards", count]).await;

@@ -95,7 +95,7 @@ async fn cli_arms_lists_and_cancels_timers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cli_rejects_invalid_timer_arguments() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
 
     for (arguments, expected_error) in [
         ("arm Receipt 1 --after 1s", "a letter first"),
@@ -217,6 +217,7 @@ async fn commands_survive_a_missing_binding_and_a_database_that_rejects_them_all
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hundred_thousand_simultaneous_timers_fire_once_each() {
+    let _permit = tests::heavy_load_permit().await;
     let world = World::new().await;
     let relay = world.start_relay();
     let worker = world.start_worker();
@@ -281,7 +282,7 @@ async fn order_timeline_includes_its_timers() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_reports_timers_that_are_overdue_or_fired_early() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let insert_timers = "
         insert into timers (kind, subject, due_at, changed_at)
         values ('late', '1', now() - interval '1 day', now() - interval '1 day');

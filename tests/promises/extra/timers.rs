@@ -19,18 +19,15 @@ use crate::timers::{
 async fn stale_and_forged_messages_fire_no_timer() {
     let world = World::new().await;
     let amqp = subscribe_to_timers(&world).await;
-
-    // Ten seconds are enough to move one and to cancel another, also on a busy machine.
-    for (name, after_s) in [
-        ("early:1", 3600),
-        ("moved:1", 10),
-        ("cancelled:1", 10),
-        ("pulled:1", 3600),
-    ] {
-        arm_after(&world, name, Duration::from_secs(after_s)).await;
-    }
     let roles = start_relay_and_worker(&world);
-    eventually("the outbox is empty", async || outbox_count(&world).await == 0).await;
+
+    // The short timers come second, so that their ten seconds do not include the start of the relay.
+    for (names, after_s) in [(["early:1", "pulled:1"], 3600), (["moved:1", "cancelled:1"], 10)] {
+        for name in names {
+            arm_after(&world, name, Duration::from_secs(after_s)).await;
+        }
+        eventually("the outbox is empty", async || outbox_count(&world).await == 0).await;
+    }
 
     // Postpone one timer, pull one forward and cancel one, which makes their published messages stale.
     arm_after(&world, "moved:1", Duration::from_secs(3600)).await;
@@ -127,7 +124,7 @@ async fn many_timers_with_large_payloads_fire_together() {
 
 #[tokio::test]
 async fn timers_of_a_subject_are_found_by_index_even_with_a_generic_plan() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world
         .execute(
             "insert into timers (kind, subject, due_at, state, fired_at)

@@ -42,7 +42,7 @@ async fn both_servers_are_reached_over_verified_tls() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_database_drivers_verify_certificates_according_to_sslmode() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let right_ca = env("OVERDUE_TEST_TLS_CA_FILE");
     let wrong_ca_file = tempfile::NamedTempFile::new().unwrap();
     create_unrelated_ca(wrong_ca_file.path()).await;

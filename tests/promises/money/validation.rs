@@ -136,7 +136,7 @@ async fn assert_existing_trade_is_refunded(world: &World, simulator: &Simulator,
 
 #[tokio::test(flavor = "multi_thread")]
 async fn conflicting_gateway_settings_of_two_processes_are_detected() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let client = world.client(1, Purpose::Shop);
     let entry = |account: &str| GatewayEntry {
         name: "wechat".to_owned(),

@@ -15,7 +15,7 @@ async fn count_orders(world: &World, status: &str) -> i64 {
 /// A process closes an order in the shop, and crashes before it records that. The shop closes another order itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.add_order("ours", -1);
     shop.add_order("theirs", -1);
@@ -68,7 +68,7 @@ async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
 /// The idempotency key consists of ID and deadline, so the shop would treat a second close as a duplicate.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reopened_order_needs_a_new_deadline() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.add_order("a", -5);
     let store = new_remote_store(&world, &shop);
@@ -126,7 +126,7 @@ async fn a_reopened_order_needs_a_new_deadline() {
 /// The store repeats its idempotency key to find out whether Overdue or the shop closed the order.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_closed_by_the_shop_stays_pending_until_the_shop_confirms_that() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.add_order("a", -5);
     let store = new_remote_store(&world, &shop);
@@ -156,7 +156,7 @@ async fn an_order_closed_by_the_shop_stays_pending_until_the_shop_confirms_that(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_order_is_cancelled_locally_and_closes_if_the_shop_restores_it() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     for id in ["a", "b"] {
         shop.add_order(id, -100);
@@ -186,7 +186,7 @@ async fn a_deleted_order_is_cancelled_locally_and_closes_if_the_shop_restores_it
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_order_is_reloaded_before_a_timed_out_close_is_retried() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.add_order("a", -1);
     let store = new_remote_store(&world, &shop);
@@ -212,7 +212,7 @@ async fn the_order_is_reloaded_before_a_timed_out_close_is_retried() {
 /// The service accepts 10 orders per call, so a batch of 30 needs three calls.
 #[tokio::test(flavor = "multi_thread")]
 async fn successful_calls_of_a_batch_count_even_if_another_call_fails() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.items_max(10);
     let names: Vec<String> = (0..30).map(|number| format!("o-{number}")).collect();

@@ -44,7 +44,7 @@ async fn load_and_fire(timers: &Timers, name: &str) -> bool {
 
 #[tokio::test]
 async fn a_timer_that_is_moved_or_cancelled_after_the_load_does_not_fire() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
 
     arm_after(&world, "plain:1", Duration::ZERO).await;
@@ -67,7 +67,7 @@ async fn a_timer_that_is_moved_or_cancelled_after_the_load_does_not_fire() {
 
 #[tokio::test]
 async fn a_stale_request_does_not_fire_a_new_revision_with_the_same_due_time() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
     arm_after(&world, "again:1", Duration::ZERO).await;
     let due = TimerDue::At(Deadline::at(load_timer(&world, "again:1").await.due_at));
@@ -92,7 +92,7 @@ async fn a_stale_request_does_not_fire_a_new_revision_with_the_same_due_time() {
 
 #[tokio::test]
 async fn a_timer_that_is_being_rearmed_fires_only_its_new_revision() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let timers = Timers::new(world.client(2, Purpose::Settle));
     arm_after(&world, "locked:1", Duration::ZERO).await;
 
@@ -120,7 +120,7 @@ async fn a_timer_that_is_being_rearmed_fires_only_its_new_revision() {
 
 #[tokio::test]
 async fn arming_waits_for_a_concurrent_firing_and_creates_a_new_revision() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     arm_after(&world, "first:1", Duration::ZERO).await;
 
     let mut worker = world.connection().await;

@@ -75,25 +75,23 @@ async fn race_with_update<T>(world: &World, update: &str, change: impl Future<Ou
     result
 }
 
-/// Makes the order due and closes it. Like a worker, it retries after a lock or statement timeout.
+/// Makes the order due and closes it.
 async fn close(world: &World) -> Result<(), StoreError> {
     world
         .execute("update shop.orders set payment_deadline = now() - interval '1 minute'")
         .await;
 
-    loop {
-        let reply = world
-            .store()
-            .close_due(&[order_id()], &Actor::on_timeout("worker"), None)
-            .await;
-        match reply.map(|mut reply| reply.items.remove(&order_id())) {
-            Ok(Some(ItemReply::Locked(_))) | Err(StoreError::Slow(_)) => {}
-            result => return result.map(drop),
-        }
-    }
+    let store = world.patient_store().await;
+    let reply = store
+        .close_due(&[order_id()], &Actor::on_timeout("worker"), None)
+        .await?;
+
+    let is_locked = matches!(reply.items.get(&order_id()), Some(ItemReply::Locked(_)));
+    assert!(!is_locked, "the close did not wait for the lock");
+    Ok(())
 }
 
-/// Records a confirmed payment of the order, with the same retries as `close`.
+/// Records a confirmed payment of the order.
 async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, StoreError> {
     let amount = Money {
         minor: 1999,
@@ -113,12 +111,10 @@ async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, St
         refund_no: format!("overdue-{trade}"),
     }];
 
-    loop {
-        let reply = world.store().pay(&payments, &Actor::on_timeout("worker"), None).await;
-        match reply.map(|mut reply| reply.items.remove(&order_id())) {
-            Ok(Some(ItemReply::Done(outcome))) => return Ok(outcome),
-            Ok(Some(ItemReply::Locked(_))) | Err(StoreError::Slow(_)) => {}
-            other => panic!("unexpected reply: {:?}", other?),
-        }
+    let store = world.patient_store().await;
+    let mut reply = store.pay(&payments, &Actor::on_timeout("worker"), None).await?;
+    match reply.items.remove(&order_id()) {
+        Some(ItemReply::Done(outcome)) => Ok(outcome),
+        other => panic!("unexpected reply: {other:?}"),
     }
 }

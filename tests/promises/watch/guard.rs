@@ -113,6 +113,7 @@ fn ledger_snapshot(simulator: &Simulator) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_leaves_ten_thousand_random_orders_and_their_trades_unchanged() {
+    let _permit = tests::heavy_load_permit().await;
     let world = World::new().await;
     let simulator = simulator().await;
     let expected = create_random_orders(&world, &simulator).await;
@@ -291,7 +292,7 @@ async fn create_pending_repairs(world: &World, revived: &OrderId, deleted: &Orde
 /// A process can miss the switch while it is disconnected, and older versions do not support the watch at all.
 #[tokio::test(flavor = "multi_thread")]
 async fn database_rejects_writes_from_stale_processes_but_not_from_the_shop() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     world.add_stock("tea", 10).await;
     let order = world.overdue_order("tea").await;
     switch_to(&world, Mode::Watching).await;

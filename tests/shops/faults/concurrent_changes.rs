@@ -12,7 +12,7 @@ use crate::support::orders::{
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_changes_after_loading_is_not_closed_on_stale_data() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     let store = shop.store(&world);
 
@@ -46,7 +46,7 @@ async fn an_order_that_changes_after_loading_is_not_closed_on_stale_data() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_with_a_common_trade_close_together_or_not_at_all() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall4j").await;
     let store = shop.store(&world);
 
@@ -98,7 +98,7 @@ async fn orders_with_a_common_trade_close_together_or_not_at_all() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_closing_update_rechecks_that_a_locked_order_is_pending() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
 
     // Simulates a payment in another table, which the lock on the order does not prevent: order 101 is pending when it
@@ -124,7 +124,7 @@ async fn the_closing_update_rechecks_that_a_locked_order_is_pending() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lines_edited_during_a_lock_wait_are_seen_under_repeatable_read() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     // Statement-based binary logging requires REPEATABLE READ.
     let options = ["--log-bin", "--server-id=1", "--binlog-format=STATEMENT"];
     let shop = Shop::open_with(&world, "yudao", &options).await;
@@ -156,7 +156,7 @@ async fn lines_edited_during_a_lock_wait_are_seen_under_repeatable_read() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lines_edited_between_the_transactions_of_a_batch_are_seen() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
 
     // While the first transaction runs, staff change a line of the last order, but not the order itself.

@@ -11,7 +11,7 @@ use crate::support::orders::{actor, assert_locked, id, load_for_close, reply_of,
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_is_attributed_to_overdue_even_if_recording_it_fails_at_first() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     let store = shop.store(&world);
     let requests = load_for_close(&*store, &["101"]).await;
@@ -56,7 +56,7 @@ async fn a_close_is_attributed_to_overdue_even_if_recording_it_fails_at_first() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stale_read_does_not_reopen_a_cancelled_order() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     let store = shop.store(&world);
     load_for_close(&*store, &["101"]).await;
@@ -116,7 +116,7 @@ async fn the_sweep_closes_a_known_order_without_a_timeout_message() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_is_refunded_only_if_overdue_closed_the_order() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     let store = shop.store(&world);
 

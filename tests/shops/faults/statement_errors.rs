@@ -10,7 +10,7 @@ use crate::support::process::assert_contains_all;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_statement_that_fails_for_one_order_rejects_only_that_order() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
 
     // More orders than fit in one transaction. Order 1007 has an unknown SKU, and a trigger fails for order 1008.
@@ -48,7 +48,7 @@ async fn a_statement_that_fails_for_one_order_rejects_only_that_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn orders_that_fail_during_a_transient_error_are_retried_in_the_same_call() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     mall::add_due_orders(&shop, 4).await;
     shop.create_call_counter().await;

@@ -18,7 +18,7 @@ async fn strings_with_special_characters_are_written_unchanged() {
         "' or ''='",
     ];
 
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
     shop.execute(
         "create table notes (order_id bigint, note varchar(100) collate utf8mb4_bin, amount decimal(10, 2), at datetime)
@@ -61,7 +61,7 @@ must_change = ["insert into notes values (:order_id, :number, 1-:amount, :at) --
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_match_exactly_despite_type_coercion_and_collation() {
-    let world = World::new().await;
+    let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
 
     assert_numeric_ids_match_exactly(&world, &shop).await;
