@@ -9,12 +9,13 @@ use shop::OrderError;
 use sqlx::{Connection, PgConnection};
 use store::{
     Actor, EarlyTimeout, FireRequest, ItemReply, OrderLocation, RefundProgress, Refunds, StoreError, SweepLock, Timers,
-    register_order_location,
+    has_sweep_leader, register_order_location,
 };
 use tests::{Stock, World, eventually};
 use time::OffsetDateTime;
 
 use crate::closing::close_request;
+use crate::sweep::start_sweep_process;
 use crate::timers::{arm_after, load_timer, timer_id};
 
 const HOUR: Duration = Duration::from_hours(1);
@@ -229,9 +230,14 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     };
     eventually("the process is ready", async || readyz().await.0 == StatusCode::OK).await;
 
+    // A consumer that starts after the jump would not take its message.
+    let amqp = world.amqp_client().await;
+    for queue in ["payment", "payment.0", "timer", "timer.0"] {
+        amqp.wait_for_consumer(&format!("overdue.v1.due.{queue}")).await;
+    }
+
     // The clock jumps past both deadlines: every role reports it, and nothing is settled.
     set_clock_offset(&world, TWO_HOURS_S).await;
-    let amqp = world.amqp_client().await;
     amqp.publish_due(order.id.as_str().as_bytes()).await;
     amqp.publish("overdue.due", "30m.timer", b"receipt:1", Default::default())
         .await;
@@ -269,6 +275,35 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     world.set_deadline(&order.id, 0.0).await;
     world.wait_for_status(&order.id, "closed").await;
     amqp.wait_for_message_count("overdue.v1.parked", 0).await;
+
+    process.stop().await;
+    world.close().await;
+}
+
+/// A round retries a page for up to a minute. It must not keep other processes from sweeping meanwhile.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_sweep_gives_up_its_lock_if_the_clock_jumps_during_a_round() {
+    let world = World::without_broker().await;
+    install_fake_clock(&world).await;
+    world.add_stock("tea", 10).await;
+    let client = world.client(1, Purpose::Settle);
+    let process = start_sweep_process(&world);
+    process.wait_for_log("sweeping as the leader").await;
+
+    world.execute("alter table timers rename to hidden_timers").await;
+    process.wait_for_log("timers past their time cannot be looked up").await;
+    set_clock_offset(&world, TWO_HOURS_S).await;
+
+    process.wait_for_log("stops leading the sweep").await;
+    eventually("the lock is free", async || !has_sweep_leader(&client).await.unwrap()).await;
+    assert!(!process.log_text().contains("no time is left for another retry"));
+
+    // The round ends, and the process takes the lead again.
+    set_clock_offset(&world, 0).await;
+    world.execute("alter table hidden_timers rename to timers").await;
+    eventually("the lock is held", async || has_sweep_leader(&client).await.unwrap()).await;
+    let order = world.overdue_order("tea").await;
+    world.wait_for_status(&order.id, "closed").await;
 
     process.stop().await;
     world.close().await;

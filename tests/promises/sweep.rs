@@ -127,7 +127,7 @@ async fn an_order_is_not_swept_during_the_grace_period() {
     world.close().await;
 }
 
-fn start_sweep_process(world: &World) -> Process {
+pub(crate) fn start_sweep_process(world: &World) -> Process {
     let mut command = world.command(&[
         "run",
         "--only",

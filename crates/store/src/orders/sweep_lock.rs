@@ -59,6 +59,12 @@ impl SweepLock {
         Ok(())
     }
 
+    /// Lets another process take the lock, after which [`Self::check`] fails. If the database does not respond, the
+    /// lock is released when this value is dropped.
+    pub async fn release(&self) {
+        let _ = self.query(&format!("pg_advisory_unlock({KEY})")).await;
+    }
+
     /// Evaluates an SQL condition on the lock's connection. Fails if the clocks of database and process differ.
     async fn query(&self, condition: &str) -> Result<bool, StoreError> {
         let statement = format!("select {condition} as is_true, clock_timestamp() as now");

@@ -7,8 +7,11 @@ pub(crate) mod sweep_back_off;
 pub(crate) mod sweep_settings;
 pub(crate) mod timer_sweep;
 
+use std::pin::pin;
+use std::time::Duration;
+
 use database::Client;
-use store::SweepLock;
+use store::{StoreError, SweepLock};
 use support::retry;
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;
@@ -21,6 +24,9 @@ use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
 use crate::resolve::shared_store::SharedStore;
 use crate::resolve::shared_timers::SharedTimers;
+
+/// Interval at which the lock is checked during a round, in which a single page may wait for a minute.
+const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// `Sweep` closes overdue orders and fires timers whose message never arrived. One process at a time does so, as the
 /// leader. The sweep needs no broker.
@@ -87,15 +93,28 @@ impl Sweep {
     }
 
     async fn run_rounds(&mut self, lock: &SweepLock) {
+        let metrics = self.metrics.clone();
+
         while !self.shutdown.is_cancelled() {
-            match self.run_round(lock).await {
+            let result = {
+                let mut round = pin!(self.run_round(lock));
+                tokio::select! {
+                    result = &mut round => result,
+                    error = wait_for_failed_check(lock) => {
+                        report_lost_lead(&error, &metrics);
+
+                        // The round may be in the middle of a close, so it finishes its page.
+                        let _ = tokio::join!(lock.release(), round);
+                        return;
+                    }
+                }
+            };
+
+            match result {
                 Ok(()) => {
                     self.metrics.sweep_rounds.inc();
                 }
-                Err(IncompleteRound::LockLost(error)) => {
-                    tracing::warn!(%error, "this process stops leading the sweep; another one may take over");
-                    return;
-                }
+                Err(IncompleteRound::LockLost(error)) => return report_lost_lead(&error, &metrics),
                 Err(IncompleteRound::Interrupted | IncompleteRound::NoPages) => {}
             }
             self.pause().await;
@@ -123,4 +142,19 @@ impl Sweep {
             .run_until_cancelled(tokio::time::sleep(retry::jittered(self.settings.every)))
             .await;
     }
+}
+
+/// Waits until this process must not lead the sweep any longer, and returns the reason.
+async fn wait_for_failed_check(lock: &SweepLock) -> StoreError {
+    loop {
+        tokio::time::sleep(LOCK_CHECK_INTERVAL).await;
+        if let Err(error) = lock.check().await {
+            return error;
+        }
+    }
+}
+
+fn report_lost_lead(error: &StoreError, metrics: &WorkerMetrics) {
+    tracing::warn!(%error, "this process stops leading the sweep; another one may take over");
+    metrics.sweep_leader.set(0);
 }
