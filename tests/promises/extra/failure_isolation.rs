@@ -126,7 +126,9 @@ async fn a_failure_of_all_orders_parks_none_and_they_close_after_the_fix() {
 
         let process = world.start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
         let base = process.http_base().await;
-        process.wait_for_log("consuming").await;
+        for queue in ["overdue.v1.due.payment", "overdue.v1.due.payment.0"] {
+            amqp.wait_for_consumer(queue).await;
+        }
 
         world.execute(break_database).await;
         for order in &orders {
