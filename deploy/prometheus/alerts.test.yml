@@ -346,8 +346,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: 'Refunds need an operator'
-              description: '1 refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
+              summary: 'Payments need an operator'
+              description: '1 payments or refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
   - interval: 1m
     input_series:
       - series: 'overdue_database_pool_connections{state="used",pool="worker",instance="a"}'

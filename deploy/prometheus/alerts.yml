@@ -157,8 +157,8 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Refunds need an operator'
-          description: '{{ $value }} refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
+          summary: 'Payments need an operator'
+          description: '{{ $value }} payments or refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
       - alert: OverduePaidOrdersWithoutPayment
         expr: 'max by (gateway) (overdue_paid_orders_without_payment > 2 and (overdue_paid_orders_without_payment_ratio{gateway!="none"} > 0.05 or overdue_paid_orders_without_payment_ratio > 0.5))'
         for: 5m

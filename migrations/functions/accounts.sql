@@ -99,7 +99,7 @@ begin
     set prepay = excluded.prepay, state = excluded.state, transaction_id = excluded.transaction_id, paid_at = excluded.paid_at,
         combined = excluded.combined, not_found_at = excluded.not_found_at, payable_until = excluded.payable_until
     where p.state = 'open' and (excluded.state = 'paid' or (excluded.state = 'open' and p.prepay <> 'created'));
-    update refunds set gateway = renamed where gateway = named and (state <> 'succeeded' or strpos(named, '@') > 0);
+    perform overdue_move_refunds(named, renamed);
     perform set_config('overdue.keeps_attempt', kept, true);
 end
 $$;
@@ -152,8 +152,7 @@ declare
     apart constant text := case when strpos(named, '@') > 0 then named else overdue_replace_account(named) end;
 begin
     update gateways set is_gone = true where name = apart;
-    update refunds set state = 'needs_person', problem = 'its account at the gateway is gone', updated_at = clock_timestamp()
-    where gateway = apart and state in ('requested', 'processing');
+    perform overdue_stop_refunds(array[apart], 'its account at the gateway is gone');
     return apart;
 end
 $$;
@@ -184,9 +183,8 @@ begin
         select t.id, 'none', t.id, 'none', 'closed' from overdue_unrecorded_trades() t on conflict do nothing;
     end if;
     update payments set state = 'closed' where state = 'open' and (gateway = named or starts_with(gateway, named || '@'));
-    update refunds set state = 'needs_person', problem = 'the database of which this one is a copy refunds it',
-        updated_at = clock_timestamp()
-    where state in ('requested', 'processing') and (gateway = named or starts_with(gateway, named || '@'));
+    perform overdue_stop_refunds(named || array(select distinct gateway from refunds where starts_with(gateway, named || '@')),
+                                 'the database of which this one is a copy refunds it');
     delete from gateways where starts_with(name, named || '@');
     update gateways set account = null, owner = null, may_change_until = null where name = named;
     perform set_config('overdue.keeps_attempt', kept, true);

@@ -1,4 +1,4 @@
--- Types of rows that programs from before schema 36 write. Only this file may depend on their sentences and on prefixes of refund numbers.
+-- Types of rows that programs of earlier releases write. Only this file may depend on their sentences and on prefixes of refund numbers.
 -- New rows keep both, because those programs read them during a rolling upgrade and after a rollback.
 
 -- Fills in the typed columns of `refunds` that the writer has left out.
@@ -30,6 +30,11 @@ begin
         new.obstacle := 'paid_after_close';
     end if;
 
+    if new.state <> 'needs_person' then
+        new.failure := null;
+        new.accepted_at := null;
+    end if;
+
     if new.state = 'succeeded' and new.resolution is null then
         -- The first phrase counts, because an operator's note follows it.
         new.resolution := case substring(new.problem from '(?:^|; )((?:accepted|returned|resolved) by hand|resolved: the (?:order|payment))')
@@ -45,6 +50,18 @@ begin
     return new;
 end
 $$;
+
+-- Returns the `failure` of a refund that needs an operator, which programs from before schema 40 do not store.
+create or replace function overdue_refund_failure(failure text, obstacle text, problem text) returns text language sql immutable as $$
+    select case
+        when failure is not null or obstacle is not null then failure
+        when problem ^@ any(array[
+            'the gateway has closed the refund', 'the gateway cannot complete it', 'its account at the gateway is gone',
+            'the database of which this one is a copy', 'it is a Connect payment', 'the payment is disputed',
+            'its amount has no certain value', 'Stripe rejects the refund', 'Stripe waits for']) then 'final'
+        else 'repeatable' end
+$$;
+grant execute on function overdue_refund_failure to public;
 
 -- Returns true if a row of `order_log` is a request to close its order before the deadline. The log may be a view over a shop's table, to
 -- which no column can be added, so the type is part of the idempotency key, as for closes and payments.

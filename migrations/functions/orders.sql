@@ -109,13 +109,8 @@ begin
     insert into outbox (order_id, due_at)
     select new.id, clock_timestamp()
     where exists (select from payments p where p.order_id = new.id and p.state = 'open' and p.gateway <> 'none');
-    -- Money that waited for an operator is resolved if the shop marks the order as paid with that transaction. A wrong amount is
-    -- not, because many shops do not compare it.
-    update refunds set state = 'succeeded', resolution = 'accepted', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-                       problem = concat_ws('; ', problem, 'resolved: the order was marked as paid with it')
-    where order_id = id_of_order and new.status::text = 'paid' and state = 'needs_person'
-      and transaction_id = overdue_transaction_named(order_id, new.transaction_id::text collate "default")
-      and kind in ('unmatched', 'disputed') and cause <> 'wrong_amount';
+    perform overdue_follow_order(id_of_order, new.status::text collate "default", new.transaction_id::text collate "default")
+    where exists (select from refunds r where r.order_id = id_of_order);
     update unreserved_orders set is_due = true where order_id = id_of_order and not is_due;
     return null;
 end

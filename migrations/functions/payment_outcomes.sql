@@ -107,27 +107,34 @@ returns table (outcome text, reason text, refund_minor bigint) language sql stab
     ),
     evidence (place, outcome, reason, refund_minor) as (
         select 1, case state when 'succeeded' then 'refunded' when 'needs_person' then 'operator' else 'refunding' end,
-               case state when 'needs_person' then coalesce(obstacle, 'refund_failed') else cause end, amount_minor
+               case state when 'needs_person' then overdue_entry_reason(kind, cause, obstacle) else cause end, amount_minor
         from entries where kind = 'refund' and resolution is null
         union all
-        select 2, 'operator', cause, null from entries where state = 'needs_person'
+        select 2, 'operator', overdue_entry_reason(kind, cause, obstacle), null from entries where state = 'needs_person'
         union all
-        select 3, 'applied', (select reason from received where outcome = 'applied'), null
-        from paid_orders where transaction_id = wanted_transaction
+        select 3, 'left_to_shop', 'returned_by_shop', null
+        where exists (select from received where reason = 'returned_by_shop')
+           or exists (select from entries where resolution = 'resolved' and went_back and amount_minor = 0)
         union all
-        select 4, 'left_to_shop', 'left_by_operator', null from entries where resolution in ('accepted', 'resolved')
+        select 4, 'applied', (select reason from received where outcome = 'applied'), null
+        from paid_orders
+        where transaction_id = wanted_transaction
+           -- An operator has accepted it in place of the payment that the order names.
+           or exists (select from entries where resolution = 'accepted' and obstacle = 'kept_payment_changed')
         union all
-        select 5, outcome, reason, null from received where outcome in ('left_to_shop', 'duplicate')
+        select 5, 'left_to_shop', 'left_by_operator', null from entries where resolution in ('accepted', 'resolved')
         union all
-        select 6, 'duplicate', null, null from entries where resolution = 'matched' and wanted_transaction = ''
+        select 6, outcome, reason, null from received where outcome in ('left_to_shop', 'duplicate')
         union all
-        select 7, 'applied', 'recorded_by_shop', null from paid_orders, applied where transaction_id is null
+        select 7, 'duplicate', null, null from entries where resolution = 'matched' and wanted_transaction = ''
         union all
-        select 8, 'left_to_shop', 'cancelled_after_payment', null from credited c, applied
+        select 8, 'applied', 'recorded_by_shop', null from paid_orders, applied where transaction_id is null
+        union all
+        select 9, 'left_to_shop', 'cancelled_after_payment', null from credited c, applied
         where exists (select from received where outcome = 'applied') or not exists (select from orders o where o.id = c.order_id)
            or exists (select from order_log l where l.order_id = c.order_id collate "C" and 'paid' in (l.from_status, l.to_status))
         union all
-        select 9, 'deciding', reason, null from received where decide_by > transaction_timestamp() - grace
+        select 10, 'deciding', reason, null from received where decide_by > transaction_timestamp() - grace
     )
     select outcome, reason, refund_minor from evidence order by place limit 1
 $$;

@@ -174,6 +174,24 @@ async fn no_follow_up_of_a_refund_is_claimed_while_the_clocks_differ() {
     world.close().await;
 }
 
+#[tokio::test]
+async fn no_review_of_an_entry_is_claimed_while_the_clocks_differ() {
+    let world = World::without_broker().await;
+    install_fake_clock(&world).await;
+    let entry = "
+        insert into refunds (refund_no, order_id, gateway, trade_no, reason, state, created_at)
+        values ('unplaced-1', 'o-1', 'wechat', 'o-1', 'x', 'needs_person', now() - interval '1 minute')";
+    world.execute(entry).await;
+    let entries = Refunds::new(world.client(1, Purpose::Settle)).entries();
+
+    for (offset_s, expected) in [(TWO_HOURS_S, 0), (0, 1)] {
+        set_clock_offset(&world, offset_s).await;
+        let claimed = entries.claim_reviews(&["wechat".to_owned()], 10).await.unwrap();
+        assert_eq!(claimed.len(), expected, "{offset_s}");
+    }
+    world.close().await;
+}
+
 /// An order's trail shows the time of each attempt, including attempts that changed nothing.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reply_without_rows_has_the_latest_known_time() {

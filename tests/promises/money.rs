@@ -1,6 +1,7 @@
 //! Every payment pays an order, is refunded, or is recorded for an operator. This file has the fixtures for such
 //! tests, and the child modules have the scenarios.
 
+mod held_refunds;
 mod several_payments;
 mod unapplied_payments;
 mod validation;

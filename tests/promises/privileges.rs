@@ -28,15 +28,17 @@ pub(crate) const REVOKE_ALL_FROM_PUBLIC: &str = "
     do $$ begin execute format('revoke all on database %I from public', current_database()); end $$";
 
 /// Functions that need no grant, because only `security definer` functions call them.
-const INNER_FUNCTIONS: [&str; 15] = [
+const INNER_FUNCTIONS: [&str; 18] = [
     "overdue_add_guard",
     "overdue_begin_watch",
     "overdue_caller",
     "overdue_delete_orders",
     "overdue_end_watch",
+    "overdue_follow_order",
     "overdue_has_moved_stock",
     "overdue_is_close_request",
     "overdue_knows",
+    "overdue_move_refunds",
     "overdue_move_trades",
     "overdue_needed",
     "overdue_prunable",
@@ -44,6 +46,7 @@ const INNER_FUNCTIONS: [&str; 15] = [
     "overdue_replace_account",
     "overdue_restores",
     "overdue_return_sold",
+    "overdue_stop_refunds",
 ];
 
 /// A test's private copy of the roles in `docs/database-roles.sql`, with one user each. PUBLIC has no privileges.

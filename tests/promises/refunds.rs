@@ -390,7 +390,7 @@ async fn a_stale_retry_does_not_take_a_refund_back_from_an_operator() {
     let refunds = Refunds::new(world.client(1, Purpose::Shop));
     let state = async || refunds.get("overdue-1").await.unwrap().unwrap().state;
 
-    let handover = RefundProgress::NeedsOperator("gone".to_owned());
+    let handover = RefundProgress::Failed("gone".to_owned());
     assert!(refunds.record("overdue-1", &handover).await.unwrap());
     assert_eq!(state().await, "needs_person");
 

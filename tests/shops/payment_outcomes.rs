@@ -23,7 +23,7 @@ async fn decide_as_operator(world: &World, command: &str, order: &str) -> String
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_operator_leaves_a_payment_to_the_shop_or_returns_it() {
+async fn an_operator_accepts_or_returns_a_payment_of_a_wrong_amount() {
     let world = World::new().await;
     let simulator = simulator().await;
     let shop = litemall::open(&world).await;
@@ -42,14 +42,14 @@ async fn an_operator_leaves_a_payment_to_the_shop_or_returns_it() {
     // The file has no `[payment]` section, so accepting the payment changes nothing in the shop.
     let before = shop.tables().await;
     decide_as_operator(&world, "accept-payment", "501").await;
-    let rows = "refunds where resolution = 'accepted' and recheck_at is null";
+    let rows = "refunds where state = 'needs_person' and accepted_at is not null";
     wait_for_rows(&world, 1, rows).await;
     assert_eq!(shop.tables().await, before);
     let rows = "(select from parked where '501' = any(orders) limit 1) parked";
     wait_for_rows(&world, 1, rows).await;
 
     let details = output_of(world.command(&["order", "show", "501"])).await;
-    assert_contains_all(&details, &["0.01 CNY", "left_to_shop", "open      parked"]);
+    assert_contains_all(&details, &["0.01 CNY", "operator (missed_by_shop)", "open      parked"]);
 
     // Returning the payment refunds it and closes the order.
     decide_as_operator(&world, "return-payment", "502").await;

@@ -166,7 +166,8 @@ fn alipay(simulator: &Simulator, call_timeout: Duration) -> Alipay {
 }
 
 /// Returns a client of the simulator's Stripe.
-fn stripe(simulator: &Simulator, call_timeout: Duration) -> Stripe {
+#[must_use]
+pub fn stripe(simulator: &Simulator, call_timeout: Duration) -> Stripe {
     let settings = StripeSettings {
         base_url: simulator.url().parse().expect("a URL"),
         account: STRIPE_ACCOUNT.to_owned(),

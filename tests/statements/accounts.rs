@@ -232,7 +232,8 @@ async fn giving_up_an_account_hands_only_its_unfinished_refunds_to_an_operator()
     world.execute("select overdue_give_up_account('wechat@a')").await;
 
     let query = "select refund_no from refunds where state = 'needs_person' and problem like '%is gone'";
-    assert_rows(&world, query, &["wechat@a/processing", "wechat@a/requested"]).await;
+    let unfinished = ["wechat@a/needs_person", "wechat@a/processing", "wechat@a/requested"];
+    assert_rows(&world, query, &unfinished).await;
     world.close().await;
 }
 

@@ -22,23 +22,24 @@ async fn insert_refunded_orders(world: &World, ids: &str) -> FollowUps {
 }
 
 #[tokio::test]
-async fn a_refund_is_rechecked_and_kept_for_four_days() {
+async fn a_refund_is_rechecked_and_kept_for_four_days_or_until_it_ends() {
     let world = World::without_broker().await;
     // Each ID is the age of the order's refund in days.
-    let follow_ups = insert_refunded_orders(&world, "3 5").await;
+    let follow_ups = insert_refunded_orders(&world, "3 5 6").await;
     let ages = "
         update orders set payment_deadline = now() - interval '6 days';
         update refunds
-        set created_at = now() - order_id::int * interval '1 day', state = 'succeeded', succeeded_at = now()";
+        set created_at = now() - order_id::int * interval '1 day', state = 'succeeded', succeeded_at = now();
+        update refunds set state = 'needs_person', succeeded_at = null where order_id = '6'";
     arrange(&world, ages).await;
 
     assert_rows(&world, "select unnest(overdue_prunable('{3, 5}', now()))", &["5"]).await;
 
-    assert_eq!(follow_ups.claim_rechecks(10).await.unwrap().len(), 2);
+    assert_eq!(follow_ups.claim_rechecks(10).await.unwrap().len(), 3);
     assert_eq!(follow_ups.claim_rechecks(10).await.unwrap(), []);
 
     let query = "select order_id from refunds where recheck_at is not null";
-    assert_rows(&world, query, &["3"]).await;
+    assert_rows(&world, query, &["3", "6"]).await;
     world.close().await;
 }
 

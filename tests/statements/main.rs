@@ -16,6 +16,7 @@ mod closing;
 mod copies;
 mod decision_table;
 mod deleted_stock;
+mod entry_reviews;
 mod firing;
 mod follow_ups;
 mod held_orders;

@@ -76,7 +76,7 @@ async fn waiting_entry_becomes_a_refund_that_an_operator_can_resolve_permanently
     // A reversal is recorded until an operator has resolved the refund, and ignored afterwards.
     let refunds = Refunds::new(world.client(1, Purpose::Settle));
     assert!(refunds.record("overdue-a/2", &RefundProgress::Reversed).await.unwrap());
-    assert!(refunds.resolve("overdue-a/2", "paid in cash").await.unwrap());
+    assert!(refunds.entries().resolve("overdue-a/2", "paid in cash").await.unwrap());
     assert!(!refunds.record("overdue-a/2", &RefundProgress::Reversed).await.unwrap());
     world.close().await;
 }

@@ -1,7 +1,7 @@
-//! `claim_refunds.sql` and `record_refund.sql`: the steps of a refund.
+//! The steps of a refund: its claim, the records for its verification, its progress, and retries.
 
 use database::Purpose;
-use store::{DueRefund, RefundProgress, RefundStep, Refunds};
+use store::{OperatorReason, RefundOrigin, RefundProgress, RefundStep, Refunds, Retry};
 use tests::World;
 
 use crate::rows::{HOUR, arrange, assert_rows, insert_orders};
@@ -19,18 +19,13 @@ async fn insert_refunds(world: &World, ids: &str) -> Refunds {
     Refunds::new(world.client(1, Purpose::Settle))
 }
 
-async fn claim(refunds: &Refunds) -> Vec<DueRefund> {
-    let mut claimed = refunds.claim(&["wechat".to_owned()], 100, HOUR).await.unwrap();
-    claimed.sort_by(|a, b| a.refund_no.cmp(&b.refund_no));
-    claimed
-}
+/// Returns the sorted numbers of the claimed refunds.
+async fn claim(refunds: &Refunds) -> Vec<String> {
+    let claimed = refunds.claim(&["wechat".to_owned()], 100, HOUR).await.unwrap();
 
-fn refund_numbers_where(claimed: &[DueRefund], predicate: fn(&DueRefund) -> bool) -> Vec<&str> {
-    claimed
-        .iter()
-        .filter(|refund| predicate(refund))
-        .map(|refund| refund.refund_no.as_str())
-        .collect()
+    let mut numbers: Vec<String> = claimed.into_iter().map(|refund| refund.refund_no).collect();
+    numbers.sort();
+    numbers
 }
 
 #[tokio::test]
@@ -42,37 +37,143 @@ async fn due_refund_is_claimed_once_and_only_for_configured_gateways() {
         update refunds set gateway = 'alipay' where refund_no = 'other-gateway'";
     arrange(&world, differences).await;
 
-    assert_eq!(refund_numbers_where(&claim(&refunds).await, |_| true), ["due"]);
+    assert_eq!(claim(&refunds).await, ["due"]);
     assert!(claim(&refunds).await.is_empty());
     world.close().await;
 }
 
 #[tokio::test]
-async fn late_payment_is_kept_if_the_shop_has_since_marked_the_order_as_paid_with_it() {
+async fn the_context_has_the_origin_of_a_refund_and_the_use_of_its_payment() {
     let world = World::without_broker().await;
-    let paid = "named unnamed paid-in-cash retried second under-way";
-    insert_orders(&world, paid, "paid", "-1 minute").await;
-    insert_orders(&world, "closed", "closed", "-1 minute").await;
-    let refunds = insert_refunds(&world, &format!("{paid} closed")).await;
-
+    insert_orders(&world, "named second", "paid", "-1 minute").await;
+    insert_orders(&world, "missed delayed", "closed", "-1 minute").await;
+    let refunds = insert_refunds(&world, "named second missed delayed").await;
     let rows = "
-        update orders set transaction_id = id where id = 'named';
-        update orders set transaction_id = 'cash' where id = 'paid-in-cash';
-        update refunds set retried_at = now() where refund_no = 'retried';
-        update refunds set kind = null, reason = 'the order was paid before by t-1' where refund_no = 'second';
-        update refunds set state = 'processing' where refund_no = 'under-way'";
+        update orders set transaction_id = 'named' where status = 'paid';
+        update refunds set cause = 'second_payment' where refund_no = 'second';
+        insert into payments (order_id, gateway, trade_no) values
+            ('named', 'wechat', 'named'), ('missed', 'wechat', 'named'), ('second', 'alipay', 'named'),
+            ('named', 'wechat', 'delayed');
+        insert into refunds (refund_no, trade_no, transaction_id, cause, resolution,
+                             order_id, gateway, reason, kind, state, succeeded_at)
+        select *, 'x', 'wechat', 'x', 'unmatched', 'succeeded', now() from (values
+            ('1', 'missed', 'missed', 'missed_by_shop', 'matched'),
+            ('2', 'delayed', 'delayed', 'undecided', 'matched'),
+            ('3', 'second', 'another', 'missed_by_shop', 'matched'),
+            ('4', 'named', 'named', 'missed_by_shop', 'returned')) entries";
     arrange(&world, rows).await;
 
-    let claimed = claim(&refunds).await;
+    for id in ["named", "second", "missed", "delayed"] {
+        let context = refunds.context(id, None).await.unwrap();
 
-    assert_eq!(
-        refund_numbers_where(&claimed, |refund| refund.is_kept),
-        ["named", "unnamed"]
-    );
-    assert_eq!(
-        refund_numbers_where(&claimed, |refund| !refund.is_late),
-        ["retried", "second"]
-    );
+        assert_eq!(context.pays_stored_order, id == "named", "{id}");
+        assert_eq!(context.origin == RefundOrigin::SecondPayment, id == "second", "{id}");
+        assert_eq!(context.replaces_entry, id == "missed", "{id}");
+        assert_eq!(context.joint_orders.len(), usize::from(id == "named"), "{id}");
+    }
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_context_lists_the_other_paid_trades_with_their_own_refunds() {
+    let world = World::without_broker().await;
+    let refunds = insert_refunds(
+        &world,
+        "a named refunded resolved entry other-gateway other-transaction",
+    )
+    .await;
+    insert_orders(&world, "a", "paid", "0").await;
+    let rows = "
+        update orders set transaction_id = 'named';
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        select 'a', 'wechat', trade_no, 'paid', trade_no from refunds;
+        insert into payments (order_id, gateway, trade_no) values ('a', 'wechat', 'open');
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id, refunded_minor)
+        select trade_no, 'alipay', trade_no, 'alipay', 'a', 5 from refunds;
+        update refunds set resolution = 'resolved' where refund_no = 'resolved';
+        update refunds set kind = 'disputed' where refund_no = 'entry';
+        update refunds set gateway = 'alipay' where refund_no = 'other-gateway';
+        update refunds set transaction_id = 'x' where refund_no = 'other-transaction'";
+    arrange(&world, rows).await;
+
+    let context = refunds.context("a", None).await.unwrap();
+
+    assert_eq!((context.others.len(), context.refunded_minor), (6, 0));
+    for other in context.others {
+        assert_eq!(other.has_refund, other.trade_no == "refunded", "{other:?}");
+        assert_eq!(other.refunded_minor, 0, "{other:?}");
+    }
+    world.close().await;
+}
+
+/// Inserts a waiting refund, an entry, and refunds that need an operator for the reasons that their numbers name.
+async fn insert_stopped_refunds(world: &World) -> Refunds {
+    let ids =
+        "waiting entry failed failed-then-held blocked held named reversed old-failed old-blocked old-reversed copy";
+    let refunds = insert_refunds(world, ids).await;
+    insert_orders(world, "named", "paid", "0").await;
+
+    let held = RefundProgress::Held(OperatorReason::PaidAfterClose, "x".into());
+    for (number, progress) in [
+        ("failed", RefundProgress::Failed("x".into())),
+        ("failed-then-held", RefundProgress::Failed("x".into())),
+        ("copy", RefundProgress::Failed("x".into())),
+        ("blocked", RefundProgress::Blocked("x".into())),
+        ("reversed", RefundProgress::Reversed),
+        ("held", held.clone()),
+        ("named", held),
+    ] {
+        assert!(refunds.record(number, &progress).await.unwrap());
+    }
+
+    let rows = "
+        update orders set transaction_id = id;
+        update refunds set state = 'needs_person' where refund_no like 'old-%';
+        update refunds set problem = 'the gateway cannot complete it' where refund_no = 'old-blocked';
+        update refunds set obstacle = 'refund_reversed' where refund_no = 'old-reversed';
+        update refunds set state = 'needs_person', kind = 'unmatched' where refund_no = 'entry';
+        update refunds set gateway = 'alipay', failure = null where refund_no = 'copy';
+        select overdue_stop_refunds('{alipay}', 'x');
+        select overdue_revise_entry('failed-then-held', 'paid_after_close', null)";
+    arrange(world, rows).await;
+    refunds
+}
+
+#[tokio::test]
+async fn retrying_all_skips_holds_and_final_failures() {
+    let world = World::without_broker().await;
+    let refunds = insert_stopped_refunds(&world).await;
+
+    let result = refunds.retry_all().await.unwrap();
+
+    assert_eq!((result.retried, result.skipped.len()), (3, 8));
+    assert_eq!(claim(&refunds).await, ["failed", "old-failed", "waiting"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn retrying_one_refund_overrides_only_the_hold_that_stopped_it() {
+    let world = World::without_broker().await;
+    let refunds = insert_stopped_refunds(&world).await;
+
+    for (number, expected) in [
+        ("held", Some(Retry::Overriding(OperatorReason::PaidAfterClose))),
+        ("named", Some(Retry::Verified)),
+        ("failed", Some(Retry::Verified)),
+        ("failed-then-held", Some(Retry::Verified)),
+        ("old-reversed", Some(Retry::Verified)),
+        ("waiting", None),
+        ("entry", None),
+    ] {
+        assert_eq!(refunds.retry(number).await.unwrap(), expected, "{number}");
+    }
+
+    assert_rows(
+        &world,
+        "select refund_no from refunds where overridden_hold is not null",
+        &["held"],
+    )
+    .await;
     world.close().await;
 }
 
@@ -87,7 +188,7 @@ async fn refund_that_needs_an_operator_can_only_succeed_and_success_is_final() {
         problem: None,
         wait: HOUR,
     };
-    let needs_operator = RefundProgress::NeedsOperator("gone".to_owned());
+    let needs_operator = RefundProgress::Failed("gone".to_owned());
     let succeeded = RefundProgress::Succeeded(None);
     let try_record = async |progress: &RefundProgress| refunds.record("refund", progress).await.unwrap();
 

@@ -156,7 +156,7 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     findings.extend(counted("refunds", count, problem, advice));
 
     let count = store::refunds_needing_operator(client).await?;
-    let advice = "`overdue refunds list --state needs_person` shows the reasons";
+    let advice = "`overdue refunds list --state needs_person` shows these payments and refunds, with advice";
     findings.extend(counted("refunds", count, "need an operator", advice));
 
     Ok(findings)

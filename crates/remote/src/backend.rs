@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use connector::{Outcome, Verdicts};
 use order::{Deadline, Money, OrderId};
 use store::{
-    Actor, CloseRequest, Creation, OverduePage, PageRequest, Payment, PendingOrder, RemotePayment, Revision,
+    Actor, CloseRequest, Creation, OverduePage, PageRequest, PaidWith, Payment, PendingOrder, RemotePayment, Revision,
     ShopStatus, StoreError, TradeCloseLog, TradeNote,
 };
 use time::OffsetDateTime;
@@ -30,6 +30,11 @@ pub trait OrderBackend: Send + Sync + 'static {
     /// The orders in `revivable` also become paid if Overdue has closed them and their stock is available. A shop that
     /// cannot revive orders returns `Late` for them. After an error the result is unknown.
     async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError>;
+
+    /// Returns the payment that a paid order names. A service does not report it, so Overdue's copy decides.
+    async fn paid_with(&self, _id: &OrderId) -> Result<PaidWith, StoreError> {
+        Ok(PaidWith::Stored)
+    }
 
     /// Returns true if the shop stores the idempotency keys of closes, so that a repeated close returns the result
     /// of the first. Otherwise Overdue records each close before it starts (`store::BegunCloses`), so that it

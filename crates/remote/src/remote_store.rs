@@ -11,9 +11,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use order::OrderId;
 use store::{
-    Actor, BegunCloses, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, OrderStore,
-    OverduePage, PageRequest, Payment, PaymentOutcome, ReceivedPayment, RemoteOrder, RemoteOrderTable, Reply,
-    ServerTime, ShopStatus, StoreError, StoreResult, TradeCloseLog, TradeNote, UnmatchedPayment,
+    Actor, BegunCloses, CloseRequest, ClosedOrder, CurrentOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch,
+    OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, ReceivedPayment, RemoteOrder, RemoteOrderTable,
+    Reply, ServerTime, ShopStatus, StoreError, StoreResult, TradeCloseLog, TradeNote, UnmatchedPayment,
 };
 use trace::TraceParent;
 
@@ -275,9 +275,11 @@ impl OrderStore for RemoteStore {
         self.shop.trade_close_log()
     }
 
-    async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        // A service decides itself whether it accepts a late payment.
-        Ok(self.uses_shop_tables() && self.status_at_shop(id).await? == Some(ShopStatus::Paid))
+    async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
+        match self.load(std::slice::from_ref(id), None).await?.items.remove(id).into() {
+            CurrentOrder::Paid(_) => Ok(CurrentOrder::Paid(self.shop.paid_with(id).await?)),
+            order => Ok(order),
+        }
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {

@@ -152,11 +152,12 @@ pub async fn accept_or_keep(
 }
 
 /// Accepts a payment without changing its order here: the order has ended, or is in the shop's own database or service.
-/// If such a remote order is pending, a worker passes the payment to the shop. `rest_minor` is as for [`accept_rest`].
-/// Returns the number of the payment's row in `refunds`.
+/// If such a remote order is unpaid, a worker passes the payment to the shop, and reopens its entry unless the shop
+/// records it. `rest_minor` is as for [`accept_rest`]. Returns the number of the payment's row in `refunds`.
 ///
 /// # Errors
-/// [`OrderError::NoWaitingPayment`], [`OrderError::SeveralWaitingPayments`] or [`OrderError::BadAmount`].
+/// [`OrderError::NoWaitingPayment`], [`OrderError::SeveralWaitingPayments`], [`OrderError::BadAmount`], or
+/// [`OrderError::NotPending`] for an unverified refund of an unpaid order.
 pub async fn keep_payment(
     connection: &mut PgConnection,
     id: &OrderId,
@@ -168,19 +169,25 @@ pub async fn keep_payment(
     let payment = WaitingPayment::find(&mut transaction, id, decision.payment.as_deref(), Purpose::Accept).await?;
     payment.check_rest(rest_minor)?;
 
+    // No worker passes a held payment to the shop, so the shop would never learn of it.
+    if payment.is_unverified && status.as_deref() != Some(OrderStatus::Paid.as_str()) {
+        return Err(explain_no_match(&mut transaction, id).await);
+    }
+
     let note = match &decision.operator {
         Some(operator) => format!("{} ({} {})", decision.reason, operator.kind, operator.name),
         None => decision.reason.clone(),
     };
     payment.accept(&mut transaction, &note).await?;
 
-    if status.as_deref() == Some(OrderStatus::Pending.as_str()) {
-        // `recheck_at` makes a worker pick up the row and pass the payment to the shop.
-        let request = "update refunds set recheck_at = clock_timestamp(), amount_minor = coalesce($2, amount_minor)
-                       where refund_no = $1";
-        sqlx::query(request)
+    if !payment.is_held {
+        let pass =
+            "select overdue_pass_to_shop($1, $2) where overdue_shop_status($3, $4) in ('pending', 'unclassified')";
+        sqlx::query(pass)
             .bind(&payment.refund_no)
             .bind(rest_minor)
+            .bind(id.as_str())
+            .bind(status)
             .execute(&mut *transaction)
             .await?;
     }
@@ -189,7 +196,7 @@ pub async fn keep_payment(
     Ok(payment.refund_no)
 }
 
-/// Refunds a payment. If its order is pending past its deadline, the order closes then.
+/// Refunds a payment, also if its refund is held. If its order is pending past its deadline, the order closes then.
 ///
 /// # Errors
 /// [`OrderError::NoWaitingPayment`], [`OrderError::SeveralWaitingPayments`] or [`OrderError::IncompletePayment`].
@@ -224,12 +231,17 @@ pub async fn return_payment_in(
         Some(operator) => format!(" by {} {}", operator.kind, operator.name),
         None => String::new(),
     };
-    sqlx::query(include_str!("return_payment.sql"))
-        .bind(&payment.refund_no)
-        .bind(by_operator)
-        .bind(&decision.reason)
-        .execute(&mut *transaction)
-        .await?;
+    if payment.is_held {
+        let note = format!("returned{by_operator}: {}", decision.reason);
+        payment.override_hold(transaction, &note).await?;
+    } else {
+        sqlx::query(include_str!("return_payment.sql"))
+            .bind(&payment.refund_no)
+            .bind(by_operator)
+            .bind(&decision.reason)
+            .execute(&mut *transaction)
+            .await?;
+    }
 
     if status.is_some() {
         payment.record_trade(transaction, id).await?;

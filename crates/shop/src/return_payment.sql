@@ -9,41 +9,25 @@ with entry as materialized (
     from refunds r where refund_no = $1
 ),
 
--- Requests the refund. Its number is derived from the payment, so that the payment cannot be refunded twice. If the
--- order is unpaid, `recheck_at` makes workers check whether the shop still marks it as paid.
-returned as (
-    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
-                         reason, recheck_at)
-    select coalesce(refund_as, 'overdue-*' || md5(order_id || ' ' || gateway || ' ' || transaction_id)),
-           'refund', 'returned_by_operator', order_id, gateway, trade_no, transaction_id, amount_minor, currency,
-           'returned' || $2 || ': ' || $3,
-           case when not is_order_paid and cause <> 'paid_after_close' then clock_timestamp() end
-    from entry
-    returning *
-),
-
--- Resolves the entry. It is not deleted, so that a repeated notification does not create a new one.
-ended as (
-    update refunds r
-    set state = 'succeeded', resolution = 'returned', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-        problem = concat_ws('; ', r.problem, 'returned by hand as ' || returned.refund_no)
-    from returned
-    where r.refund_no = $1
+-- Requests the refund, and ends the entry. That is not deleted, so that a repeated notification creates no new one.
+returned as materialized (
+    select r.*
+    from entry e,
+         overdue_refund_entry(e.refund_no, 'returned' || $2 || ': ' || $3,
+                              not e.is_order_paid and coalesce(e.obstacle, e.cause) <> 'paid_after_close') r,
+         overdue_end_entry(e.refund_no, 'returned', 'returned by hand as ' || r.refund_no)
 ),
 
 -- Of several payments of which any could be surplus, the order keeps the last one that is left.
 remaining as materialized (
-    select min(r.refund_no) as refund_no, min(r.transaction_id) as transaction_id
+    select min(r.refund_no) as refund_no, min(r.transaction_id) as transaction_id,
+           bool_and(r.state = 'needs_person' and r.obstacle is null and e.is_order_paid) as is_kept
     from entry e join refunds r on r.order_id = e.order_id and r.cause = e.cause
     where e.cause = 'unclear_surplus' and r.refund_no <> $1 and coalesce(r.resolution, 'accepted') = 'accepted'
     having count(*) = 1
 ),
-kept as (
-    update refunds r
-    set state = 'succeeded', resolution = 'accepted', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-        problem = concat_ws('; ', r.problem, 'resolved: the order keeps it')
-    from remaining
-    where r.refund_no = remaining.refund_no and r.state = 'needs_person'
+kept as materialized (
+    select overdue_end_entry(refund_no, 'accepted', 'resolved: the order keeps it') from remaining where is_kept
 ),
 
 -- If such an order names the refunded transaction, or none, it gets the ID of the remaining one.
@@ -63,10 +47,10 @@ spent as (
     where p.trade_no = e.trade_no and p.gateway = e.gateway and p.order_id <> e.order_id and p.state = 'open'
 )
 
--- Publishes the event `payment.late`.
+-- Publishes the event `payment.late`. `kept` is counted because PostgreSQL skips a `select` that nothing reads.
 insert into outbox (order_id, due_at, traceparent, event, event_id, data)
 select e.*
-from returned r,
+from returned r, (select count(*) from kept) ended,
      overdue_event('payment.late', r.order_id, 'payment-late:' || r.refund_no, r.created_at, null,
          r.amount_minor, r.currency, transaction_id => r.transaction_id, gateway => split_part(r.gateway, '@', 1),
          refund_no => r.refund_no, reason => r.reason) e

@@ -19,7 +19,7 @@ const SHOW: &str = "
                              greatest(least(p.created_at, '9000-01-01Z'), '2000-01-01Z'), p.paid_at, p.ask_at,
                              (select r.state::text from refunds r
                               where r.order_id = p.order_id and r.gateway = p.gateway and r.trade_no = p.trade_no
-                                and (r.kind = 'refund' or r.resolution is null)
+                                and r.resolution is null
                               order by r.created_at limit 1))
                  from payments p where p.order_id = $1 and p.gateway <> 'none'
                  order by p.created_at, p.gateway, p.trade_no) as payments,

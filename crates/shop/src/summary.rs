@@ -88,11 +88,12 @@ pub async fn counts(connection: &mut PgConnection, prefix: &str) -> Result<Count
             .fetch_all(&mut *connection)
             .await?;
 
-    let refunded =
-        sqlx::query_scalar("select count(*) from refunds where starts_with(order_id, $1) and state = 'succeeded'")
-            .bind(prefix)
-            .fetch_one(connection)
-            .await?;
+    let refunded = sqlx::query_scalar(
+        "select count(*) from refunds where starts_with(order_id, $1) and state = 'succeeded' and resolution is null",
+    )
+    .bind(prefix)
+    .fetch_one(connection)
+    .await?;
 
     let count_of = |status: OrderStatus| {
         rows.iter()

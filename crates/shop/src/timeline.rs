@@ -67,11 +67,11 @@ async fn missing_trade_entries(connection: &mut PgConnection, id: &OrderId) -> R
     Ok(entries)
 }
 
-/// Returns an entry for the start of each refund, and another one for its end.
+/// Returns an entry for the start and the end of each refund, and of each wait for an operator.
 async fn refund_entries(connection: &mut PgConnection, id: &OrderId) -> Result<Vec<TimelineEntry>, sqlx::Error> {
     // `succeeded_at` is by the gateway's clock and in whole seconds, so it may precede the request of the refund.
     let rows = sqlx::query(
-        "select refund_no, gateway, reason, created_at,
+        "select refund_no, gateway, reason, created_at, kind = 'refund' as is_refund,
                 case when succeeded_at is not null then updated_at end as ended_at,
                 case when resolution is not null then coalesce(problem, resolution) end as resolution
          from refunds where order_id = $1 order by created_at",
@@ -87,8 +87,13 @@ async fn refund_entries(connection: &mut PgConnection, id: &OrderId) -> Result<V
         let reason: &str = row.try_get("reason")?;
         let resolution: Option<&str> = row.try_get("resolution")?;
 
+        let what = if row.try_get("is_refund")? {
+            "refund recorded"
+        } else {
+            "entry opened"
+        };
         let detail = format!("{refund_no}: {reason}");
-        entries.push(entry(row.try_get("created_at")?, "refund recorded", detail, gateway));
+        entries.push(entry(row.try_get("created_at")?, what, detail, gateway));
 
         if let Some(ended_at) = row.try_get("ended_at")? {
             entries.push(match resolution {

@@ -95,9 +95,10 @@ pub async fn write_off_trades(connection: &mut PgConnection, orders: &str) -> Re
         .await?;
 
     sqlx::query(
-        "update refunds set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-                            problem = concat_ws('; ', problem, 'written off')
-         where state <> 'succeeded' and order_id ~ $1",
+        "with open as materialized (
+             select refund_no from refunds where state <> 'succeeded' and order_id ~ $1 for update
+         )
+         select overdue_end_entry(refund_no, 'resolved', 'written off') from open",
     )
     .bind(orders)
     .execute(connection)

@@ -120,7 +120,8 @@ pub struct TimelineEntry {
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub at: OffsetDateTime,
     /// Type of the entry: `created`, `deadline moved`, `paid`, `cancelled`, `closed`, `refund recorded`, `refund
-    /// succeeded`, `entry resolved`, `trade not found`, `timer armed`, `timer fired` or `timer cancelled`.
+    /// succeeded`, `entry opened`, `entry resolved`, `trade not found`, `timer armed`, `timer fired` or
+    /// `timer cancelled`.
     pub what: String,
     /// Reason or further details.
     pub detail: String,

@@ -1,6 +1,7 @@
 //! Payments that wait for an operator's decision, which are stored as rows of `refunds`.
 
 use order::OrderId;
+use sqlx::postgres::PgRow;
 use sqlx::{PgConnection, Row as _};
 
 use crate::OrderError;
@@ -17,6 +18,10 @@ pub(crate) struct WaitingPayment {
     pub(crate) is_partly_refunded: bool,
     /// True if it is a joint payment with which another order is paid.
     pub(crate) pays_other_order: bool,
+    /// True if the payment has a refund, which is held.
+    pub(crate) is_held: bool,
+    /// True if it is held because the state of its order or other payment is unknown.
+    pub(crate) is_unverified: bool,
     /// True if the transaction is for several trades or orders.
     combined: bool,
 }
@@ -36,12 +41,18 @@ impl WaitingPayment {
         number: Option<&str>,
         purpose: Purpose,
     ) -> Result<Self, OrderError> {
-        let rows = sqlx::query(include_str!("waiting_payment.sql"))
+        let mut rows = sqlx::query(include_str!("waiting_payment.sql"))
             .bind(id.as_str())
             .bind(number)
             .bind(purpose == Purpose::Accept)
             .fetch_all(transaction)
             .await?;
+
+        // Beside other entries, a held refund must be named.
+        let is_entry = |row: &PgRow| matches!(row.try_get("is_held"), Ok(false));
+        if rows.iter().any(is_entry) {
+            rows.retain(is_entry);
+        }
 
         match rows.as_slice() {
             [] => Err(OrderError::NoWaitingPayment(id.clone())),
@@ -54,6 +65,8 @@ impl WaitingPayment {
                 currency: row.try_get("currency")?,
                 is_partly_refunded: row.try_get("went_back")?,
                 pays_other_order: row.try_get("pays_other_order")?,
+                is_unverified: row.try_get("is_unverified")?,
+                is_held: row.try_get("is_held")?,
                 combined: row.try_get("combined")?,
             }),
             rows => {
@@ -79,12 +92,17 @@ impl WaitingPayment {
 
     /// Ends the row as accepted.
     pub(crate) async fn accept(&self, transaction: &mut PgConnection, note: &str) -> Result<(), sqlx::Error> {
-        let accept = "update refunds
-                      set state = 'succeeded', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
-                          resolution = 'accepted', problem = concat_ws('; ', problem, 'accepted by hand: ' || $2)
-                      where refund_no = $1";
+        sqlx::query("select overdue_end_entry($1, 'accepted', 'accepted by hand: ' || $2)")
+            .bind(&self.refund_no)
+            .bind(note)
+            .execute(transaction)
+            .await
+            .map(drop)
+    }
 
-        sqlx::query(accept)
+    /// Requests a held refund in spite of its hold.
+    pub(crate) async fn override_hold(&self, transaction: &mut PgConnection, note: &str) -> Result<(), sqlx::Error> {
+        sqlx::query("select overdue_retry_refund(refund_no, obstacle, $2) from refunds where refund_no = $1")
             .bind(&self.refund_no)
             .bind(note)
             .execute(transaction)

@@ -5,7 +5,9 @@
 -- $3: true if the payment is to be accepted, false if it is to be refunded.
 --
 -- `went_back` is true if the gateway has refunded some or all of the payment. `said` is the gateway's signed report.
-select refund_no, gateway, trade_no, transaction_id, amount_minor, currency, went_back,
+select refund_no, gateway, trade_no, transaction_id, amount_minor, currency, kind = 'refund' as is_held,
+       (obstacle = 'surplus_unverified') is true as is_unverified,
+       went_back or (obstacle = 'refunded_at_gateway') is true as went_back,
        -- Only a payment service of the shop has transactions that pay several trades, which its signed report shows.
        coalesce(encode(said, 'escape') ~ '"combined"\s*:\s*true', false)
            or exists (select from payments p
@@ -18,17 +20,17 @@ select refund_no, gateway, trade_no, transaction_id, amount_minor, currency, wen
                       overdue_transaction_named(o.id, o.transaction_id::text collate "default") = r.transaction_id,
                       true)) as pays_other_order
 from refunds r
-where order_id = $1 and kind in ('unmatched', 'disputed')
+where order_id = $1
+  and (kind in ('unmatched', 'disputed')
+       -- The payment of a held refund cannot pay an order that is pending again.
+       or (kind = 'refund' and obstacle <> 'refund_reversed'
+           and not ($3 and exists (select from orders o where o.id = $1 and o.status::text = 'pending'))))
   -- A partly refunded payment can be accepted even if an operator has resolved its entry.
   and (state = 'needs_person' or (went_back and $3 and resolution <> 'accepted'))
   -- A fully refunded payment needs no decision.
   and (not went_back or amount_minor is distinct from 0)
   -- The payment that paid the order cannot be refunded, unless it is unclear which of several payments is surplus.
-  and ($3 or cause = 'unclear_surplus'
-       or not exists (select from orders o
-                      where o.id = $1 and o.status::text = 'paid'
-                        and overdue_transaction_named(o.id, o.transaction_id::text collate "default")
-                            = r.transaction_id))
+  and ($3 or cause = 'unclear_surplus' or not overdue_is_paid_with(order_id, transaction_id))
   and ($2 is null or $2 in (transaction_id, refund_no))
 order by created_at, refund_no
 limit 10

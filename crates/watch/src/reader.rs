@@ -4,11 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use database::Client;
-use order::{OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay};
+use order::{OrderFacts, OrderId, PaymentFacts, PaymentState, Prepay};
 use remote::{LoadResult, OrderBackend, ReportedOrder, reply_to_load};
 use store::{
-    ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch, ShopStatus,
-    StoreError, StoreResult, WatchLog,
+    CurrentOrder, ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch,
+    ShopStatus, StoreError, StoreResult, WatchLog,
 };
 use time::OffsetDateTime;
 
@@ -136,15 +136,14 @@ impl OrderReader {
         }
     }
 
-    /// As [`store::OrderStore::is_paid_after_close`], for refunds that started before the watch.
-    pub(crate) async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        let shop_forgets_closes = matches!(&self.location, Location::Shop(shop) if !shop.remembers_closes());
-        if !shop_forgets_closes {
-            return Ok(false);
-        }
-
+    /// As [`store::OrderStore::current_order`], for refunds that started before the watch.
+    pub(crate) async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
         let order = self.read(std::slice::from_ref(id), None).await?.items.remove(id);
-        Ok(matches!(order, Some(ItemReply::Done(order)) if order.facts.status == OrderStatus::Paid))
+
+        match (order.into(), &self.location) {
+            (CurrentOrder::Paid(_), Location::Shop(shop)) => Ok(CurrentOrder::Paid(shop.paid_with(id).await?)),
+            (order, _) => Ok(order),
+        }
     }
 
     /// Checks that orders can be read, and returns the time of the database or shop that has them.

@@ -7,9 +7,9 @@ use async_trait::async_trait;
 use order::{OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
 use store::{
-    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch,
-    MissedPayments, OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, PostgresStore,
-    ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime, StoreError, StoreResult, TradeNote,
+    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, CurrentOrder, EarlyTimeout, ItemReply, LoadedOrder,
+    Mismatch, MissedPayments, OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome,
+    PostgresStore, ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime, StoreError, StoreResult, TradeNote,
     UnmatchedPayment, WatchLog, WatchedState,
 };
 use time::OffsetDateTime;
@@ -212,8 +212,8 @@ impl OrderStore for WatchingStore {
             .await
     }
 
-    async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        self.reader.is_paid_after_close(id).await
+    async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
+        self.reader.current_order(id).await
     }
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {

@@ -3,6 +3,7 @@
 mod checks;
 mod deadlines;
 mod delayed;
+mod entries;
 mod overtaken;
 mod stage;
 mod unclassified;

@@ -117,6 +117,10 @@ impl Stage {
         eventually(rows, async || {
             for (table, assignment) in [
                 ("payments", "ask_at = now()"),
+                (
+                    "refunds",
+                    "next_attempt_at = now(), created_at = now() - interval '1 minute'",
+                ),
                 ("shop_rechecks", "due_at = least(due_at, now())"),
                 ("shop_closes", "recorded_at = recorded_at - interval '1 minute'"),
             ] {

@@ -416,11 +416,18 @@ async fn remainder_of_a_partly_refunded_payment_can_be_accepted() {
         ("note", "one item was out of stock"),
         ("rest_minor", "1499"),
     ];
+    let from_outdated_page = [&form[..], &[("cause", "missed_by_shop")]].concat();
+    console.perform("payment-accept", &from_outdated_page).await;
+    assert_eq!(world.status(&order.id).await, "pending");
+
     console.perform("payment-accept", &form).await;
 
     assert_eq!(world.status(&order.id).await, "paid");
     let log_entries = "select count(*) from order_log where reason like 'payment 14.99 CNY accepted: %'";
     assert_eq!(world.query_i64(log_entries).await, 1);
+
+    let page = console.page("/console/refunds").await;
+    assert!(!page.contains("19.99"), "a kept payment is not a refund: {page}");
 
     console.stop().await;
     world.close().await;

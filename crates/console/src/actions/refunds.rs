@@ -8,7 +8,7 @@ use store::{NewAction, Refunds, registered_order_location};
 use super::action::Action;
 use super::action_request::{ActionId, ActionRequest};
 
-/// Marks a refund as resolved outside Overdue. The operator must explain how in a note.
+/// Marks an entry as resolved outside Overdue. The operator must explain how in a note.
 pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
     let note = format!("{} ({})", required_note(request)?, request.page.visitor.name);
     let refunds = Refunds::new(request.console.client());
@@ -16,8 +16,9 @@ pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
     let record = action_record(request, &refunds, refund_no).await;
 
     let work = async {
+        require_same_reason(request, &refunds).await?;
         ensure!(
-            refunds.resolve(refund_no, &note).await?,
+            refunds.entries().resolve(refund_no, &note).await?,
             "no refund {refund_no} needs an operator"
         );
         Ok("resolved".to_owned())
@@ -32,8 +33,9 @@ pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
     let record = action_record(request, &refunds, refund_no).await;
 
     let work = async {
+        require_same_reason(request, &refunds).await?;
         ensure!(
-            refunds.retry(refund_no).await?,
+            refunds.retry(refund_no).await?.is_some(),
             "no refund {refund_no} needs an operator and can be retried"
         );
         Ok("the refund is requested again".to_owned())
@@ -55,6 +57,7 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
     };
 
     let work = async {
+        require_same_reason(request, &refunds).await?;
         let location = registered_order_location(&request.console.client()).await?;
         let is_remote = request.console.context.shop.is_some() || location.is_some_and(|location| location.is_remote());
         let payment = refunds
@@ -73,7 +76,9 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
             }
 
             shop::keep_payment(&mut connection, &id, &decision, rest).await?;
-            return Ok("the shop keeps the payment".to_owned());
+            return Ok(
+                "the payment is accepted; if its order is open, the entry stays until the shop records it".to_owned(),
+            );
         }
 
         shop::return_payment(&mut connection, &id, &decision).await?;
@@ -81,6 +86,20 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
     };
 
     request.execute(record, work).await
+}
+
+/// Fails if the entry has got another reason since the page was loaded, because the operator has not seen that one.
+async fn require_same_reason(request: &ActionRequest, refunds: &Refunds) -> Result<()> {
+    let entry = refunds.get(request.field("refund_no")).await?;
+    let reason = entry.and_then(|entry| entry.operator_reason());
+
+    if let Some((shown, reason)) = request.form.optional("cause").zip(reason) {
+        ensure!(
+            shown == reason.code(),
+            "the entry has changed; read its new advice, and decide again"
+        );
+    }
+    Ok(())
 }
 
 fn required_note(request: &ActionRequest) -> Result<&str> {

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::response::Response;
-use store::{RefundKind, RefundRecord, Refunds, StoreError};
+use store::{OperatorReason, RecordStatus, RefundKind, RefundRecord, Refunds, StoreError};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -28,8 +28,8 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let refunds = Refunds::new(console.client());
 
     let after = parse_cursor(layout.request.query.get("after"));
-    let needing_operator = refunds.needing_operator(after, ROWS).await;
-    let recent = refunds.list(None, ROWS).await;
+    let needing_operator = refunds.entries().open(after, ROWS).await;
+    let recent = refunds.recent(ROWS).await;
 
     let next = last_of_full_page(&needing_operator).map(|last| layout.link(&next_page_path(last)));
 
@@ -56,11 +56,12 @@ fn next_page_path(last: &RefundRecord) -> String {
 
 impl RefundsPage {
     fn state(&self, refund: &RefundRecord) -> &'static str {
-        match refund.state.as_str() {
-            "requested" => self.layout.texts.refund_requested,
-            "processing" => self.layout.texts.refund_processing,
-            "succeeded" => self.layout.texts.refund_succeeded,
-            _ => self.layout.texts.refund_needs_operator,
+        match refund.status() {
+            RecordStatus::Requested => self.layout.texts.refund_requested,
+            RecordStatus::Processing => self.layout.texts.refund_processing,
+            RecordStatus::Refunded => self.layout.texts.refund_succeeded,
+            RecordStatus::NeedsOperator => self.layout.texts.refund_needs_operator,
+            RecordStatus::Resolved => self.layout.texts.payment_resolved,
         }
     }
 
@@ -82,10 +83,16 @@ impl RefundsPage {
         plain(&format!("{} · {} · {transaction}", refund.gateway, refund.trade_no))
     }
 
-    /// Returns true for a real refund. Other rows are payments, for which no refund was requested that could be
-    /// retried.
+    fn number_label(&self, row: &RefundRecord) -> &'static str {
+        match row.kind {
+            RefundKind::Refund => self.layout.texts.refund_no,
+            _ => self.layout.texts.entry_no,
+        }
+    }
+
+    /// Returns true for a failed refund. The payment of a held one is accepted or returned instead, with a note.
     fn can_be_retried(&self, refund: &RefundRecord) -> bool {
-        refund.kind == RefundKind::Refund
+        refund.kind == RefundKind::Refund && !refund.is_held()
     }
 
     /// Returns true if an operator may accept the payment: some of its money is left.
@@ -96,7 +103,7 @@ impl RefundsPage {
 
     /// Returns true if an operator may return the payment.
     fn can_be_returned(&self, refund: &RefundRecord) -> bool {
-        is_payment(refund) && !refund.went_back
+        is_payment(refund) && !refund.went_back && refund.operator_reason() != Some(OperatorReason::RefundedAtGateway)
     }
 
     /// Returns the remaining amount of a payment that the gateway has partly refunded. The form for accepting the
@@ -107,5 +114,5 @@ impl RefundsPage {
 }
 
 fn is_payment(refund: &RefundRecord) -> bool {
-    matches!(refund.kind, RefundKind::Unmatched | RefundKind::Disputed)
+    matches!(refund.kind, RefundKind::Unmatched | RefundKind::Disputed) || refund.is_held()
 }

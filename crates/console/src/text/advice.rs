@@ -84,7 +84,9 @@ pub(crate) fn payment_advice(reason: OperatorReason, language: Language) -> &'st
 
     match reason {
         OperatorReason::SharedTransaction => "在支付网关核实这笔交易属于哪个订单，修正另一个订单，然后标记为已处理。",
-        OperatorReason::RefundedAtGateway => "接受剩余金额；或在支付网关退还余额并取消订单，然后标记为已处理。",
+        OperatorReason::RefundedAtGateway => {
+            "如有余额，请接受或在支付网关退还；如已全额退款且订单没有其他付款，请取消订单，然后标记为已处理。"
+        }
         OperatorReason::InvalidReport => "在支付网关查询这笔付款并检查商户配置，然后接受或退还。",
         OperatorReason::WrongAmount => "请先不要发货。接受或退还这笔付款；如果订单已标记为已支付，退还前请先取消订单。",
         OperatorReason::UnknownOrder => "如果这笔付款属于其他系统，标记为已处理；否则请退还。",
@@ -113,6 +115,14 @@ pub(crate) fn payment_advice(reason: OperatorReason, language: Language) -> &'st
         OperatorReason::AuthorizationCancelled => {
             "请不要发货：该笔预授权已无法扣款。通知顾客；若订单已标记为已支付，请取消订单，然后标记为已处理。"
         }
+        OperatorReason::KeptPaymentChanged => {
+            "如果这已是订单唯一的付款，请接受；仅当订单已取消或已通过其他方式支付时才退还。"
+        }
+        OperatorReason::SurplusUnverified => {
+            "请在商城核对订单，在支付网关核对其付款。如果订单需要这笔付款，确认订单已支付后标记为已处理；否则请退还。"
+        }
+        OperatorReason::SurplusNow => "请退还这笔付款；如果顾客已得到补偿，标记为已处理即可。",
+        OperatorReason::CancelledAgain => "请确认库存只退回了一次，且顾客已收到退款，然后标记为已处理。",
         OperatorReason::PaidAfterRefund => "请不要发货。在商城中取消订单或重新收款，核对库存，然后标记为已处理。",
     }
 }
@@ -137,7 +147,7 @@ pub(crate) fn check_rule<'a>(name: &str, english: &'a str, language: Language) -
         "payments_followed" => "仍可能完成的支付都会继续查单，即使订单已结束或已删除",
         "not_given_up_early" => "支付网关查无的交易，在仍可能出现期间没有停止查单",
         "payable" => "每个待支付订单都能在支付网关支付：金额大于零，交易号合规",
-        "refunds_arrive" => "没有退款待人工处理",
+        "refunds_arrive" => "没有付款或退款待人工处理",
         "refunds_move" => "没有退款等待支付网关受理超过一小时",
         "parked_for_a_reason" => "订单处理完毕后，没有遗留对应的异常消息",
         "overdue_timers" => "没有定时器在到期时间和宽限期之后仍未触发",

@@ -96,7 +96,7 @@ texts! {
     unknown_now: "State unknown", "状态未知";
     problem_overdue: "Orders past their deadline, still pending: {}", "超时未关闭的订单：{}";
     problem_parked: "Parked messages: {} ({})", "异常消息：{}（{}）";
-    problem_refunds: "Refunds that need an operator: {}", "待人工处理的退款：{}";
+    problem_refunds: "Payments that need an operator: {}", "待人工处理的付款：{}";
     problem_refunds_waiting:
         "Refunds that the gateway has not accepted for an hour or more: {}",
         "支付网关超过一小时未受理的退款：{}";
@@ -262,7 +262,7 @@ texts! {
     next_refund_query:
         "Payment {} is being refunded ({}): {} is queried until the money has arrived.",
         "支付 {} 正在退款（{}）：将持续向 {} 查询，直至退款到账。";
-    next_refund_operator: "Refund {} needs an operator.", "退款 {} 待人工处理。";
+    next_refund_operator: "Payment {} needs an operator.", "付款 {} 待人工处理。";
     next_parked: "Parked message {} needs an operator: {}.", "异常消息 {} 待人工处理：{}。";
     next_timer: "Timer {} fires.", "定时器 {} 触发。";
     next_unclassified:
@@ -293,6 +293,7 @@ texts! {
     history_pending: "reopened", "重新打开";
     history_refund_recorded: "late payment: refund recorded", "订单结束后收到付款：已登记退款";
     history_refund_succeeded: "refund succeeded", "退款成功";
+    history_entry_opened: "payment handed to an operator", "付款已转人工处理";
     history_resolved: "resolved without a refund by Overdue", "已处理（未由 Overdue 退款）";
     history_trade_not_found: "trade not found at the gateway", "支付网关查无此交易";
     history_timer_armed: "timer armed", "设置定时器";
@@ -351,8 +352,9 @@ texts! {
     message_dropped: "dropped by {}", "由 {} 丢弃";
 
     // Refunds.
-    refunds_for_operator: "Refunds that need an operator", "待人工处理的退款";
+    refunds_for_operator: "Payments that need an operator", "待人工处理的付款";
     recent_refunds: "Recent refunds", "最近的退款";
+    entry_no: "Entry number", "条目编号";
     refund_no: "Refund number", "退款单号";
     signed_response: "Signed response of the gateway", "支付网关签名原文";
     resolve: "Mark as resolved", "标记为已处理";

@@ -8,12 +8,12 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 8;
+const REVISION: i64 = 9;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
-    "accounts" "compatibility" "deleted_stock" "events" "held_orders" "late_payments" "orders" "payment_outcomes"
-    "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers"
+    "accounts" "compatibility" "deleted_stock" "events" "held_orders" "late_payments" "orders" "payment_entries"
+    "payment_outcomes" "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers"
     "unclassified_orders" "watch"
 };
 
@@ -99,6 +99,7 @@ mod tests {
         "d58ad16d532ad32d",
         "cccf7dcefcebc471",
         "d4afca77cef93ff7",
+        "e81869664aec372d",
     ];
 
     #[test]

@@ -1,17 +1,17 @@
 //! `overdue refunds`: lists refunds, and lets an operator retry or resolve them.
 
 use clap::{Subcommand, ValueEnum};
-use store::{OperatorReason, RefundRecord, Refunds};
+use store::{BulkRetry, OperatorReason, RefundKind, RefundRecord, Refunds, Retry};
 use time::format_description::well_known::Rfc3339;
 
 use crate::failure::Failure;
-use crate::output::{print, print_list, table};
+use crate::output::{escape, print, print_json, table};
 use crate::servers::migrated_client;
 use crate::settings::DatabaseSettings;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
-    /// List refunds, newest first
+    /// List refunds, and payments that need an operator, newest first
     List {
         #[command(flatten)]
         database: DatabaseSettings,
@@ -21,22 +21,22 @@ pub(crate) enum Args {
         /// Maximum number of refunds to list
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..), value_name = "COUNT")]
         limit: u32,
-        /// Output as JSON
+        /// Output as JSON; without --state, this includes entries that have ended without a refund
         #[arg(long)]
         json: bool,
     },
-    /// Retry a refund that needs an operator, with the same refund number
+    /// Retry a refund that needs an operator, with the same refund number; this overrides its hold
     Retry {
         #[command(flatten)]
         database: DatabaseSettings,
         /// Number of the refund
         #[arg(required_unless_present = "all", conflicts_with = "all")]
         refund_no: Option<String>,
-        /// Retry all refunds that the gateway has not accepted, for example after you have deposited money there
+        /// Retry all refunds that a retry can fix, for example after a deposit at the gateway; held refunds are skipped
         #[arg(long)]
         all: bool,
     },
-    /// Mark a refund that needs an operator as resolved
+    /// End the entry of a payment or refund that you have settled yourself; no money moves
     Resolve {
         #[command(flatten)]
         database: DatabaseSettings,
@@ -70,49 +70,22 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             state,
             limit,
             json,
-        } => {
-            let refunds = refunds(&database)
-                .await?
-                .list(state.map(<&str>::from), limit.into())
-                .await?;
-
-            let header = [
-                "order", "refund", "amount", "state", "since", "payment", "why", "problem",
-            ];
-            print_list(&refunds, json, "no refunds", table(&header, refunds.iter().map(row)))?;
-            if !json {
-                print_advice(&refunds);
-            }
-        }
+        } => list(&refunds(&database).await?, state, limit.into(), json).await?,
         Args::Retry {
-            database,
-            refund_no: None,
-            ..
-        } => match refunds(&database).await?.retry_all().await? {
-            0 => print("no refunds are waiting"),
-            count => print(format_args!("{count} refunds will be requested again")),
+            database, refund_no, ..
+        } => match refund_no {
+            Some(refund_no) => retry(&refunds(&database).await?, &refund_no).await?,
+            None => retry_all(&refunds(&database).await?).await?,
         },
-        Args::Retry {
-            database,
-            refund_no: Some(refund_no),
-            ..
-        } => {
-            if !refunds(&database).await?.retry(&refund_no).await? {
-                return Err(Failure::negative(format!(
-                    "no refund {refund_no} needs an operator and can be requested again"
-                )));
-            }
-            print(format_args!("refund {refund_no} will be requested again"));
-        }
         Args::Resolve {
             database,
             refund_no,
             note,
         } => {
-            if !refunds(&database).await?.resolve(&refund_no, &note).await? {
-                return Err(Failure::negative(format!("no refund {refund_no} needs an operator")));
+            if !refunds(&database).await?.entries().resolve(&refund_no, &note).await? {
+                return Err(Failure::negative(format!("no entry {refund_no} needs an operator")));
             }
-            print(format_args!("refund {refund_no} is resolved"));
+            print(format_args!("entry {refund_no} is resolved"));
         }
     }
 
@@ -121,6 +94,80 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 
 async fn refunds(settings: &DatabaseSettings) -> Result<Refunds, Failure> {
     Ok(Refunds::new(migrated_client(settings).await?))
+}
+
+async fn list(refunds: &Refunds, state: Option<StateName>, limit: i64, json: bool) -> Result<(), Failure> {
+    let rows = match state {
+        // Programs read the resolution of an entry from this list.
+        None if json => refunds.list_stored(limit).await?,
+        _ => refunds.list(state.map(<&str>::from), limit).await?,
+    };
+    if json {
+        return Ok(print_json(&rows)?);
+    }
+
+    let header = |number| ["order", number, "amount", "state", "since", "payment", "why", "problem"];
+    let (refunds, payments): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.kind == RefundKind::Refund);
+
+    if refunds.is_empty() {
+        print("no refunds");
+    } else {
+        print(table(&header("refund"), refunds.into_iter().map(row)));
+    }
+    if !payments.is_empty() {
+        print("\nPayments that need an operator:");
+        print(table(&header("entry"), payments.into_iter().map(row)));
+    }
+
+    print_advice(&rows);
+    if i64::try_from(rows.len()) == Ok(limit) {
+        print("There may be older rows; raise --limit to list them.");
+    }
+    Ok(())
+}
+
+async fn retry(refunds: &Refunds, refund_no: &str) -> Result<(), Failure> {
+    let Some(retry) = refunds.retry(refund_no).await? else {
+        return Err(Failure::negative(format!(
+            "no refund {refund_no} needs an operator and can be requested again"
+        )));
+    };
+
+    print(format_args!("refund {refund_no} will be requested again"));
+    match retry {
+        Retry::Verified => print("if the order needs its payment, the refund is held instead"),
+        Retry::Overriding(hold) => print(format_args!("this overrides its hold ({})", hold.code())),
+    }
+    Ok(())
+}
+
+async fn retry_all(refunds: &Refunds) -> Result<(), Failure> {
+    let BulkRetry { retried, skipped } = refunds.retry_all().await?;
+    match retried {
+        0 if skipped.is_empty() => print("no refunds are waiting"),
+        count => print(format_args!("{count} refunds will be requested again")),
+    }
+
+    for refund in &skipped {
+        let RefundRecord {
+            refund_no,
+            order_id,
+            cause,
+            ..
+        } = refund;
+        let why = if refund.is_held() {
+            "it is held"
+        } else {
+            "a retry alone cannot fix it"
+        };
+        let problem = refund.problem.as_deref().unwrap_or_default();
+
+        print(escape(&format!(
+            "skipped {refund_no} of order {order_id}, because {why} ({cause}): {problem}"
+        )));
+    }
+    print_advice(&skipped);
+    Ok(())
 }
 
 /// Prints the advice for each reason that occurs in the list.

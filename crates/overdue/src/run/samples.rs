@@ -117,7 +117,7 @@ impl Sampler {
             },
             Count {
                 name: "refunds_needing_person",
-                help: "Refunds that need an operator",
+                help: "Payments and refunds that need an operator",
                 value: refunds,
             },
             Count {

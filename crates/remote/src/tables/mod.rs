@@ -15,7 +15,7 @@ use connector::{Connector, FoundOrders, OrderLookup, TableOrder, TablePart, Verd
 use database::Client;
 use order::{Deadline, OrderId, Prepay};
 use store::{
-    Actor, CloseRequest, KnownOrder, OrderStore as _, OverduePage, PageRequest, Payment, PendingOrder,
+    Actor, CloseRequest, KnownOrder, OrderStore as _, OverduePage, PageRequest, PaidWith, Payment, PendingOrder,
     RemoteOrderTable, RemotePayment, Revision, ShopStatus, StoreError, TradeCloseLog, TradeCloses, registered_gateways,
 };
 use time::OffsetDateTime;
@@ -103,6 +103,10 @@ impl OrderBackend for TableBackend {
 
     async fn pay(&self, payments: &[Payment], _: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
         self.observe_payments(payments, by).await
+    }
+
+    async fn paid_with(&self, id: &OrderId) -> Result<PaidWith, StoreError> {
+        self.read_paid_with(id).await
     }
 
     fn records_payments(&self) -> bool {

@@ -12,7 +12,7 @@ use std::collections::{HashMap, HashSet};
 
 use connector::{MissedPayment, NoVerdict, OrderLookup, Outcome, Trade};
 use order::OrderId;
-use store::{Actor, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
+use store::{Actor, PaidWith, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
 
 use super::reading::Reading;
 use super::{TableBackend, store_error};
@@ -55,6 +55,23 @@ impl TableBackend {
             verdicts,
             partial_failure: None,
         })
+    }
+
+    /// Returns the payment that the row of a paid order names.
+    pub(super) async fn read_paid_with(&self, id: &OrderId) -> Result<PaidWith, StoreError> {
+        let ids = std::slice::from_ref(id);
+        let Some(number) = self.connector.paid_with(ids).await.map_err(store_error)?.remove(id) else {
+            return Ok(PaidWith::Unnamed);
+        };
+
+        let mut named = self.connector.trades(ids).await.map_err(store_error)?;
+        named.retain(|(_, trade)| trade.trade_no == number);
+
+        let unqueried = &self.connector.profile().unqueried_gateways;
+        if !named.is_empty() && named.iter().all(|(_, trade)| unqueried.contains(&trade.gateway)) {
+            return Ok(PaidWith::Unqueried);
+        }
+        Ok(PaidWith::Number(number))
     }
 
     /// Returns the shop's view of one payment. `attempt` is the result of `record_missed`, and `paid_with` the number

@@ -1,16 +1,19 @@
 //! Gateways and payments: the gateways that all processes share (`gateways`), the orders behind trade numbers
 //! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
-//! (`outcomes`, `paid_orders`), and payments that need a follow-up (`follow_ups`) or an operator (`operator_reason`).
+//! (`outcomes`, `paid_orders`), and payments that need a follow-up (`follow_ups`) or an operator (`entries`).
 
+mod entries;
 mod follow_ups;
 mod gateways;
 mod late_payment_rule;
-mod operator_reason;
 mod outcomes;
 mod paid_orders;
+mod payment_context;
+mod refund_record;
 mod refunds;
 mod trades;
 
+pub use self::entries::{Entries, EntryChange, OperatorReason};
 pub use self::follow_ups::{FollowUps, Recheck};
 pub use self::gateways::{
     GatewayConflict, GatewayEntry, OpenTrades, RegisteredGateway, allow_other_account, disown_gateway, forget_gateway,
@@ -19,8 +22,9 @@ pub use self::gateways::{
     unknown_gateways, unrecorded_trades, unserved_gateways,
 };
 pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
-pub use self::operator_reason::OperatorReason;
 pub use self::outcomes::{PaymentStatus, payments_of_order};
 pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
-pub use self::refunds::{DueRefund, RefundKind, RefundProgress, RefundRecord, RefundStep, Refunds};
+pub use self::payment_context::{OtherPayment, PaymentContext, RefundOrigin};
+pub use self::refund_record::{RecordStatus, RefundKind, RefundRecord};
+pub use self::refunds::{BulkRetry, DueRefund, RefundProgress, RefundStep, Refunds, Retry};
 pub use self::trades::Trades;

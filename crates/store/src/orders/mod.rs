@@ -24,10 +24,10 @@ pub use self::order_location::{
     registered_order_location, reset_order_location, set_function_search_paths,
 };
 pub use self::order_store::{
-    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, Creation, EarlyTimeout, Hold, ItemReply, LoadedOrder,
-    Mismatch, OrderStore, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, ReceivedPayment,
-    RecordedTrade, Reply, Revision, ShopRecord, ShopStatus, ShopView, StoreResult, TradeClose, TradeCloseLog,
-    TradeFinding, TradeNote, UnmatchedPayment,
+    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, Creation, CurrentOrder, EarlyTimeout, Hold, ItemReply,
+    LoadedOrder, Mismatch, OrderStore, OverduePage, PageCursor, PageRequest, PaidWith, Payment, PaymentOutcome,
+    ReceivedPayment, RecordedTrade, Reply, Revision, ShopRecord, ShopStatus, ShopView, StoreResult, TradeClose,
+    TradeCloseLog, TradeFinding, TradeNote, UnmatchedPayment,
 };
 pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{

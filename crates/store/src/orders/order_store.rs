@@ -4,6 +4,7 @@
 mod blocker;
 mod closing;
 mod creation;
+mod current_order;
 mod early_timeout;
 mod page;
 mod payment;
@@ -23,6 +24,7 @@ use trace::TraceParent;
 pub use self::blocker::{Blocker, BlockerKind};
 pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade, Revision};
 pub use self::creation::Creation;
+pub use self::current_order::{CurrentOrder, PaidWith};
 pub use self::early_timeout::EarlyTimeout;
 pub use self::page::{OverduePage, PageCursor, PageRequest};
 pub use self::payment::{Payment, PaymentOutcome, TradeFinding, TradeNote};
@@ -99,11 +101,9 @@ pub trait OrderStore: Send + Sync {
         Ok(())
     }
 
-    /// Returns true if the shop has marked this order as paid since Overdue closed it. Its payment is then not refunded
-    /// without an operator.
-    async fn is_paid_after_close(&self, id: &OrderId) -> Result<bool, StoreError> {
-        let _ = id;
-        Ok(false)
+    /// Reads the status of an order from its own location, with the payment that it names there.
+    async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
+        Ok(self.load(std::slice::from_ref(id), None).await?.items.remove(id).into())
     }
 
     /// Checks that orders can be loaded and settled: everything that the calls above need exists and may be used.

@@ -135,6 +135,14 @@ impl Notifications {
                 .inner
                 .receive_payments(&[received(client, id, notified)], wait)
                 .await?;
+
+            let refunded_minor = notified.trade.refunded_minor;
+            if refunded_minor > 0 {
+                let follow_ups = self.refunds.follow_ups();
+                follow_ups
+                    .note_refunded(&client.name, &notified.trade_no, refunded_minor)
+                    .await?;
+            }
         }
         Ok(())
     }

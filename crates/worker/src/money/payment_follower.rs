@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use order::{OrderFacts, OrderId, OrderStatus};
-use store::{Actor, FollowUps, ItemReply, Mismatch, Recheck, StoreError, UnmatchedPayment, load_apart};
+use store::{
+    Actor, CurrentOrder, FollowUps, ItemReply, Mismatch, OperatorReason, Recheck, StoreError, UnmatchedPayment,
+    load_apart,
+};
 use support::retry;
 use trace::Throttle;
 
@@ -106,7 +109,7 @@ impl PaymentFollower {
         let Some(receipt) = payment.receipt() else {
             return self
                 .follow_ups
-                .fail_acceptance(refund_no, "its transaction ID or amount is unknown")
+                .reopen_accepted(refund_no, None, "its transaction ID or amount is unknown")
                 .await;
         };
         let payment = payment_of(id, &payment.gateway, &payment.trade_no, receipt);
@@ -118,12 +121,40 @@ impl PaymentFollower {
         };
 
         match reply {
-            Some(ItemReply::Done(_) | ItemReply::Unknown) => self.follow_ups.finish_acceptance(refund_no).await,
+            Some(ItemReply::Done(_) | ItemReply::Unknown) => self.finish_acceptance(id, refund_no).await,
             Some(ItemReply::Locked(problem) | ItemReply::Rejected(problem)) => {
                 tracing::error!(order = %id, problem, "an accepted payment cannot be recorded at the shop");
-                self.follow_ups.fail_acceptance(refund_no, &problem).await
+                self.follow_ups.reopen_accepted(refund_no, None, &problem).await
             }
             Some(ItemReply::Changed | ItemReply::Later(_)) | None => Ok(()),
         }
+    }
+
+    /// Reopens the entry unless the shop has recorded the payment. A shop that is unaware of the money would keep it if
+    /// the customer cancels.
+    async fn finish_acceptance(&self, id: &OrderId, refund_no: &str) -> Result<(), StoreError> {
+        // A joint payment counts as applied as soon as it pays one of its orders.
+        let order = self.store.inner.current_order(id).await?;
+        if order != CurrentOrder::Pending && self.follow_ups.finish_acceptance(refund_no).await? {
+            return Ok(());
+        }
+
+        let reason = match order {
+            CurrentOrder::Pending => OperatorReason::MissedByShop,
+            CurrentOrder::Unclassified => OperatorReason::UnclassifiedOrder,
+            CurrentOrder::Paid(_) => OperatorReason::OtherPayment,
+            CurrentOrder::Ended => OperatorReason::CancelledByShop,
+            CurrentOrder::Missing => OperatorReason::UnknownOrder,
+            CurrentOrder::Unreadable(problem) => {
+                return self.follow_ups.reopen_accepted(refund_no, None, &problem).await;
+            }
+        };
+        self.follow_ups
+            .reopen_accepted(
+                refund_no,
+                Some(reason),
+                "the shop has not recorded the accepted payment",
+            )
+            .await
     }
 }

@@ -31,6 +31,12 @@ pub(super) async fn queried_progress(
     client: &GatewayClient,
     record: &RefundRecord,
 ) -> Result<Option<RefundProgress>, CallError> {
+    let refund = query_recorded(client, record).await?;
+    Ok(refund.and_then(|refund| progress_of(record, &refund)))
+}
+
+/// Queries a refund. Returns `None` if its record is too incomplete for that.
+pub(super) async fn query_recorded(client: &GatewayClient, record: &RefundRecord) -> Result<Option<Refund>, CallError> {
     let Ok(order) = OrderId::new(&record.order_id) else {
         return Ok(None);
     };
@@ -45,9 +51,7 @@ pub(super) async fn queried_progress(
         amount,
         reason: String::new(),
     };
-    let refund = query_refund(client, &request, &order).await?;
-
-    Ok(progress_of(record, &refund))
+    query_refund(client, &request, &order).await.map(Some)
 }
 
 /// Records the end of a refund, unless an earlier notification or query has done so.
@@ -83,7 +87,7 @@ fn progress_of(record: &RefundRecord, refund: &Refund) -> Option<RefundProgress>
 
     Some(match record.succeeded_at {
         Some(_) => RefundProgress::Reversed,
-        None => RefundProgress::NeedsOperator(problem.to_owned()),
+        None => RefundProgress::Blocked(problem.to_owned()),
     })
 }
 

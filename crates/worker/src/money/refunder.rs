@@ -1,17 +1,20 @@
-//! Refunds of late payments: each is requested, and followed until the money has arrived or an operator is needed.
+//! Refunds: each is verified, requested, and followed until the money has arrived or an operator is needed.
 
 use std::time::{Duration, Instant};
 
-use futures_util::future::{OptionFuture, join, join_all};
+use futures_util::future::{OptionFuture, join_all, join3};
 use payment::{GatewayError, Refund, RefundRequest, RefundState};
-use store::{DueRefund, OrderStep, RefundProgress, RefundStep, Refunds, StoreError};
+use store::{DueRefund, OperatorReason, OrderStep, RecordStatus, RefundProgress, RefundStep, Refunds, StoreError};
 use support::retry;
 use support::retry::Policy;
 use tokio_util::sync::CancellationToken;
 
+use super::entry_review::EntryReview;
 use super::payment_follower::PaymentFollower;
 use super::refund_confirmations::confirm_refunds;
-use crate::gateway::gateway_client::CallError;
+use super::surplus::situation::Situation;
+use super::surplus::{Surplus, verify};
+use crate::gateway::gateway_client::{CallError, GatewayClient};
 use crate::gateway::gateways::Gateways;
 use crate::gateway::refund_calls::{query_refund, request_refund};
 use crate::resolve::shared_store::SharedStore;
@@ -20,7 +23,7 @@ use crate::resolve::shared_store::SharedStore;
 /// claimed with a lease.
 pub struct Refunder {
     refunds: Refunds,
-    /// Order store, for the check whether the shop has marked an order as paid after its close.
+    /// Order store, from which the order is read again before each request.
     store: SharedStore,
     gateways: Gateways,
 }
@@ -70,7 +73,17 @@ impl Refunder {
             follow_ups: self.refunds.follow_ups(),
             store: self.store.clone(),
         };
-        let follow_ups = join(follower.run(), confirm_refunds(&self.refunds, &self.gateways));
+        let review = EntryReview {
+            refunds: &self.refunds,
+            store: &self.store,
+            gateways: &self.gateways,
+        };
+
+        let follow_ups = join3(
+            follower.run(),
+            review.run(),
+            confirm_refunds(&self.refunds, &self.gateways),
+        );
         let following = (!self.gateways.settings.is_watching).then(|| shutdown.run_until_cancelled(follow_ups));
         tokio::join!(self.follow_refunds(&shutdown), OptionFuture::from(following));
     }
@@ -115,28 +128,9 @@ impl Refunder {
             },
         };
 
-        // If the shop has marked the ended order as paid with this payment, it keeps the money, and no refund is
-        // requested.
-        let is_kept = match due.step {
-            RefundStep::Request if due.is_late && !due.is_kept => {
-                match self.store.inner.is_paid_after_close(&due.order_id).await {
-                    Ok(is_paid) => is_paid,
-                    Err(error) => return self.postpone(due, &error).await,
-                }
-            }
-            _ => due.is_kept,
-        };
-
-        let response = match due.step {
-            // A kept payment is still queried, because an earlier request may have refunded it although its response
-            // was lost.
-            RefundStep::Request if is_kept => query_refund(&client, &request, &due.order_id).await,
-            RefundStep::Request => request_refund(&client, &request, &due.order_id).await,
-            RefundStep::Query => query_refund(&client, &request, &due.order_id).await,
-        };
-        let progress = match &response {
-            Ok(refund) if is_kept && matches!(refund.state, RefundState::NotFound) => RefundProgress::Kept,
-            _ => self.progress(due, response),
+        let progress = match due.step {
+            RefundStep::Request => self.request_if_surplus(&client, due, &request).await,
+            RefundStep::Query => self.progress(due, query_refund(&client, &request, &due.order_id).await),
         };
 
         let detail = format!("{refund_no}: {}", describe(due.step, &progress));
@@ -149,18 +143,51 @@ impl Refunder {
         }
     }
 
-    /// Postpones a refund, without using an attempt, because its order cannot be loaded.
-    async fn postpone(&self, due: &DueRefund, error: &StoreError) {
-        let problem = Some(format!("the order cannot be loaded: {error}"));
-        let wait = self.gateways.settings.unavailable_delay;
-        let progress = RefundProgress::Again {
-            step: due.step,
-            attempts: due.attempts,
-            problem,
-            wait,
+    /// Requests a refund if its payment is still surplus. No other code requests one.
+    async fn request_if_surplus(
+        &self,
+        client: &GatewayClient,
+        due: &DueRefund,
+        request: &RefundRequest,
+    ) -> RefundProgress {
+        let settings = &self.gateways.settings;
+        let surplus = self
+            .verify_surplus(due)
+            .await
+            .unwrap_or_else(|error| Surplus::Unverified(format!("the order cannot be loaded: {error}")));
+
+        let withheld = match surplus {
+            Surplus::Confirmed => return self.progress(due, request_refund(client, request, &due.order_id).await),
+            Surplus::Doubtful(reason, problem) => RefundProgress::Held(reason, problem),
+            Surplus::Unverified(problem) if due.age >= settings.refund_age_max => {
+                RefundProgress::Held(OperatorReason::SurplusUnverified, problem)
+            }
+            Surplus::Unverified(problem) => RefundProgress::Again {
+                step: RefundStep::Request,
+                attempts: due.attempts,
+                problem: Some(problem),
+                wait: (due.age / 10).clamp(settings.back_off.initial, settings.back_off.max),
+            },
         };
-        self.log_progress(due, &progress);
-        self.record(&due.refund_no, &progress).await;
+
+        // An earlier request may have refunded the payment, although its response was lost.
+        match query_refund(client, request, &due.order_id).await {
+            Ok(refund) if refund.state == RefundState::NotFound => withheld,
+            response => self.progress(due, response),
+        }
+    }
+
+    async fn verify_surplus(&self, due: &DueRefund) -> Result<Surplus, StoreError> {
+        // The claim may have expired, so that another process has held the refund, or an operator has kept the payment.
+        let refund = self.refunds.get(&due.refund_no).await?;
+        let Some(refund) = refund.filter(|refund| refund.status() == RecordStatus::Requested) else {
+            return Ok(Surplus::Unverified(
+                "the refund has changed since it was claimed".to_owned(),
+            ));
+        };
+
+        let situation = Situation::read(&self.refunds, &self.store, &refund).await?;
+        Ok(verify(&self.refunds, &self.gateways, &situation, refund.overridden_hold).await)
     }
 
     /// Decides the next step of a refund from the gateway's response.
@@ -173,7 +200,7 @@ impl Refunder {
         let retry = |step, problem: String, failure: Failure| {
             let is_limited = failure == Failure::Rejected || due.step == RefundStep::Query;
             if is_too_old || (is_limited && attempts >= settings.attempts_max) {
-                return RefundProgress::NeedsOperator(format!("after {attempts} attempts: {problem}"));
+                return RefundProgress::Failed(format!("after {attempts} attempts: {problem}"));
             }
             RefundProgress::Again {
                 step,
@@ -199,19 +226,19 @@ impl Refunder {
                     Failure::Temporary,
                 ),
                 RefundState::Closed => {
-                    RefundProgress::NeedsOperator("the gateway has closed the refund without paying it".to_owned())
+                    RefundProgress::Blocked("the gateway has closed the refund without paying it".to_owned())
                 }
-                RefundState::Abnormal => RefundProgress::NeedsOperator(
+                RefundState::Abnormal => RefundProgress::Blocked(
                     "the gateway cannot complete it (the customer's account may be gone); complete it there".to_owned(),
                 ),
-                RefundState::Blocked(reason) => RefundProgress::NeedsOperator(reason),
+                RefundState::Blocked(reason) => RefundProgress::Blocked(reason),
                 RefundState::Unrecognized(name) => retry(
                     due.step,
                     format!("the gateway reports the unknown state {name:?}"),
                     Failure::Rejected,
                 ),
             },
-            Err(CallError::Failed(GatewayError::MissingCredential(advice))) => RefundProgress::NeedsOperator(advice),
+            Err(CallError::Failed(GatewayError::MissingCredential(advice))) => RefundProgress::Failed(advice),
             // Gateways return `Misconfigured` for wrong settings, but also for a refund that breaks one of their rules.
             Err(CallError::Failed(GatewayError::Misconfigured(detail))) => retry(
                 due.step,
@@ -226,7 +253,7 @@ impl Refunder {
                 retry(due.step, error.to_string(), failure)
             }
             Err(CallError::Unavailable(why)) if is_too_old => {
-                RefundProgress::NeedsOperator(format!("the gateway has been unavailable for too long: {why}"))
+                RefundProgress::Failed(format!("the gateway has been unavailable for too long: {why}"))
             }
             Err(CallError::Unavailable(why)) => RefundProgress::Again {
                 step: due.step,
@@ -242,7 +269,10 @@ impl Refunder {
         let refund = &due.refund_no;
         match progress {
             RefundProgress::Succeeded(_) => tracing::info!(%order, refund, "a refund has arrived"),
-            RefundProgress::NeedsOperator(_) | RefundProgress::Kept | RefundProgress::Reversed => {
+            RefundProgress::Failed(_)
+            | RefundProgress::Blocked(_)
+            | RefundProgress::Held(..)
+            | RefundProgress::Reversed => {
                 let problem = progress.operator_problem();
                 tracing::error!(%order, refund, problem, "a refund needs an operator");
             }
@@ -291,7 +321,8 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
 
     match progress {
         RefundProgress::Succeeded(_) => format!("{step}: arrived"),
-        RefundProgress::NeedsOperator(_) | RefundProgress::Kept | RefundProgress::Reversed => {
+        RefundProgress::Held(_, problem) => format!("held for an operator: {problem}"),
+        RefundProgress::Failed(_) | RefundProgress::Blocked(_) | RefundProgress::Reversed => {
             format!(
                 "{step}: needs an operator: {}",
                 progress.operator_problem().unwrap_or_default()
@@ -299,7 +330,7 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
         }
         RefundProgress::Again {
             problem: Some(problem), ..
-        } => format!("{step}: {problem}"),
+        } => format!("delayed: {problem}"),
         RefundProgress::Again { .. } => format!("{step}: accepted, processing"),
     }
 }

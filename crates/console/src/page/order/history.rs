@@ -141,6 +141,7 @@ fn timeline_title<'a>(event: &'a str, texts: &Texts) -> (&'a str, &'static str) 
         "closed" => (texts.history_closed, "plain"),
         "pending" => (texts.history_pending, "plain"),
         "refund recorded" => (texts.history_refund_recorded, "warn"),
+        "entry opened" => (texts.history_entry_opened, "warn"),
         "entry resolved" => (texts.history_resolved, "plain"),
         "refund succeeded" => (texts.history_refund_succeeded, "good"),
         "trade not found" => (texts.history_trade_not_found, "warn"),

@@ -6,7 +6,7 @@ mod tests;
 
 use order::{Deadline, Hop, Lanes, TimerState};
 use shop::OrderView;
-use store::RefundRecord;
+use store::{RecordStatus, RefundRecord};
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;
@@ -139,14 +139,14 @@ fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, texts: &Texts) ->
 }
 
 fn refund_step(refund: &RefundRecord, texts: &Texts) -> Option<NextStep> {
-    let template = match refund.state.as_str() {
-        "succeeded" => return None,
-        "needs_person" => {
-            let text = fill(texts.next_refund_operator, &[&refund.refund_no]);
+    let template = match refund.status() {
+        RecordStatus::Refunded | RecordStatus::Resolved => return None,
+        RecordStatus::NeedsOperator => {
+            let text = fill(texts.next_refund_operator, &[&refund.trade_no]);
             return Some(NextStep::blocked(text, "/console/refunds"));
         }
-        "requested" => texts.next_refund_request,
-        _ => texts.next_refund_query,
+        RecordStatus::Requested => texts.next_refund_request,
+        RecordStatus::Processing => texts.next_refund_query,
     };
 
     let amount = match (refund.amount_minor, &refund.currency) {

@@ -1,7 +1,7 @@
 //! The table of payments on an order's page: each trade with its state, which is that of its refund if it has one.
 
 use shop::{OrderView, PaymentView};
-use store::RefundRecord;
+use store::{RecordStatus, RefundRecord};
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;
@@ -118,11 +118,11 @@ fn payment_row(order: &OrderView, payment: &PaymentView, texts: &Texts) -> Payme
 }
 
 fn refund_row(refund: &RefundRecord, texts: &Texts) -> PaymentRow {
-    let (state, tone) = match refund.state.as_str() {
-        _ if is_resolved(refund) => (texts.payment_resolved, "plain"),
-        "succeeded" => (texts.payment_refunded, "plain"),
-        "needs_person" => (texts.refund_needs_operator, "bad"),
-        _ => (texts.payment_refunding, "warn"),
+    let (state, tone) = match refund.status() {
+        RecordStatus::Resolved => (texts.payment_resolved, "plain"),
+        RecordStatus::Refunded => (texts.payment_refunded, "plain"),
+        RecordStatus::NeedsOperator => (texts.refund_needs_operator, "bad"),
+        RecordStatus::Requested | RecordStatus::Processing => (texts.payment_refunding, "warn"),
     };
 
     PaymentRow {

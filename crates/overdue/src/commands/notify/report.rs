@@ -16,7 +16,7 @@ use crate::output::escape;
 /// Time that one check may take.
 const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// Maximum number of refunds and groups of parked messages that a message names.
+/// Maximum number of entries and groups of parked messages that a message names.
 const LISTED_MAX: usize = 10;
 
 /// Units of the ages in findings.
@@ -26,7 +26,7 @@ const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];
 #[derive(Default)]
 pub(super) struct Report {
     findings: Vec<Finding>,
-    /// Refunds and parked messages that wait for an operator. Each new one triggers a notification.
+    /// Entries and parked messages that wait for an operator. Each new one triggers a notification.
     waiting: Vec<String>,
 }
 
@@ -42,8 +42,10 @@ struct Rule {
 }
 
 #[derive(Deserialize)]
-struct Refund {
+struct Entry {
     refund_no: String,
+    kind: String,
+    cause: String,
 }
 
 #[derive(Deserialize)]
@@ -68,12 +70,14 @@ impl Report {
         report
     }
 
-    /// Adds the waiting refunds, the parked messages and the violated audit rules.
+    /// Adds the open entries, the parked messages and the violated audit rules.
     async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
         let list = ["refunds", "list", "--state=needs_person", "--limit=100000"];
-        let refunds: Vec<Refund> = query(&list, settings).await?;
-        self.waiting
-            .extend(refunds.iter().map(|refund| format!("refund {}", refund.refund_no)));
+        let entries: Vec<Entry> = query(&list, settings).await?;
+        for Entry { refund_no, kind, cause } in entries {
+            let noun = if kind == "refund" { "refund" } else { "payment" };
+            self.waiting.push(format!("{noun} {refund_no} ({cause})"));
+        }
 
         let parked: Vec<ParkedGroup> = query(&["parked", "groups"], settings).await?;
         self.waiting.extend(

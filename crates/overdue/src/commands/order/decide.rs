@@ -53,10 +53,8 @@ pub(super) async fn accept_payment(args: DecideArgs, remaining_minor: Option<i64
     if orders.remote_location().await?.is_some() {
         let refund_no = shop::keep_payment(&mut connection, &id, &decision, remaining_minor).await?;
         let refunds = Refunds::new(servers::migrated_client(&orders.database).await?);
-        if !wait_for_worker(&refunds, &refund_no).await? {
-            print(format_args!(
-                "the payment of order {id} is accepted; a worker will pass it to the shop"
-            ));
+        if let Some(next) = wait_for_worker(&refunds, &refund_no).await? {
+            print(format_args!("the payment of order {id} is accepted; {next}"));
             return Ok(());
         }
     } else {
@@ -91,24 +89,27 @@ async fn is_paid(connection: &mut shop::PgConnection, id: &OrderId) -> Result<bo
     }
 }
 
-/// Returns false if no worker has handled the accepted payment in time. Fails if the shop could not record it.
-async fn wait_for_worker(refunds: &Refunds, refund_no: &str) -> Result<bool, Failure> {
+/// Returns the step that remains for an accepted payment, if any. Fails if the shop could not record it.
+async fn wait_for_worker(refunds: &Refunds, refund_no: &str) -> Result<Option<&'static str>, Failure> {
     let started = Instant::now();
     while refunds.follow_ups().is_acceptance_pending(refund_no).await? {
         if started.elapsed() > WORKER_WAIT {
-            return Ok(false);
+            return Ok(Some("a worker will pass it to the shop"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 
     match refunds.get(refund_no).await? {
+        Some(entry) if entry.is_accepted => Ok(Some(
+            "its entry stays open until you mark the order as paid in the shop",
+        )),
         Some(entry) if entry.resolution.is_none() => {
             let problem = escape(&entry.problem.unwrap_or_default());
             Err(Failure::negative(format!(
                 "the payment still needs an operator: {problem}"
             )))
         }
-        _ => Ok(true),
+        _ => Ok(None),
     }
 }
 

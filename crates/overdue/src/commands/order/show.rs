@@ -119,10 +119,11 @@ fn print_lines(order: &OrderView, timeline: &[TimelineEntry], notes: &[String]) 
         print(format_args!("payment   {transaction}"));
     }
     for payment in &order.payments {
-        let refund = payment
-            .refund
-            .as_ref()
-            .map_or(String::new(), |refund| format!(", refund {refund}"));
+        let refund = match payment.refund.as_deref() {
+            Some("needs_person") => ", needs an operator".to_owned(),
+            Some(state) => format!(", refund {state}"),
+            None => String::new(),
+        };
         print(format_args!(
             "trade     {} at {}, prepay {}, {}{refund}",
             payment.trade_no, payment.gateway, payment.prepay, payment.state

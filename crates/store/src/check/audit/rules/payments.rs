@@ -40,7 +40,8 @@ pub(super) const RULES: &[Rule] = &[
                               on l.order_id = o.id collate "C" and l.from_status = 'paid' and l.actor = 'shop'
                             where b.is_elsewhere)"#,
     },
-    // Finds paid orders that have several transactions left after those that are refunded, disputed or resolved.
+    // Finds paid orders that have several transactions left after those that are refunded, disputed or resolved,
+    // or whose entry was reopened.
     Rule {
         name: "one_payment_kept",
         description: "an order keeps one payment: every other payment at a gateway is refunded or needs an operator",
@@ -52,7 +53,9 @@ pub(super) const RULES: &[Rule] = &[
               and not exists (select from refunds r
                               where r.trade_no = p.trade_no and r.gateway = p.gateway
                                 and r.transaction_id = p.transaction_id
-                                and (r.kind in ('refund', 'disputed') or r.resolution = 'resolved'))
+                                and (r.kind in ('refund', 'disputed') or r.resolution = 'resolved'
+                                     or (r.obstacle is not null and r.resolution is distinct from 'matched'
+                                         and not overdue_is_paid_with(r.order_id, r.transaction_id))))
               -- The shop refunds payments of remote orders that it has recorded itself.
               and not exists (select from order_book b
                               join order_log l
@@ -85,8 +88,8 @@ pub(super) const RULES: &[Rule] = &[
             select r.order_id as key from refunds r join orders o on o.id collate "C" = r.order_id
             where o.status = 'paid' and r.kind = 'refund'
               and overdue_transaction_named(o.id, o.transaction_id::text collate "default") = r.transaction_id
-              -- The refund was stopped because the order is paid with it.
-              and r.obstacle is distinct from 'paid_after_close' and r.resolution is null
+              -- The refund is neither held nor resolved.
+              and coalesce(r.obstacle, 'refund_reversed') = 'refund_reversed' and r.resolution is null
               and not exists (select from payments p
                               where p.order_id = o.id collate "C" and p.state = 'paid'
                                 and p.transaction_id = o.transaction_id
@@ -140,7 +143,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         name: "refunds_arrive",
-        description: "no refund needs an operator",
+        description: "no payment or refund needs an operator",
         query: "select refund_no as key from refunds where state = 'needs_person'",
     },
     Rule {

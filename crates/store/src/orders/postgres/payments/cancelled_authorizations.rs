@@ -10,17 +10,14 @@ use crate::{StoreError, UnmatchedPayment};
 /// Returns true if the entry is new.
 pub(crate) async fn record(client: &Client, authorization: &UnmatchedPayment) -> Result<bool, StoreError> {
     let insert = "
-        insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor,
-                             currency, state, reason, problem)
-        select 'authorized-' || md5(concat_ws(' ', id, transaction_id)), 'notice', 'authorization_cancelled', id,
-               gateway, trade_no, transaction_id, amount_minor, currency, 'needs_person',
-               'the authorization of the payment was cancelled', $8
+        select overdue_add_notice('authorized-' || md5(concat_ws(' ', id, transaction_id)), 'authorization_cancelled',
+                                  id, gateway, trade_no, transaction_id, amount_minor, currency,
+                                  'the authorization of the payment was cancelled', $8)
         from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[], $6::text[], $7::timestamptz[])
-            as report (id, gateway, trade_no, transaction_id, amount_minor, currency, paid_at)
-        on conflict do nothing";
+            as report (id, gateway, trade_no, transaction_id, amount_minor, currency, paid_at)";
 
     let mut columns = report_columns(&[&authorization.payment]);
     columns.push(Box::new(&authorization.problem));
 
-    Ok(client.execute(insert, &arguments(&columns)).await? > 0)
+    Ok(client.query_value(insert, &arguments(&columns)).await?)
 }

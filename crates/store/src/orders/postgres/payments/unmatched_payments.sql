@@ -74,8 +74,8 @@ for_operator as (
     where outcome = 'operator'
     -- More of the money may have been refunded at the gateway since the last report, or the cause may be known now.
     on conflict (refund_no) do update
-    set went_back = excluded.went_back, cause = excluded.cause, problem = excluded.problem,
-        amount_minor = least(r.amount_minor, excluded.amount_minor), updated_at = clock_timestamp()
+    set went_back = excluded.went_back, cause = excluded.cause, problem = excluded.problem, obstacle = null,
+        accepted_at = null, amount_minor = least(r.amount_minor, excluded.amount_minor), updated_at = clock_timestamp()
     where r.state = 'needs_person'
       and (r.cause = 'undecided' or excluded.went_back and (not r.went_back or excluded.amount_minor < r.amount_minor))
 ),

@@ -311,7 +311,7 @@ decided as (
     from judged j, overdue_decide_payment('new', j.report, j.order_state, 'other', 'current') decision
     where j.recorded = 'this' and not j.is_refunded and decision.outcome = 'refunded'
       and r.order_id = j.id and r.state = 'needs_person' and r.cause = 'other_payment' and r.refund_as is not null
-      and r.transaction_id <> j.transaction_id
+      and r.obstacle is null and r.transaction_id <> j.transaction_id
       -- Without a name from the shop, only a payment that was made later is surplus.
       and not exists (select from payments p
                       where p.order_id = r.order_id and p.gateway = r.gateway and p.trade_no = r.trade_no
@@ -411,7 +411,7 @@ for_operator as (
     select distinct on (number) *, 'needs_person' from entries order by number, id
     on conflict (refund_no) do update
     set cause = excluded.cause, order_id = excluded.order_id, reason = excluded.reason, problem = excluded.problem,
-        state = excluded.state,
+        state = excluded.state, obstacle = null,
         resolution = null, succeeded_at = null, updated_at = clock_timestamp()
     where r.resolution = 'matched' or (r.state = 'needs_person' and r.cause <> excluded.cause)
 ),
@@ -452,6 +452,8 @@ matched as (
     from effective j
     where r.trade_no = j.trade_no and r.gateway = j.gateway and (r.state = 'needs_person') is true
       and r.kind = 'unmatched' and j.is_final
+      -- A repeated report decides nothing, so it must not end an entry that was reopened after its acceptance.
+      and (j.history <> 'settled' or r.obstacle is null)
       -- Money without a known order has the trade number in place of the order ID.
       and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
       and r.refund_no not in (select number from entries)

@@ -16,12 +16,9 @@ with due as materialized (
     for update skip locked
 )
 
-update refunds r
-set next_attempt_at = case
+select r.refund_no
+from due, overdue_schedule_step(due.refund_no, case
     -- The refund is final, and is never queried again.
     when age > $3 * interval '1 second' then '9000-01-01Z'
     else clock_timestamp() + least(greatest(age, interval '10 seconds'), interval '1 day')
-end
-from due
-where r.refund_no = due.refund_no
-returning r.refund_no
+end) r

@@ -11,7 +11,7 @@ use order::{Money, OrderId, ReportedPayment};
 use tokio_postgres::Row;
 
 use crate::sql::accepted_clock_range;
-use crate::{ReceivedPayment, StoreError};
+use crate::{OperatorReason, OtherPayment, ReceivedPayment, StoreError};
 
 /// Queries for payments that need a follow-up.
 #[derive(Clone)]
@@ -94,25 +94,73 @@ impl FollowUps {
     /// Creates an entry for an operator about a refund whose order is paid, unless another payment pays the order.
     /// Returns true if this call has created it.
     pub async fn report_paid_order(&self, refund_no: &str) -> Result<bool, StoreError> {
-        let insert = include_str!("paid_after_refund.sql");
-        Ok(self.client.execute(insert, &[&refund_no]).await? == 1)
+        self.add_paid_after_refund(refund_no, false).await
     }
 
-    /// Records that an accepted payment was passed to the shop.
-    pub async fn finish_acceptance(&self, refund_no: &str) -> Result<(), StoreError> {
-        let statement = "update refunds set recheck_at = null where refund_no = $1";
-        self.client.execute(statement, &[&refund_no]).await?;
+    /// As [`Self::report_paid_order`], after the gateways have reported every payment of the order as refunded.
+    pub async fn report_unfunded_order(&self, refund_no: &str) -> Result<bool, StoreError> {
+        self.add_paid_after_refund(refund_no, true).await
+    }
+
+    async fn add_paid_after_refund(&self, refund_no: &str, is_verified: bool) -> Result<bool, StoreError> {
+        let insert = include_str!("paid_after_refund.sql");
+        match self.client.query(insert, &[&refund_no, &is_verified]).await?.first() {
+            Some(row) => Ok(row.try_get("is_new")?),
+            None => Ok(false),
+        }
+    }
+
+    /// Completes an acceptance if the shop has recorded the payment, and returns whether it has.
+    pub async fn finish_acceptance(&self, refund_no: &str) -> Result<bool, StoreError> {
+        let finish = "
+            select overdue_schedule_recheck(refund_no, null)
+            from refunds r,
+                 overdue_payment_outcome(r.trade_no, split_part(r.gateway, '@', 1), r.transaction_id, '0') current
+            where refund_no = $1 and (current.outcome = 'applied' or exists (
+                select from received_payments m
+                where (m.trade_no, m.gateway, m.transaction_id, m.outcome)
+                    = (r.trade_no, split_part(r.gateway, '@', 1), r.transaction_id, 'applied')))";
+
+        Ok(self.client.execute(finish, &[&refund_no]).await? == 1)
+    }
+
+    /// Returns an accepted payment to the operator, because the shop has not recorded it. `reason` replaces the
+    /// original one. If it allows the shop to record the payment later, the entry then ends by itself.
+    pub async fn reopen_accepted(
+        &self,
+        refund_no: &str,
+        reason: Option<OperatorReason>,
+        problem: &str,
+    ) -> Result<(), StoreError> {
+        let stays_accepted = reason.is_some_and(OperatorReason::awaits_shop);
+        let code = reason.map(OperatorReason::code);
+
+        let reopen = "select overdue_reopen_entry($1, $2, $3, $4)";
+        self.client
+            .execute(reopen, &[&refund_no, &code, &problem, &stays_accepted])
+            .await?;
         Ok(())
     }
 
-    /// Returns an accepted payment to the operator, because it could not be recorded at the shop.
-    pub async fn fail_acceptance(&self, refund_no: &str, problem: &str) -> Result<(), StoreError> {
-        let reopen = "update refunds
-                      set state = 'needs_person', resolution = null, succeeded_at = null, recheck_at = null,
-                          problem = $2, updated_at = clock_timestamp()
-                      where refund_no = $1 and recheck_at is not null";
+    /// Stores the refunded amount that a notification reports for a received payment.
+    pub async fn note_refunded(&self, gateway: &str, trade_no: &str, refunded_minor: i64) -> Result<(), StoreError> {
+        let note = "update received_payments set refunded_minor = greatest(refunded_minor, $3)
+                    where gateway = split_part($1, '@', 1) and trade_no = $2";
 
-        self.client.execute(reopen, &[&refund_no, &problem]).await?;
+        self.client
+            .execute(note, &[&gateway, &trade_no, &refunded_minor])
+            .await?;
+        Ok(())
+    }
+
+    /// Corrects the outcome of an applied payment that the shop has refunded in full.
+    pub async fn note_returned(&self, payment: &OtherPayment) -> Result<(), StoreError> {
+        let note = "update received_payments set outcome = 'left_to_shop', reason = 'returned_by_shop'
+                    where (gateway, trade_no, transaction_id, outcome) = (split_part($1, '@', 1), $2, $3, 'applied')";
+
+        self.client
+            .execute(note, &[&payment.gateway, &payment.trade_no, &payment.transaction_id])
+            .await?;
         Ok(())
     }
 

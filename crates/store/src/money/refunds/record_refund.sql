@@ -12,9 +12,10 @@
 --     recorded outside this range, because a wrong clock of the database could postpone the refund for years. The call
 --     to the gateway is then repeated.
 -- $8: code of the reason why an operator is needed (`OperatorReason`), or null.
+-- $9: `repeatable` or `final` if the refund has failed, or null.
 with recorded as (
     update refunds
-    set state = $2, attempts = coalesce($3, attempts), problem = $4, obstacle = $8::text,
+    set state = $2, attempts = coalesce($3, attempts), problem = $4, obstacle = $8::text, failure = $9,
         next_attempt_at = clock_timestamp() + $5 * interval '1 second',
         succeeded_at = case when $2 = 'succeeded' then coalesce($6, clock_timestamp()) end,
         updated_at = clock_timestamp()

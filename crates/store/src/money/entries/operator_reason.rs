@@ -42,6 +42,14 @@ pub enum OperatorReason {
     PaidAfterRefund,
     /// The customer authorized the payment just before its trade was closed, which cancelled the authorization.
     AuthorizationCancelled,
+    /// The other payment of the order was refunded, disputed or replaced.
+    KeptPaymentChanged,
+    /// The order or its other payment could not be checked before the refund.
+    SurplusUnverified,
+    /// The payment has become surplus while it waited for an operator.
+    SurplusNow,
+    /// The shop had marked an ended order as paid, and has now cancelled it.
+    CancelledAgain,
 }
 
 impl OperatorReason {
@@ -54,6 +62,12 @@ impl OperatorReason {
         self.into()
     }
 
+    /// Returns true if the order has not ended, and the shop has yet to record its payment.
+    #[must_use]
+    pub fn awaits_shop(self) -> bool {
+        matches!(self, Self::MissedByShop | Self::UnclassifiedOrder)
+    }
+
     /// Returns what the operator should do.
     #[must_use]
     pub fn advice(self) -> &'static str {
@@ -62,8 +76,8 @@ impl OperatorReason {
                 "Find out at the gateway which order it pays, correct the other one, then resolve the entry."
             }
             Self::RefundedAtGateway => {
-                "Accept the rest for the order. Or refund it at the gateway, cancel the order, and resolve the \
-                 entry."
+                "If money is left, accept it or refund it at the gateway. If none is left, cancel the order unless \
+                 it has another payment, and resolve the entry."
             }
             Self::InvalidReport => {
                 "Look the payment up at the gateway and check the configured accounts, then accept or return it."
@@ -119,6 +133,21 @@ impl OperatorReason {
             Self::AuthorizationCancelled => {
                 "Do not ship: the amount cannot be captured. Tell the customer, cancel the order if it is marked as \
                  paid, then resolve the entry."
+            }
+            Self::KeptPaymentChanged => {
+                "If this is now the order's only payment, accept it. Return it only if the order is cancelled or paid \
+                 in another way."
+            }
+            Self::SurplusUnverified => {
+                "Look up the order in the shop, and its payments at the gateway. If the order needs this payment, \
+                 make sure that it is marked as paid, and resolve the entry. Otherwise return the payment."
+            }
+            Self::SurplusNow => {
+                "Return the payment. If the customer was compensated already, resolve the entry instead."
+            }
+            Self::CancelledAgain => {
+                "Check that the stock has returned only once and that the customer has the money back, then resolve \
+                 the entry."
             }
             Self::PaidAfterRefund => {
                 "Do not ship. Cancel the order in the shop or collect the money again, check its stock, then \
