@@ -18,7 +18,7 @@
 //! | [`Action::Begin`], [`Action::Replace`] | the triggers `overdue_payment_written`, `overdue_payment_replaced` |
 //! | [`Action::Sweep`] | `Sweep` (crate `worker`), `open_payments.sql` (crate `store`) |
 //! | [`Action::Notify`] | `Notifications::take` (crate `worker`) |
-//! | [`Action::Refund`] | `Refunder` (crate `worker`) |
+//! | [`Action::CheckRefund`], [`Action::Refund`] | `Refunder` (crate `worker`) |
 //! | [`Gateway`] | WeChat Pay: pay and close exclude each other |
 //!
 //! Time is not modelled: the deadline is past, and every wait that is due has passed. The model assumes one thing about
@@ -28,6 +28,7 @@ mod authorizations;
 mod mistake;
 mod properties;
 mod protocol;
+mod refunder;
 mod transitions;
 mod worker;
 mod world;
@@ -36,9 +37,9 @@ use std::path::{Path, PathBuf};
 
 use mistake::Mistake;
 use order::Prepay;
-use properties::{NO_FALSE_REVIEW, NO_PAYMENT_LOST, REFUND_ARRIVES};
+use properties::{NO_FALSE_REVIEW, NO_PAYMENT_LOST, ONLY_SURPLUS_REFUNDED, REFUND_ARRIVES};
 use protocol::Protocol;
-use stateright::{Checker, Expectation, Model};
+use stateright::{Checker, Expectation, HasDiscoveries, Model};
 use world::{Attempt, Budget, Gateway};
 
 /// A subset of the possible events. Checking all of them together would take too many states.
@@ -54,6 +55,8 @@ enum Scenario {
     Ended,
     /// No payment is recorded: the order is paid at the default gateway, for which one worker has no settings.
     ByDefault,
+    /// Two attempts may be paid, and the shop refunds either at any time. Requests and responses of refunds are lost.
+    ShopRefunds,
 }
 
 const NOTHING: Budget = Budget {
@@ -65,15 +68,18 @@ const NOTHING: Budget = Budget {
     appearances: 0,
     ends: 0,
     new_attempts: 0,
+    shop_refunds: 0,
+    refund_faults: 0,
 };
 
 impl Scenario {
-    const ALL: [Self; 5] = [
+    const ALL: [Self; 6] = [
         Self::OneTrade,
         Self::UnderWay,
         Self::TwoAttempts,
         Self::Ended,
         Self::ByDefault,
+        Self::ShopRefunds,
     ];
 
     fn protocol(self, mistake: Mistake) -> Protocol {
@@ -134,6 +140,15 @@ impl Scenario {
                     ..NOTHING
                 },
             ),
+            Self::ShopRefunds => (
+                confirmed,
+                Budget {
+                    new_attempts: 1,
+                    shop_refunds: 1,
+                    refund_faults: 2,
+                    ..NOTHING
+                },
+            ),
         };
 
         Protocol {
@@ -144,16 +159,16 @@ impl Scenario {
         }
     }
 
-    fn check(self, mistake: Mistake) -> impl Checker<Protocol> {
+    fn check(self, mistake: Mistake, until: HasDiscoveries) -> impl Checker<Protocol> {
         // One thread, so that a counter-example is a shortest one.
-        self.protocol(mistake).checker().spawn_bfs().join()
+        self.protocol(mistake).checker().finish_when(until).spawn_bfs().join()
     }
 }
 
 #[test]
 fn the_close_protocol_holds_in_every_interleaving() {
     for scenario in Scenario::ALL {
-        let checker = scenario.check(Mistake::None);
+        let checker = scenario.check(Mistake::None, HasDiscoveries::All);
         println!(
             "{scenario:?}: {} states, {} of them distinct, at most {} steps deep",
             checker.state_count(),
@@ -192,13 +207,16 @@ fn the_known_mistakes_are_found() {
         (Scenario::UnderWay, Mistake::MissedTwiceIsGone),
         (Scenario::Ended, Mistake::EndedOrdersNotQueried),
         (Scenario::ByDefault, Mistake::DefaultGatewayIgnored),
+        (Scenario::ShopRefunds, Mistake::RefundNotChecked),
+        (Scenario::ShopRefunds, Mistake::RefundCheckedOnce),
+        (Scenario::ShopRefunds, Mistake::SentRefundHeld),
     ] {
-        let checker = scenario.check(mistake);
-        let broken = if mistake == Mistake::OwnRefundClaimed {
-            NO_FALSE_REVIEW
-        } else {
-            NO_PAYMENT_LOST
+        let broken = match mistake {
+            Mistake::OwnRefundClaimed => NO_FALSE_REVIEW,
+            Mistake::RefundNotChecked | Mistake::RefundCheckedOnce => ONLY_SURPLUS_REFUNDED,
+            _ => NO_PAYMENT_LOST,
         };
+        let checker = scenario.check(mistake, HasDiscoveries::AnyOf([broken].into()));
 
         let counter_example = checker.assert_any_discovery(broken);
         println!("{mistake:?}: money is lost after {:?}", counter_example.into_actions());

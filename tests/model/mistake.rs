@@ -22,6 +22,12 @@ pub(crate) enum Mistake {
     OwnRefundClaimed,
     /// One worker does not know that orders without a row are paid at a gateway.
     DefaultGatewayIgnored,
+    /// A second payment is refunded without a query of the payment that is kept.
+    RefundNotChecked,
+    /// That query precedes only the first request of a refund, even if the gateway did not get the request.
+    RefundCheckedOnce,
+    /// A refund that the gateway already has is checked again and held, instead of being followed up.
+    SentRefundHeld,
 }
 
 impl Mistake {

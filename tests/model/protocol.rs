@@ -7,7 +7,7 @@ use order::{
 
 use crate::mistake::Mistake;
 use crate::worker::{Call, Stage, TradeQuery, TradeResponse, Write};
-use crate::world::{Attempt, Budget, Refund, Row, World, now};
+use crate::world::{Attempt, Budget, Gateway, Refund, Row, World, now};
 
 /// The model of the close protocol, set up for one scenario.
 pub(crate) struct Protocol {
@@ -163,7 +163,9 @@ impl Protocol {
             let Verdict::Absent { payable_until } = response.verdict else {
                 if matches!(response.verdict, Verdict::Person { .. }) {
                     // `PlanRules::plan_order` flags the payment for an operator.
-                    world.refund_flagged_for_review |= world.attempts[attempt].refund != Refund::None;
+                    let flagged = &world.attempts[attempt];
+                    world.refund_flagged_for_review |=
+                        flagged.refund != Refund::None && flagged.gateway != Gateway::RefundedByShop;
                 }
                 world.note(attempt, |row| row.state = PaymentState::Closed);
                 continue;

@@ -52,8 +52,18 @@ pub(crate) enum Action {
     Ack(usize),
     /// A worker dies.
     Crash(usize),
-    /// The refund is requested, and arrives.
+    /// The shop refunds a payment at its gateway.
+    ShopRefunds(usize),
+    /// The refunder follows up a refund, or checks that its payment is still surplus.
+    CheckRefund(usize),
+    /// The refund is requested. It arrives, unless the shop has refunded that payment.
     Refund(usize),
+    /// The request of a refund is lost, or the refunder dies before sending it.
+    LoseRefundRequest(usize),
+    /// The response to that request is lost, or the refunder dies before recording it.
+    LoseRefundResponse(usize),
+    /// An operator retries one held refund.
+    RetryRefund(usize),
 }
 
 impl Model for Protocol {
@@ -78,6 +88,7 @@ impl Model for Protocol {
 
     fn actions(&self, world: &World, actions: &mut Vec<Action>) {
         self.gateway_actions(world, actions);
+        self.refund_actions(world, actions);
         self.shop_actions(world, actions);
         self.broker_actions(world, actions);
         self.worker_actions(world, actions);
@@ -149,11 +160,12 @@ impl Model for Protocol {
                 world.is_recheck_due = true;
                 world.messages += 1;
             }
-            Action::Refund(attempt) => {
-                // Retries use the same refund number, so the trade is refunded only once.
-                world.attempts[attempt].gateway = Gateway::Refunded;
-                world.attempts[attempt].refund = Refund::Arrived;
-            }
+            Action::ShopRefunds(attempt) => world.refund_by_shop(attempt),
+            Action::CheckRefund(attempt) => self.check_refund(&mut world, attempt),
+            Action::Refund(attempt) => world.request_refund(attempt),
+            Action::LoseRefundRequest(attempt) => self.lose_refund_request(&mut world, attempt),
+            Action::LoseRefundResponse(attempt) => world.lose_refund_response(attempt),
+            Action::RetryRefund(attempt) => world.retry_refund(attempt),
             Action::Take(worker) => {
                 world.messages -= 1;
                 world.workers[worker] = Worker {
@@ -205,7 +217,12 @@ impl Model for Protocol {
     }
 
     fn properties(&self) -> Vec<Property<Self>> {
-        properties::all()
+        let mut all = properties::common();
+        if self.budget.shop_refunds > 0 {
+            all.extend(properties::with_shop_refunds());
+        }
+
+        all
     }
 }
 
@@ -217,9 +234,6 @@ impl Protocol {
             }
             if attempt.notification {
                 actions.extend([Action::Notify(number), Action::LoseNotification(number)]);
-            }
-            if attempt.refund == Refund::Recorded {
-                actions.push(Action::Refund(number));
             }
         }
 

@@ -48,6 +48,10 @@ pub(crate) struct Budget {
     pub(crate) ends: u8,
     /// The shop starts the second attempt, alongside the first or in its place.
     pub(crate) new_attempts: u8,
+    /// The shop refunds a payment at its gateway.
+    pub(crate) shop_refunds: u8,
+    /// The request or response of a refund is lost, in the network or by a crash.
+    pub(crate) refund_faults: u8,
 }
 
 /// An attempt to pay the order.
@@ -59,6 +63,10 @@ pub(crate) struct Attempt {
     /// Whether a notification is on its way. It may never come.
     pub(crate) notification: bool,
     pub(crate) refund: Refund,
+    /// Whether an operator has retried this refund while it was held.
+    pub(crate) is_refund_approved: bool,
+    /// Whether the shop has refunded a payment after this refund passed its check. Only the properties read it.
+    pub(crate) has_shop_refunded_since_check: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -76,7 +84,9 @@ pub(crate) enum Gateway {
     NotPaid,
     Paid,
     Closed,
+    /// Refunded by Overdue.
     Refunded,
+    RefundedByShop,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -91,6 +101,10 @@ pub(crate) enum PaidBy {
 pub(crate) enum Refund {
     None,
     Recorded,
+    /// The refunder has checked that the payment is surplus, and is about to send the request.
+    Checked,
+    /// The check has failed, so an operator decides.
+    Held,
     Arrived,
     NeedsOperator,
 }
@@ -113,6 +127,8 @@ impl Attempt {
             row: None,
             notification: false,
             refund: Refund::None,
+            is_refund_approved: false,
+            has_shop_refunded_since_check: false,
         }
     }
 
@@ -175,7 +191,7 @@ impl World {
             Gateway::NotPaid => TradeState::NotPaid,
             Gateway::Paid => TradeState::Paid,
             Gateway::Closed => TradeState::Closed,
-            Gateway::Refunded => TradeState::Refunded,
+            Gateway::Refunded | Gateway::RefundedByShop => TradeState::Refunded,
         };
 
         let paid = state == TradeState::Paid;
@@ -196,7 +212,7 @@ impl World {
                 CloseOutcome::Accepted
             }
             Gateway::Closed => CloseOutcome::AlreadyClosed,
-            Gateway::Paid | Gateway::Refunded => CloseOutcome::AlreadyPaid,
+            Gateway::Paid | Gateway::Refunded | Gateway::RefundedByShop => CloseOutcome::AlreadyPaid,
         }
     }
 
@@ -288,6 +304,11 @@ impl World {
         }
     }
 
+    /// Whether the shop has refunded the payment that pays the order.
+    pub(crate) fn is_kept_payment_refunded(&self) -> bool {
+        matches!(self.paid_by, PaidBy::Attempt(kept) if self.attempts[kept].gateway == Gateway::RefundedByShop)
+    }
+
     /// Whether the sweep finds the order: it is pending, or has ended with a trade that is still payable.
     pub(crate) fn needs_sweep(&self, mistake: Mistake) -> bool {
         let ended = mistake.queries_ended_orders() && self.attempts.iter().any(Attempt::is_open);
@@ -298,7 +319,10 @@ impl World {
     pub(crate) fn is_quiet(&self) -> bool {
         self.messages == 0
             && !self.needs_recheck
-            && self.attempts.iter().all(|attempt| attempt.refund != Refund::Recorded)
+            && self
+                .attempts
+                .iter()
+                .all(|attempt| !matches!(attempt.refund, Refund::Recorded | Refund::Checked))
             && self.workers.iter().all(Worker::is_idle)
     }
 
@@ -306,14 +330,14 @@ impl World {
     pub(crate) fn is_consistent(&self) -> bool {
         let is_consistent = |(number, attempt): (usize, &Attempt)| match attempt.gateway {
             Gateway::Paid => {
-                attempt.refund == Refund::NeedsOperator
+                matches!(attempt.refund, Refund::NeedsOperator | Refund::Held)
                     || (self.status == OrderStatus::Paid && self.paid_by == PaidBy::Attempt(number))
             }
             Gateway::Refunded => attempt.refund == Refund::Arrived,
             Gateway::NotPaid => false,
             // The state is not final while the first trade can still appear.
             Gateway::Absent => number == 1 || self.budget.appearances == 0,
-            Gateway::Closed => true,
+            Gateway::Closed | Gateway::RefundedByShop => true,
         };
 
         self.attempts.iter().enumerate().all(is_consistent)
