@@ -172,8 +172,8 @@ async fn pruning_through_a_view_deletes_only_overdues_own_records() {
 async fn an_undecided_payment_is_never_pruned() {
     let world = world_with_old_paid_orders("decided undecided").await;
     let rows = "
-        insert into received_payments (trade_no, gateway, transaction_id, account, order_id, decide_by)
-        select id, 'wechat', id, 'wechat', id, case id when 'undecided' then now() end from orders";
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id, paid_at, decide_by)
+        select id, 'wechat', id, 'wechat', id, paid_at, case id when 'undecided' then now() end from orders";
     arrange(&world, rows).await;
 
     assert_eq!(prunable(&world).await, ["decided"]);
@@ -183,5 +183,43 @@ async fn an_undecided_payment_is_never_pruned() {
         .execute("select overdue_delete_orders('{decided, undecided}')")
         .await;
     assert_rows(&world, "select order_id from received_payments", &["undecided"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn an_order_stays_while_one_of_its_payments_is_recent() {
+    let ids = "recent no-time joint-recent legacy-recent reported-late legacy-old cash unpaid";
+    let world = world_with_old_paid_orders(ids).await;
+    let rows = "
+        insert into received_payments (order_id, trade_no, transaction_id, gateway, account, paid_at)
+        select id, id, id, 'wechat', 'wechat', now() - days * interval '1 day'
+        from (values ('recent', 29), ('no-time', null), ('reported-late', 31)) cases (id, days);
+        insert into payments (order_id, gateway, trade_no, transaction_id, state, paid_at)
+        select id, gateway, trade, trade, 'paid', now() - days * interval '1 day' from (values
+            ('joint-recent', 'wechat@old', 'recent', 31),
+            ('legacy-recent', 'wechat', 't-1', 29),
+            ('legacy-old', 'wechat', 't-2', 31),
+            ('cash', 'none', 't-3', 29)) cases (id, gateway, trade, days);
+        insert into payments (order_id, gateway, trade_no, state) values ('unpaid', 'wechat', 't-4', 'closed')";
+    arrange(&world, rows).await;
+
+    assert_eq!(
+        prunable(&world).await,
+        ["cash", "legacy-old", "reported-late", "unpaid"]
+    );
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_payment_that_arrives_during_the_deletion_of_its_order_stays() {
+    let world = world_with_old_paid_orders("old").await;
+
+    let in_one_transaction = "
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id)
+        values ('new', 'wechat', 'new', 'wechat', 'old');
+        select overdue_delete_orders('{old}')";
+    arrange(&world, in_one_transaction).await;
+
+    assert_rows(&world, "select trade_no from received_payments", &["new"]).await;
     world.close().await;
 }
