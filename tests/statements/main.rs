@@ -12,6 +12,7 @@
 //! - `outbox` has events, and timeouts (rows without an `event`).
 
 mod accounts;
+mod balance_period;
 mod closing;
 mod copies;
 mod decision_table;

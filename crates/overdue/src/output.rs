@@ -67,6 +67,11 @@ pub(crate) fn plain_table(header: &[&str], rows: impl IntoIterator<Item: IntoIte
     table
 }
 
+/// Returns a time in RFC 3339 form.
+pub(crate) fn timestamp(time: OffsetDateTime) -> String {
+    time.format(&Rfc3339).unwrap_or_default()
+}
+
 /// Prints a line to standard error.
 pub(crate) fn print_to_stderr(line: impl Display) {
     if JSON_LINES.load(Ordering::Relaxed) {
@@ -87,7 +92,7 @@ pub(crate) fn print_error(error: &str) {
 
 /// Prints a line in the format of the JSON log.
 fn print_json_line(level: &str, message: &str) {
-    let timestamp = OffsetDateTime::now_utc().format(&Rfc3339).unwrap_or_default();
+    let timestamp = timestamp(OffsetDateTime::now_utc());
     let line = json!({ "timestamp": timestamp, "level": level, "fields": { "message": message }, "target": "overdue" });
     let _ = writeln!(stderr(), "{line}");
 }

@@ -227,6 +227,7 @@ mod tests {
                 is_stock_remote: true,
                 checks: Vec::new(),
                 balances: Vec::new(),
+                balance_period: store::BalancePeriod::empty(std::time::UNIX_EPOCH.into()),
             },
         }
     }

@@ -190,6 +190,7 @@ mod tests {
             },
             audit: Audit {
                 balances: Vec::new(),
+                balance_period: store::BalancePeriod::empty(std::time::UNIX_EPOCH.into()),
                 clean: true,
                 orders: 10,
                 is_stock_remote: false,

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use order::Money;
-use store::{Balance, Check};
+use store::{Balance, BalancePeriod, Check};
 
 use crate::failure::Failure;
-use crate::output::{print, print_json, table};
+use crate::output::{print, print_json, table, timestamp};
 use crate::servers;
 use crate::settings::{DatabaseSettings, HumanDuration};
 
@@ -37,10 +37,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         let header = ["rule", "broken by", "for example"];
         print(table(&header, audit.checks.iter().map(check_row)));
 
-        if !audit.balances.is_empty() {
-            let balances = table(&BALANCE_HEADER, audit.balances.iter().map(balance_row));
-            print(format_args!("\n{balances}"));
-        }
+        print_balances(&audit.balances, &audit.balance_period);
         if audit.is_stock_remote {
             print("The stock was not checked, because the shop stores it.");
         }
@@ -60,6 +57,36 @@ fn check_row(check: &Check) -> [String; 3] {
         check.violations.to_string()
     };
     [check.rule.to_owned(), broken_by, check.examples.join(" ")]
+}
+
+fn print_balances(balances: &[Balance], period: &BalancePeriod) {
+    if balances.is_empty() && !period.is_pruned {
+        return;
+    }
+
+    let (since, until) = (timestamp(period.since), timestamp(period.until));
+    if balances.is_empty() {
+        print(format_args!("\nNo payments from {since} until {until}."));
+    } else {
+        print(format_args!("\nPayments from {since} until {until}:"));
+        print(table(&BALANCE_HEADER, balances.iter().map(balance_row)));
+    }
+
+    if period.is_pruned {
+        print("Earlier payments are not counted, because old orders were pruned.");
+    }
+    if period.older_payments > 0 {
+        print(format_args!(
+            "`overdue payments list --until {since}` shows the {} still stored.",
+            period.older_payments
+        ));
+    }
+    if let Some(live_since) = period.live_since.filter(|live_since| period.since < *live_since) {
+        print(format_args!(
+            "Overdue went live at {}, and may not have seen all payments before that.",
+            timestamp(live_since)
+        ));
+    }
 }
 
 const BALANCE_HEADER: [&str; 9] = [

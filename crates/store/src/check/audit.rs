@@ -8,12 +8,13 @@ use std::time::Duration;
 use database::Client;
 use order::ParkReason;
 use serde::Serialize;
-use tokio_postgres::{IsolationLevel, Transaction};
+use tokio_postgres::Transaction;
 
 use self::rules::Rule;
-use super::balance::{Balance, balances};
+use super::balance::{Balance, BalancePeriod, balances};
 use crate::StoreError;
 use crate::orders::registered_order_location;
+use crate::sql::begin_snapshot;
 
 /// Result of all checks at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -28,6 +29,8 @@ pub struct Audit {
     pub checks: Vec<Check>,
     /// Sums of the payments by gateway and currency.
     pub balances: Vec<Balance>,
+    /// Period that these sums cover.
+    pub balance_period: BalancePeriod,
 }
 
 /// Result of checking a rule.
@@ -46,13 +49,6 @@ pub struct Check {
 /// Maximum number of examples per check.
 const EXAMPLES_MAX: usize = 10;
 
-/// Statements that remove the time limits of a transaction, because a rule reads whole tables. Only the wait for a lock
-/// keeps the limit of a statement.
-const WITHOUT_LIMITS: &str = "
-    select set_config('lock_timeout', current_setting('statement_timeout'), true),
-        set_config('statement_timeout', '0', true);
-    select set_config(name, '0', true) from pg_settings where name = 'transaction_timeout'";
-
 /// Checks all rules in one snapshot. `grace` is the accepted delay of a close or a publish.
 pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError> {
     let is_stock_remote = registered_order_location(client)
@@ -61,19 +57,7 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
 
     // The connection leaves the pool, because the rules may take longer than the time limit of a call.
     let mut connection = client.take().await?;
-    // With this setting, the server cancels the query soon after this process has died. An error is ignored, because
-    // some platforms do not support the setting.
-    let _ = connection
-        .batch_execute("set client_connection_check_interval = '10s'")
-        .await;
-
-    let transaction = connection
-        .build_transaction()
-        .isolation_level(IsolationLevel::RepeatableRead)
-        .read_only(true)
-        .start()
-        .await?;
-    transaction.batch_execute(WITHOUT_LIMITS).await?;
+    let transaction = begin_snapshot(&mut connection).await?;
 
     let orders = transaction
         .query_one("select count(*) from orders", &[])
@@ -85,7 +69,7 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
         checks.push(check_rule(&transaction, rule, grace).await?);
     }
 
-    let balances = balances(&transaction, grace).await?;
+    let (balances, balance_period) = balances(&transaction, grace).await?;
     checks.push(Check {
         name: "payments_balance",
         rule: "every received payment has an outcome",
@@ -104,6 +88,7 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
         is_stock_remote,
         checks,
         balances,
+        balance_period,
     })
 }
 

@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use serde::Serialize;
+use time::OffsetDateTime;
 use tokio_postgres::{Error, Row, Transaction};
 
-/// Sums of the payments at one gateway in one currency, in its smallest unit.
+use crate::money::{pruned_before, with_traced_payments};
+
+/// Sums of the payments of a [`BalancePeriod`] at one gateway in one currency, in its smallest unit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Balance {
     /// Name of the gateway.
@@ -30,20 +33,58 @@ pub struct Balance {
     pub deciding_minor: i64,
     /// Difference between the received sum and the sums of the outcomes.
     pub remainder_minor: i64,
-    /// Number of payments without an outcome, or with a refund of another amount.
+    /// Number of payments without an outcome, or with a refund of another amount, including those before the period.
     pub unexplained: i64,
     /// Orders of up to ten of these payments.
     pub examples: Vec<String>,
 }
 
-/// Returns the balances in a snapshot of the database.
-pub(super) async fn balances(snapshot: &Transaction<'_>, grace: Duration) -> Result<Vec<Balance>, Error> {
-    snapshot
-        .query(include_str!("balance.sql"), &[&grace.as_secs_f64()])
-        .await?
-        .iter()
-        .map(balance)
-        .collect()
+/// Period of the payments that the balances sum up, in whole seconds.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct BalancePeriod {
+    /// Start: the cutoff of pruning, or else the start of the records.
+    #[serde(with = "time::serde::rfc3339")]
+    pub since: OffsetDateTime,
+    /// End: the time of the audit.
+    #[serde(with = "time::serde::rfc3339")]
+    pub until: OffsetDateTime,
+    /// True if pruning has deleted records from before the period.
+    pub is_pruned: bool,
+    /// Number of payments from before the period that are still stored. The sums do not include them.
+    pub older_payments: i64,
+    /// Time of the first start, or of the end of the last watch. Overdue may not have seen all earlier payments. `None`
+    /// before the first start and during a watch.
+    #[serde(with = "time::serde::rfc3339::option")]
+    pub live_since: Option<OffsetDateTime>,
+}
+
+impl BalancePeriod {
+    /// Returns the period of a database without records.
+    #[must_use]
+    pub fn empty(now: OffsetDateTime) -> Self {
+        Self {
+            since: now,
+            until: now,
+            is_pruned: false,
+            older_payments: 0,
+            live_since: None,
+        }
+    }
+}
+
+/// Returns the balances in a snapshot of the database, and their period.
+pub(super) async fn balances(
+    snapshot: &Transaction<'_>,
+    grace: Duration,
+) -> Result<(Vec<Balance>, BalancePeriod), Error> {
+    let cutoff = pruned_before(snapshot).await?;
+    let sums = with_traced_payments(include_str!("balance.sql"));
+    let rows = snapshot.query(&sums, &[&grace.as_secs_f64(), &cutoff]).await?;
+
+    let mut balances = rows.iter().map(balance).collect::<Result<Vec<_>, _>>()?;
+    balances.retain(|balance| balance.payments > 0 || balance.unexplained > 0);
+
+    Ok((balances, period(snapshot, cutoff, &rows).await?))
 }
 
 fn balance(row: &Row) -> Result<Balance, Error> {
@@ -67,5 +108,35 @@ fn balance(row: &Row) -> Result<Balance, Error> {
         remainder_minor: sum("remainder")?,
         unexplained: row.try_get("unexplained")?,
         examples: row.try_get("examples")?,
+    })
+}
+
+/// Returns the period of the rows that `balance.sql` has returned for this cutoff.
+async fn period(
+    snapshot: &Transaction<'_>,
+    cutoff: Option<OffsetDateTime>,
+    sums: &[Row],
+) -> Result<BalancePeriod, Error> {
+    let query = "
+        select date_trunc('second', now()) + interval '1 second' as until,
+               (select date_trunc('second', registered_at) from order_book
+                where isfinite(registered_at) and switched_at is distinct from 'infinity') as live_since";
+    let times = snapshot.query_one(query, &[]).await?;
+    let until = times.try_get("until")?;
+    let live_since: Option<OffsetDateTime> = times.try_get("live_since")?;
+
+    let mut first_record = live_since.unwrap_or(until);
+    let mut older_payments = 0;
+    for row in sums {
+        first_record = first_record.min(row.try_get("first_paid_at")?);
+        older_payments += row.try_get::<_, i64>("older_payments")?;
+    }
+
+    Ok(BalancePeriod {
+        since: cutoff.unwrap_or(first_record),
+        until,
+        is_pruned: cutoff.is_some(),
+        older_payments,
+        live_since,
     })
 }

@@ -1,39 +1,11 @@
--- Sums the received payments by their current outcome, per gateway and currency.
+-- Sums the payments of a period by their current outcome, per gateway and currency. Unexplained payments are counted
+-- whatever their age. Continues `traced_payments.sql`.
 --
--- $1: grace period in seconds.
-
--- Payments from all three tables, because those that were decided before schema 36 are only in `refunds` or `payments`.
-with known as (
-    select 1 as source, trade_no, gateway, transaction_id, order_id, amount_minor, currency from received_payments
-    union all
-    select 2, trade_no, split_part(gateway, '@', 1), overdue_transaction_key(transaction_id), order_id, amount_minor,
-           currency
-    from refunds
-    where kind <> 'notice'
-    union all
-    select 3, p.trade_no, split_part(p.gateway, '@', 1), p.transaction_id, p.order_id, o.amount_minor::bigint,
-           o.currency::text collate "default"
-    from payments p join orders o on o.id collate "C" = p.order_id
-    where p.state = 'paid' and p.gateway <> 'none'
-),
-
--- One row per payment, preferably one with an amount.
-payment as (
-    select distinct on (trade_no, gateway, transaction_id) * from known
-    order by trade_no, gateway, transaction_id, amount_minor is null, source
-),
-
--- A payment is unexplained if it has no outcome, or a refund of another amount.
-traced as (
-    select p.*, current.outcome, coalesce(current.refund_minor, p.amount_minor) as traced_minor,
-           current.outcome is null or current.refund_minor <> p.amount_minor as is_unexplained
-    from payment p
-    left join overdue_payment_outcome(p.trade_no, p.gateway, p.transaction_id, $1::float8 * interval '1 second') current
-        on true
-    where current.outcome is distinct from 'duplicate'
-)
-
-select gateway, currency, count(*) as payments,
+-- $2: start of the period, or null for all payments.
+select gateway, currency,
+       count(*) filter (where is_in_period) as payments,
+       count(*) filter (where not is_in_period) as older_payments,
+       date_trunc('second', min(paid_at)) as first_paid_at,
        coalesce(sum(amount_minor), 0)::text as received,
        coalesce(sum(traced_minor) filter (where outcome = 'applied'), 0)::text as applied,
        coalesce(sum(traced_minor) filter (where outcome = 'refunded'), 0)::text as refunded,
@@ -45,6 +17,9 @@ select gateway, currency, count(*) as payments,
            as remainder,
        count(*) filter (where is_unexplained) as unexplained,
        coalesce((array_agg(order_id order by order_id) filter (where is_unexplained))[:10], '{}') as examples
-from traced
+from (select gateway, currency, order_id, paid_at, outcome, is_unexplained, is_in_period,
+             case when is_in_period then amount_minor end as amount_minor,
+             case when is_in_period then traced_minor end as traced_minor
+      from traced, lateral (select paid_at >= coalesce($2::timestamptz, '-infinity') as is_in_period) period) counted
 group by gateway, currency
 order by gateway, currency

@@ -28,7 +28,7 @@ mod view_assumptions;
 mod views;
 
 pub use self::audit::{Audit, Check, audit};
-pub use self::balance::Balance;
+pub use self::balance::{Balance, BalancePeriod};
 pub use self::circuits::circuit_findings;
 pub use self::clocks::clock_difference;
 pub use self::health::{

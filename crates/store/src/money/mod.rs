@@ -1,6 +1,6 @@
 //! Gateways and payments: the gateways that all processes share (`gateways`), the orders behind trade numbers
 //! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
-//! (`outcomes`, `paid_orders`), and payments that need a follow-up (`follow_ups`) or an operator (`entries`).
+//! (`outcomes`, `traced_payments`), and payments that need a follow-up (`follow_ups`) or an operator (`entries`).
 
 mod entries;
 mod follow_ups;
@@ -11,6 +11,7 @@ mod paid_orders;
 mod payment_context;
 mod refund_record;
 mod refunds;
+mod traced_payments;
 mod trades;
 
 pub use self::entries::{Entries, EntryChange, OperatorReason};
@@ -27,4 +28,5 @@ pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
 pub use self::payment_context::{OtherPayment, PaymentContext, RefundOrigin};
 pub use self::refund_record::{RecordStatus, RefundKind, RefundRecord};
 pub use self::refunds::{BulkRetry, DueRefund, RefundProgress, RefundStep, Refunds, Retry};
+pub(crate) use self::traced_payments::{pruned_before, with_traced_payments};
 pub use self::trades::Trades;
