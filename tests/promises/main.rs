@@ -6,6 +6,7 @@ mod alipay;
 mod alipay_certificates;
 mod api;
 mod api_rejections;
+mod books;
 mod buffering;
 mod clocks;
 mod closing;

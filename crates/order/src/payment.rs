@@ -29,6 +29,16 @@ impl Money {
 
     /// Returns the amount in the main unit of the currency, such as `88.50 CNY`. `format` formats its whole part.
     pub fn in_main_unit(&self, format: impl Fn(i64) -> String) -> String {
+        format!("{} {}", self.number(format), self.currency)
+    }
+
+    /// Returns the amount in the main unit without the currency, such as `19.99`.
+    #[must_use]
+    pub fn decimal(&self) -> String {
+        self.number(|whole| whole.to_string())
+    }
+
+    fn number(&self, format: impl Fn(i64) -> String) -> String {
         let digits = minor_digits(&self.currency);
         let unit = 10_i64.pow(digits);
         let whole = self.minor / unit;
@@ -39,12 +49,8 @@ impl Money {
         let whole = format(whole);
 
         match digits {
-            0 => format!("{whole} {}", self.currency),
-            digits => format!(
-                "{sign}{whole}.{fraction:0width$} {}",
-                self.currency,
-                width = digits as usize
-            ),
+            0 => whole,
+            digits => format!("{sign}{whole}.{fraction:0width$}", width = digits as usize),
         }
     }
 }

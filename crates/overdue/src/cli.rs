@@ -7,7 +7,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
     audit, console_password, doctor, gateway, healthcheck, late_payments, manual, migrate, notify, order, parked,
-    prune, publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
+    payments, prune, publish, refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::installed::Invocation;
@@ -71,6 +71,9 @@ pub(crate) enum Command {
     /// List, requeue or drop parked messages: those that Overdue could not process or deliver
     #[command(subcommand)]
     Parked(parked::Args),
+    /// List or export the received payments with their outcomes
+    #[command(subcommand)]
+    Payments(payments::Args),
     /// List refunds, and retry or resolve those that need an operator
     #[command(subcommand)]
     Refunds(refunds::Args),
@@ -163,6 +166,7 @@ impl Command {
             Self::Stock(args) => stock::run(args).await,
             Self::Publish(args) => publish::run(args).await,
             Self::Parked(args) => parked::run(args).await,
+            Self::Payments(args) => payments::run(args).await,
             Self::Refunds(args) => refunds::run(args).await,
             Self::LatePayments(args) => late_payments::run(&args).await,
             Self::Prune(args) => prune::run(&args).await,

@@ -2,6 +2,7 @@
 
 mod cli;
 mod commands;
+mod csv_writer;
 mod demo;
 mod dev;
 mod diagnosis;

@@ -9,6 +9,7 @@ mod late_payment_rule;
 mod outcomes;
 mod paid_orders;
 mod payment_context;
+mod payment_list;
 mod refund_record;
 mod refunds;
 mod traced_payments;
@@ -23,9 +24,10 @@ pub use self::gateways::{
     unknown_gateways, unrecorded_trades, unserved_gateways,
 };
 pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
-pub use self::outcomes::{PaymentStatus, payments_of_order};
+pub use self::outcomes::{CurrentOutcome, PaymentStatus, payments_of_order};
 pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
 pub use self::payment_context::{OtherPayment, PaymentContext, RefundOrigin};
+pub use self::payment_list::{ListedPayment, PaymentFilter, PaymentListSummary, list_payments};
 pub use self::refund_record::{RecordStatus, RefundKind, RefundRecord};
 pub use self::refunds::{BulkRetry, DueRefund, RefundProgress, RefundStep, Refunds, Retry};
 pub(crate) use self::traced_payments::{pruned_before, with_traced_payments};

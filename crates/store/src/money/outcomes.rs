@@ -3,11 +3,52 @@
 use database::Client;
 use order::{Money, OrderId};
 use postgres_from_row::FromRow;
+use serde::Serialize;
 
 use crate::StoreError;
 
+/// Current outcome of a payment, as the SQL function `overdue_payment_outcome` reports it.
+#[derive(
+    Debug, Clone, Copy, PartialEq, Eq, Serialize, strum::EnumString, strum::IntoStaticStr, strum::VariantArray,
+)]
+#[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
+pub enum CurrentOutcome {
+    /// The payment pays its order.
+    Applied,
+    /// Overdue's refund has arrived.
+    Refunded,
+    /// Overdue's refund is in progress.
+    Refunding,
+    /// The shop keeps the payment, or refunds it itself.
+    LeftToShop,
+    /// The payment or its refund waits for an operator.
+    Operator,
+    /// The payment is within the time limit for its decision.
+    Deciding,
+    /// No record explains the payment, which fails the audit.
+    Unknown,
+}
+
+impl CurrentOutcome {
+    /// All outcomes.
+    pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
+
+    /// Returns the name of the outcome in filters and exports, such as `left_to_shop`.
+    #[must_use]
+    pub fn code(self) -> &'static str {
+        self.into()
+    }
+}
+
+impl From<Option<String>> for CurrentOutcome {
+    fn from(code: Option<String>) -> Self {
+        code.and_then(|code| code.parse().ok()).unwrap_or(Self::Unknown)
+    }
+}
+
 /// Payment that a gateway has reported, with its current outcome.
-#[derive(Debug, Clone, PartialEq, Eq, FromRow)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct PaymentStatus {
     /// Name of the gateway.
     pub gateway: String,
@@ -19,8 +60,9 @@ pub struct PaymentStatus {
     pub amount_minor: Option<i64>,
     /// Currency of the amount.
     pub currency: Option<String>,
-    /// `applied`, `refunded`, `refunding`, `left_to_shop`, `operator` or `deciding`. `None` fails the audit.
-    pub outcome: Option<String>,
+    /// Current outcome.
+    #[from_row(from = "Option<String>")]
+    pub outcome: CurrentOutcome,
     /// Code of the reason for the outcome.
     pub reason: Option<String>,
 }

@@ -4,7 +4,7 @@ use database::Client;
 use order::{Deadline, Money, OrderId};
 use serde::Serialize;
 use shop::{OrderError, OrderView, TimelineEntry};
-use store::{OperatorReason, RefundRecord, Refunds, ShopStatus};
+use store::{CurrentOutcome, OperatorReason, RefundRecord, Refunds, ShopStatus};
 
 use super::open_reasons::open_reasons;
 use crate::failure::Failure;
@@ -73,7 +73,10 @@ async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<String>, Fai
             .amount()
             .map_or_else(|| "an unknown amount".to_owned(), |amount| amount.readable());
         let number = payment.transaction_id.as_ref().unwrap_or(&payment.trade_no);
-        let outcome = payment.outcome.as_deref().unwrap_or("no outcome");
+        let outcome = match payment.outcome {
+            CurrentOutcome::Unknown => "no outcome",
+            outcome => outcome.code(),
+        };
         let reason = payment
             .reason
             .as_ref()

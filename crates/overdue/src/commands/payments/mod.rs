@@ -1,0 +1,139 @@
+//! `overdue payments`: lists the received payments with their outcomes, in one of the formats of `writer`.
+
+mod writer;
+
+use std::io::{self, BufWriter, ErrorKind, stdout};
+
+use clap::Subcommand;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use database::Client;
+use store::{CurrentOutcome, PaymentFilter, PaymentListSummary, StoreError};
+use time::OffsetDateTime;
+
+use self::writer::{Format, PaymentWriter};
+use super::audit::GRACE;
+use crate::failure::Failure;
+use crate::output::{print, print_to_stderr, timestamp};
+use crate::servers;
+use crate::settings::{DatabaseSettings, point_in_time};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Args {
+    /// List all payments with their outcomes, oldest first. Times are in UTC
+    List(ListArgs),
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ListArgs {
+    #[command(flatten)]
+    database: DatabaseSettings,
+    /// Outcomes to list, separated by commas; default: all
+    #[arg(long, value_delimiter = ',', value_parser = outcome_parser())]
+    outcome: Vec<CurrentOutcome>,
+    /// List payments from this time on: 2026-11-01, '2026-11-01 08:30+08:00', or a duration before now such as 7days.
+    /// Without an offset, the time zone is UTC
+    #[arg(long, value_parser = point_in_time, value_name = "TIME")]
+    since: Option<OffsetDateTime>,
+    /// List payments before this time. A date means the start of that day, so November ends with 2026-12-01
+    #[arg(long, value_parser = point_in_time, value_name = "TIME")]
+    until: Option<OffsetDateTime>,
+    /// Output as JSON
+    #[arg(long, conflicts_with = "csv")]
+    json: bool,
+    /// Output as CSV for spreadsheets. Text that resembles a number or a formula gets a leading apostrophe
+    #[arg(long)]
+    csv: bool,
+}
+
+/// Reason why a list is incomplete.
+#[derive(Debug, thiserror::Error)]
+enum ListError {
+    #[error(transparent)]
+    Read(#[from] StoreError),
+    #[error(transparent)]
+    Write(#[from] io::Error),
+}
+
+pub(crate) async fn run(Args::List(args): Args) -> Result<(), Failure> {
+    let filter = args.filter()?;
+    let client = servers::migrated_client(&args.database).await?;
+    servers::check_columns(&client).await?;
+
+    let summary = match write_list(&client, &filter, args.format()).await {
+        Ok(summary) => summary,
+        // The reader needs no more rows, as with `| head`.
+        Err(ListError::Write(error)) if error.kind() == ErrorKind::BrokenPipe => return Ok(()),
+        Err(ListError::Write(error)) => return Err(Failure::other(format!("the list is incomplete: {error}"))),
+        Err(ListError::Read(error)) => return Err(Failure::from(error).with_advice("The list is incomplete.")),
+    };
+
+    if args.format() == Format::Table {
+        print(footer(summary.payments, &filter));
+    }
+    if let Some(cutoff) = summary.incomplete_before.map(timestamp) {
+        print_to_stderr(format_args!(
+            "warning: payments before {cutoff} may be missing, because old orders were pruned; \
+             `--since {cutoff}` selects the period of the audit's balance"
+        ));
+    }
+
+    Ok(())
+}
+
+impl ListArgs {
+    fn filter(&self) -> Result<PaymentFilter, Failure> {
+        if let (Some(since), Some(until)) = (self.since, self.until)
+            && since >= until
+        {
+            return Err(Failure::settings(format!(
+                "--since ({}) must be earlier than --until ({}); to include a day, give the next one as --until",
+                timestamp(since),
+                timestamp(until)
+            )));
+        }
+
+        Ok(PaymentFilter {
+            outcomes: self.outcome.clone(),
+            since: self.since,
+            until: self.until,
+        })
+    }
+
+    fn format(&self) -> Format {
+        match (self.json, self.csv) {
+            (true, _) => Format::Json,
+            (_, true) => Format::Csv,
+            _ => Format::Table,
+        }
+    }
+}
+
+fn outcome_parser() -> impl TypedValueParser<Value = CurrentOutcome> {
+    let codes = CurrentOutcome::ALL.iter().map(|outcome| outcome.code());
+
+    PossibleValuesParser::new(codes).try_map(|code| code.parse::<CurrentOutcome>())
+}
+
+async fn write_list(client: &Client, filter: &PaymentFilter, format: Format) -> Result<PaymentListSummary, ListError> {
+    let mut writer = PaymentWriter::new(BufWriter::new(stdout()), format)?;
+
+    let write = |payment| writer.write(&payment).map_err(ListError::Write);
+    let summary = store::list_payments(client, filter, GRACE, write).await?;
+
+    writer.finish()?;
+    Ok(summary)
+}
+
+/// Returns the line below the table, which shows how the period was interpreted.
+fn footer(payments: u64, filter: &PaymentFilter) -> String {
+    let count = match payments {
+        0 => "no payments".to_owned(),
+        1 => "1 payment".to_owned(),
+        _ => format!("{payments} payments"),
+    };
+    let bound = |word, time: OffsetDateTime| format!(" {word} {}", timestamp(time.truncate_to_second()));
+    let since = filter.since.map(|time| bound("from", time));
+    let until = filter.until.map(|time| bound("until", time));
+
+    format!("{count}{}{}", since.unwrap_or_default(), until.unwrap_or_default())
+}

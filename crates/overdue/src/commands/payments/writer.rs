@@ -1,0 +1,138 @@
+//! Writes payments as a table, JSON or CSV, in constant memory. Write errors are returned, so that a full disk does not
+//! truncate an export unnoticed.
+
+use std::io::{self, Write};
+
+use store::ListedPayment;
+
+use crate::csv_writer::{Cell, CsvWriter};
+use crate::output::{table, timestamp};
+
+/// Maximum rows of a table, which is held in memory to align its columns. A longer list continues in another table.
+const TABLE_ROWS_MAX: usize = 1000;
+
+const TABLE_HEADER: [&str; 9] = [
+    "time (UTC)",
+    "order",
+    "gateway",
+    "trade",
+    "transaction",
+    "refund",
+    "amount",
+    "outcome",
+    "reason",
+];
+
+const CSV_HEADER: [&str; 10] = [
+    "paid_at_utc",
+    "order_id",
+    "gateway",
+    "trade_no",
+    "transaction_id",
+    "refund_no",
+    "amount",
+    "currency",
+    "outcome",
+    "reason",
+];
+
+/// Output format of the list.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Format {
+    Table,
+    Json,
+    Csv,
+}
+
+/// Writer of a list of payments.
+pub(super) enum PaymentWriter<W: Write> {
+    Table { output: W, rows: Vec<[String; 9]> },
+    Json { output: W, is_empty: bool },
+    Csv(Box<CsvWriter<W>>),
+}
+
+impl<W: Write> PaymentWriter<W> {
+    /// Starts a list.
+    pub(super) fn new(output: W, format: Format) -> io::Result<Self> {
+        Ok(match format {
+            Format::Table => Self::Table {
+                output,
+                rows: Vec::new(),
+            },
+            Format::Json => Self::Json { output, is_empty: true },
+            Format::Csv => Self::Csv(Box::new(CsvWriter::new(output, &CSV_HEADER)?)),
+        })
+    }
+
+    /// Adds a payment to the list.
+    pub(super) fn write(&mut self, payment: &ListedPayment) -> io::Result<()> {
+        match self {
+            Self::Table { output, rows } => {
+                rows.push(table_row(payment));
+                if rows.len() == TABLE_ROWS_MAX {
+                    writeln!(output, "{}", table(&TABLE_HEADER, rows.drain(..)))?;
+                }
+            }
+            Self::Json { output, is_empty } => {
+                output.write_all(if *is_empty { b"[\n  " } else { b",\n  " })?;
+                serde_json::to_writer(output, payment)?;
+                *is_empty = false;
+            }
+            Self::Csv(writer) => write_csv_row(writer, payment)?,
+        }
+
+        Ok(())
+    }
+
+    /// Ends the list, and flushes the output.
+    pub(super) fn finish(self) -> io::Result<()> {
+        match self {
+            Self::Table { mut output, rows } => {
+                if !rows.is_empty() {
+                    writeln!(output, "{}", table(&TABLE_HEADER, rows))?;
+                }
+                output.flush()
+            }
+            Self::Json { mut output, is_empty } => {
+                output.write_all(if is_empty { b"[]\n" } else { b"\n]\n" })?;
+                output.flush()
+            }
+            Self::Csv(writer) => writer.finish(),
+        }
+    }
+}
+
+fn table_row(payment: &ListedPayment) -> [String; 9] {
+    let status = &payment.status;
+
+    [
+        timestamp(payment.paid_at.truncate_to_second()),
+        payment.order_id.clone(),
+        status.gateway.clone(),
+        status.trade_no.clone(),
+        status.transaction_id.clone().unwrap_or_else(|| "unknown".to_owned()),
+        payment.refund_no.clone().unwrap_or_default(),
+        status
+            .amount()
+            .map_or_else(|| "unknown".to_owned(), |amount| amount.readable()),
+        status.outcome.code().to_owned(),
+        status.reason.clone().unwrap_or_default(),
+    ]
+}
+
+fn write_csv_row(writer: &mut CsvWriter<impl Write>, payment: &ListedPayment) -> io::Result<()> {
+    let status = &payment.status;
+
+    writer.write(&[
+        Cell::Time(payment.paid_at),
+        Cell::Text(&payment.order_id),
+        Cell::Text(&status.gateway),
+        Cell::Text(&status.trade_no),
+        status.transaction_id.as_deref().map_or(Cell::Empty, Cell::Text),
+        payment.refund_no.as_deref().map_or(Cell::Empty, Cell::Text),
+        status.amount().as_ref().map_or(Cell::Empty, Cell::Amount),
+        status.currency.as_deref().map_or(Cell::Empty, Cell::Text),
+        Cell::Text(status.outcome.code()),
+        status.reason.as_deref().map_or(Cell::Empty, Cell::Text),
+    ])
+}
