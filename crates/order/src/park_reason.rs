@@ -92,9 +92,10 @@ park_reasons! {
     /// The order stays pending although the database accepts the change.
     NotClosed: "not_closed", CLEARED,
         "Find the trigger or policy that prevents the change of the row, correct it, then requeue.";
-    /// The gateway gave no conclusive response in any attempt.
+    /// The gateway gave no conclusive response in any attempt, or rejects closing the trade.
     PaymentUnknown: "payment_unknown", CLEARED,
-        "Check the trade at the gateway and the message's attempts, then requeue.";
+        "Check the trade at the gateway and the message's attempts. If the gateway rejects the close, end the trade \
+         there; the detail has its reason. Then requeue.";
     /// The payment differs from what was to be paid.
     PaymentMismatch: "payment_mismatch", CLEARED,
         "`overdue order show` has the reason and advice; decide with `overdue order accept-payment` or `overdue order \

@@ -90,14 +90,14 @@ pub trait PaymentGateway: Send + Sync {
     /// again.
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError>;
 
-    /// As [`Self::close`], with the final state of the trade if the response has it.
+    /// As [`Self::close`], with the final state of the trade or the reason of a rejection, if the response has it.
     async fn close_with_report(&self, trade_no: &str) -> Result<CloseReport, GatewayError> {
         Ok(self.close(trade_no).await?.into())
     }
 
     /// Asks the gateway to release an authorization that it has reported as [`Phase::Authorized`](crate::Phase).
-    async fn release(&self, _transaction_id: &str) -> Result<CloseOutcome, GatewayError> {
-        Ok(CloseOutcome::Unsupported)
+    async fn release(&self, _transaction_id: &str) -> Result<CloseReport, GatewayError> {
+        Ok(CloseOutcome::Unsupported.into())
     }
 
     /// Refunds a payment. A repeated request with the same number refunds nothing more.

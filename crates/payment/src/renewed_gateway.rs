@@ -175,7 +175,7 @@ impl PaymentGateway for RenewedGateway {
             .await
     }
 
-    async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayError> {
+    async fn release(&self, transaction_id: &str) -> Result<CloseReport, GatewayError> {
         self.call(|gateway| async move { gateway.release(transaction_id).await })
             .await
     }

@@ -24,6 +24,8 @@ pub struct CloseReport {
     pub outcome: CloseOutcome,
     /// The trade, if the response shows that it is closed for good. No further query is needed then.
     pub closed: Option<TradeReport>,
+    /// Gateway's error code and message, if it has rejected the request. They explain a trade that stays open.
+    pub rejection: Option<String>,
 }
 
 /// Phase of a payment whose funds have not arrived.
@@ -78,9 +80,25 @@ impl TradeReport {
     }
 }
 
+impl CloseReport {
+    /// Returns the report of a rejected request. The trade may be closed, paid, under way or still open, so the outcome
+    /// is one that leads to another query.
+    #[must_use]
+    pub fn rejected(reason: String) -> Self {
+        Self {
+            rejection: Some(reason),
+            ..CloseOutcome::AlreadyClosed.into()
+        }
+    }
+}
+
 impl From<CloseOutcome> for CloseReport {
     fn from(outcome: CloseOutcome) -> Self {
-        Self { outcome, closed: None }
+        Self {
+            outcome,
+            closed: None,
+            rejection: None,
+        }
     }
 }
 

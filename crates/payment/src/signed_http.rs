@@ -15,7 +15,7 @@ use time::OffsetDateTime;
 use url::Url;
 
 use crate::gateway::parse::{check_number, invalid, optional_minor_units, parse_json, truncate};
-use crate::{GatewayError, Notification, PaymentGateway, Refund, RefundRequest, RefundState};
+use crate::{CloseReport, GatewayError, Notification, PaymentGateway, Refund, RefundRequest, RefundState};
 
 /// Settings of a payment service.
 #[derive(Clone)]
@@ -84,7 +84,14 @@ impl SignedHttp {
             429 => Err(GatewayError::RateLimited("HTTP 429".to_owned())),
             status @ (408 | 500..=599) => Err(GatewayError::Transient(format!("HTTP {status}"))),
             status @ (401 | 403) => Err(GatewayError::Unauthenticated(format!("HTTP {status}"))),
-            status @ (400 | 405 | 422) => Err(GatewayError::Misconfigured(format!("HTTP {status}"))),
+            status @ (400 | 405 | 422) => {
+                // An unsigned body may come from a proxy, so it is not reported as the service's reason.
+                let detail = match error_body(response.body()) {
+                    Some(error) if verification.is_ok() => format!("HTTP {status}: {}", error.into_text()),
+                    _ => format!("HTTP {status}"),
+                };
+                Err(GatewayError::Misconfigured(detail))
+            }
             _ => {
                 verification?;
                 Ok((status, response.into_body()))
@@ -168,6 +175,30 @@ impl TradeBody {
     }
 }
 
+impl CloseBody {
+    /// Returns the outcome, or an error if the contract does not have it.
+    pub(crate) fn parse_outcome(&self) -> Result<CloseOutcome, GatewayError> {
+        match self.outcome.as_str() {
+            "accepted" => Ok(CloseOutcome::Accepted),
+            "already_closed" => Ok(CloseOutcome::AlreadyClosed),
+            "already_paid" => Ok(CloseOutcome::AlreadyPaid),
+            "in_progress" => Ok(CloseOutcome::InProgress),
+            "too_early" => Ok(CloseOutcome::TooEarly),
+            "unsupported" => Ok(CloseOutcome::Unsupported),
+            _ => Err(invalid("the outcome of the close is unknown")),
+        }
+    }
+}
+
+impl ErrorBody {
+    fn into_text(self) -> String {
+        match self.message {
+            Some(message) => format!("{}: {}", truncate(&self.code), truncate(&message)),
+            None => truncate(&self.code),
+        }
+    }
+}
+
 fn trade_state(name: &str) -> TradeState {
     match name {
         "not_paid" => TradeState::NotPaid,
@@ -229,24 +260,23 @@ impl PaymentGateway for SignedHttp {
     }
 
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
+        Ok(self.close_with_report(trade_no).await?.outcome)
+    }
+
+    async fn close_with_report(&self, trade_no: &str) -> Result<CloseReport, GatewayError> {
         let path = format!("/trades/{}/close", escape(trade_no));
         // Each attempt has its own key, so that a temporary outcome such as `too_early` is not replayed forever.
         let key = format!("close-{}-{}", escape(trade_no), self.environment.nonce.next());
         let (status, body) = self.call(Method::POST, &path, Some(&json!({})), Some(&key)).await?;
 
         match status {
-            StatusCode::OK => match parse_json::<CloseBody>(&body)?.outcome.as_str() {
-                "accepted" => Ok(CloseOutcome::Accepted),
-                "already_closed" => Ok(CloseOutcome::AlreadyClosed),
-                "already_paid" => Ok(CloseOutcome::AlreadyPaid),
-                "in_progress" => Ok(CloseOutcome::InProgress),
-                "too_early" => Ok(CloseOutcome::TooEarly),
-                "unsupported" => Ok(CloseOutcome::Unsupported),
-                _ => Err(invalid("the outcome of the close is unknown")),
-            },
-            _ if has_code(&body, "trade_not_found") => Ok(CloseOutcome::NotFound),
+            StatusCode::OK => Ok(parse_json::<CloseBody>(&body)?.parse_outcome()?.into()),
+            _ if has_code(&body, "trade_not_found") => Ok(CloseOutcome::NotFound.into()),
             // Another request is closing the trade at this moment.
-            StatusCode::CONFLICT => Ok(CloseOutcome::InProgress),
+            StatusCode::CONFLICT => Ok(CloseReport {
+                rejection: error_body(&body).map(ErrorBody::into_text),
+                ..CloseOutcome::InProgress.into()
+            }),
             status => Err(unexpected_response(status, &body)),
         }
     }

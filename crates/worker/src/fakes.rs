@@ -422,9 +422,13 @@ impl OrderStore for FakeStore {
     }
 }
 
-/// Payment gateway that returns the same trade for every query.
+/// Payment gateway that returns the same trade for every query after `unpaid_queries`.
 pub(crate) struct FakeGateway {
     pub(crate) trade: Result<Trade, GatewayError>,
+    /// Number of queries at the start that report an unpaid trade.
+    pub(crate) unpaid_queries: u32,
+    /// Response to every close.
+    pub(crate) close: Result<CloseOutcome, GatewayError>,
     /// Number of queries so far.
     pub(crate) queries: Arc<AtomicU32>,
     /// Token that blocks queries until it is cancelled.
@@ -438,6 +442,8 @@ impl FakeGateway {
         gate.cancel();
         Self {
             trade,
+            unpaid_queries: 0,
+            close: Ok(CloseOutcome::Accepted),
             queries: Arc::default(),
             gate,
             account: String::new(),
@@ -469,13 +475,17 @@ impl PaymentGateway for FakeGateway {
     }
 
     async fn query(&self, _: &str) -> Result<Trade, GatewayError> {
-        self.queries.fetch_add(1, Ordering::Relaxed);
+        let earlier_queries = self.queries.fetch_add(1, Ordering::Relaxed);
         self.gate.cancelled().await;
+
+        if earlier_queries < self.unpaid_queries {
+            return Ok(Trade::in_state(TradeState::NotPaid));
+        }
         self.trade.clone()
     }
 
     async fn close(&self, _: &str) -> Result<CloseOutcome, GatewayError> {
-        Ok(CloseOutcome::Accepted)
+        self.close.clone()
     }
 
     async fn refund(&self, _: &RefundRequest) -> Result<Refund, GatewayError> {

@@ -4,5 +4,6 @@ mod authorizations;
 mod credentials;
 mod payments;
 mod refunds;
+mod rejected_closes;
 mod shop;
 mod under_way;

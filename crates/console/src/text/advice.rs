@@ -52,7 +52,9 @@ fn chinese(reason: ParkReason) -> &'static str {
         ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => "修正详情中指出的数据行，然后重新投递。",
         ParkReason::StaysLocked => "找到锁住该订单或其库存的会话，或执行过慢的触发器，处理后重新投递。",
         ParkReason::NotClosed => "找到阻止该行更新的触发器或策略，处理后重新投递。",
-        ParkReason::PaymentUnknown => "查看支付网关上的交易和历次尝试，然后重新投递。",
+        ParkReason::PaymentUnknown => {
+            "查看支付网关上的交易和历次尝试。如果网关拒绝关单，请根据详情中的原因在网关上结束该交易。然后重新投递。"
+        }
         ParkReason::PaymentMismatch => {
             "如果付款来自未配置的应用，在所有进程的 OVERDUE_WECHAT_APPID 中加入该应用，然后重新投递；\
              否则在“退款”页接受该付款，或退还给顾客。"

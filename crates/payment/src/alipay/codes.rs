@@ -3,8 +3,8 @@
 
 use order::{CloseOutcome, TradeState};
 
-use crate::GatewayError;
 use crate::gateway::parse::truncate;
+use crate::{CloseReport, GatewayError};
 
 pub(super) fn trade_state(name: &str) -> TradeState {
     match name {
@@ -24,7 +24,7 @@ pub(super) enum Rejection {
     /// The trade is closed.
     Closed,
     /// The state of the trade does not allow the call.
-    State(String),
+    State { code: String, message: String },
     /// The call failed, and the state of the trade is unknown.
     Error(GatewayError),
 }
@@ -38,7 +38,10 @@ pub(super) fn classify(code: &str, sub_code: &str, message: &str) -> Rejection {
         | "ACQ.REASON_ILLEGAL_STATUS"
         | "ACQ.TRADE_STATUS_ERROR"
         | "ACQ.TRADE_HAS_SUCCESS"
-        | "ACQ.TRADE_HAS_FINISHED" => Rejection::State(sub_code.to_owned()),
+        | "ACQ.TRADE_HAS_FINISHED" => Rejection::State {
+            code: sub_code.to_owned(),
+            message: truncate(message),
+        },
         _ => Rejection::Error(gateway_error(code, sub_code, message)),
     }
 }
@@ -85,14 +88,16 @@ fn is_authentication_error(sub_code: &str) -> bool {
 }
 
 impl Rejection {
-    /// Converts the error of a close into an outcome. A wrong guess does no harm, because the worker queries the trade
-    /// again after every close.
-    pub(super) fn into_close_result(self) -> Result<CloseOutcome, GatewayError> {
+    /// Converts the error of a close.
+    pub(super) fn into_close_result(self) -> Result<CloseReport, GatewayError> {
         match self {
-            Self::NotFound => Ok(CloseOutcome::NotFound),
-            Self::Closed => Ok(CloseOutcome::AlreadyClosed),
-            // The usual reason is that the trade was paid.
-            Self::State(_) => Ok(CloseOutcome::AlreadyPaid),
+            Self::NotFound => Ok(CloseOutcome::NotFound.into()),
+            Self::Closed => Ok(CloseOutcome::AlreadyClosed.into()),
+            // The usual reason is that the trade was paid. The next query shows whether it was.
+            Self::State { code, message } => Ok(CloseReport {
+                rejection: Some(format!("{code}: {message}")),
+                ..CloseOutcome::AlreadyPaid.into()
+            }),
             Self::Error(error) => Err(error),
         }
     }
@@ -101,10 +106,7 @@ impl Rejection {
     pub(super) fn into_error(self) -> GatewayError {
         match self {
             Self::Error(error) => error,
-            Self::State(code) => GatewayError::Rejected {
-                code,
-                detail: "the state of the trade does not allow it".to_owned(),
-            },
+            Self::State { code, message } => GatewayError::Rejected { code, detail: message },
             Self::NotFound | Self::Closed => GatewayError::Rejected {
                 code: format!("{self:?}"),
                 detail: "unexpected for this call".to_owned(),
@@ -120,7 +122,7 @@ mod tests {
     fn kind(code: &str, sub_code: &str) -> String {
         match classify(code, sub_code, "") {
             Rejection::Error(error) => error.kind().to_owned(),
-            other => format!("{other:?}").split('(').next().unwrap_or_default().to_owned(),
+            other => format!("{other:?}").split(' ').next().unwrap_or_default().to_owned(),
         }
     }
 

@@ -27,8 +27,8 @@ use self::form::{format_yuan, parse_yuan};
 use self::notification::NotificationForm;
 use crate::gateway::parse::{check_number, invalid, parse_json, split_list, truncate, unlisted_application};
 use crate::{
-    Acknowledgement, GatewayError, Language, Notification, PaymentGateway, Refund, RefundRequest, RefundState,
-    beijing_time,
+    Acknowledgement, CloseReport, GatewayError, Language, Notification, PaymentGateway, Refund, RefundRequest,
+    RefundState, beijing_time,
 };
 
 pub use self::certificates::AlipayCertificates;
@@ -189,13 +189,17 @@ impl PaymentGateway for Alipay {
         )
     }
 
+    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
+        Ok(self.close_with_report(trade_no).await?.outcome)
+    }
+
     /// Closes the trade with `alipay.trade.close`. The call `alipay.trade.cancel` must never be used, because it
     /// refunds a paid trade.
-    async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
+    async fn close_with_report(&self, trade_no: &str) -> Result<CloseReport, GatewayError> {
         let content = json!({ "out_trade_no": trade_no });
 
         match self.client.call("alipay.trade.close", &content).await? {
-            Ok(_) => Ok(CloseOutcome::Accepted),
+            Ok(_) => Ok(CloseOutcome::Accepted.into()),
             Err(rejection) => rejection.into_close_result(),
         }
     }

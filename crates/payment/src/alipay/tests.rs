@@ -154,3 +154,13 @@ async fn a_notification_for_a_foreign_application_has_a_discrepancy() {
         );
     }
 }
+
+#[tokio::test]
+async fn a_rejected_close_keeps_alipays_message() {
+    let error = json!({ "code": "40004", "sub_code": "ACQ.TRADE_STATUS_ERROR", "sub_msg": "frozen" });
+    let client = client_returning(&signed("alipay_trade_close_response", &error));
+
+    let report = client.close_with_report("842317").await.unwrap();
+
+    assert_eq!(report.rejection.as_deref(), Some("ACQ.TRADE_STATUS_ERROR: frozen"));
+}

@@ -85,3 +85,25 @@ async fn a_response_about_another_trade_is_rejected() {
 
     assert_eq!(map_err_kind(client.query("842317").await), Err("protocol"));
 }
+
+#[tokio::test]
+async fn a_rejected_close_keeps_the_services_message_only_if_it_is_signed() {
+    let error = json!({ "code": "not_closable", "message": "the trade is frozen" });
+
+    for status in [400, 409, 410, 422] {
+        let unsigned = Response::builder()
+            .status(status)
+            .body(error.to_string().into_bytes())
+            .unwrap();
+
+        for (service, is_kept) in [
+            (FakeGateway::service(vec![(status, error.clone())]), true),
+            (FakeGateway::returning(unsigned), false),
+        ] {
+            let client = SignedHttp::new(&service_settings(), service.environment()).unwrap();
+
+            let result = format!("{:?}", client.close_with_report("842317").await);
+            assert_eq!(result.contains("frozen"), is_kept, "{status}: {result}");
+        }
+    }
+}

@@ -162,7 +162,7 @@ impl PaymentGateway for Stripe {
         trades::close(&self.client, trade_no).await
     }
 
-    async fn release(&self, transaction_id: &str) -> Result<CloseOutcome, GatewayError> {
+    async fn release(&self, transaction_id: &str) -> Result<CloseReport, GatewayError> {
         trades::release(&self.client, transaction_id).await
     }
 

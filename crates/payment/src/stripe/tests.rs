@@ -389,3 +389,22 @@ async fn a_later_manual_refund_counts_only_if_it_has_succeeded_and_ours_has_fail
         assert_eq!(refund.state, expected, "ours {ours}, manual {manual}");
     }
 }
+
+#[tokio::test]
+async fn a_rejected_cancel_expire_or_release_keeps_stripes_message_without_secrets() {
+    let stripe = client(&FakeGateway::new(|request| match request.uri().path() {
+        "/v1/checkout/sessions" => response(200, &json!({ "data": [], "has_more": false })),
+        _ => error_response(400, "not_allowed", "Void the invoice of pi_1_secret_2"),
+    }));
+
+    for report in [
+        stripe.close_with_report("pi_1").await,
+        stripe.close_with_report("cs_1").await,
+        stripe.release("pi_1").await,
+    ] {
+        assert_eq!(
+            report.unwrap().rejection.as_deref(),
+            Some("not_allowed: Void the invoice of …")
+        );
+    }
+}

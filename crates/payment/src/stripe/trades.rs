@@ -76,7 +76,7 @@ pub(super) async fn close(client: &Client, id: &str) -> Result<CloseReport, Gate
     }
 
     // Stripe rejects cancelling the intent of a session, which must be expired instead.
-    if reply.as_ref().is_err_and(is_wrong_state)
+    if reply.as_ref().is_err_and(is_rejection)
         && let Some(session) = session_of(client, id).await?
     {
         return expire(client, &session).await;
@@ -86,9 +86,9 @@ pub(super) async fn close(client: &Client, id: &str) -> Result<CloseReport, Gate
 }
 
 /// Cancels an authorized intent, which Stripe also allows if it belongs to a session.
-pub(super) async fn release(client: &Client, intent_id: &str) -> Result<CloseOutcome, GatewayError> {
+pub(super) async fn release(client: &Client, intent_id: &str) -> Result<CloseReport, GatewayError> {
     let reply = cancel(client, intent_id, &[]).await?;
-    Ok(close_report(intent_id, reply)?.outcome)
+    close_report(intent_id, reply)
 }
 
 fn is_session(id: &str) -> bool {
@@ -140,17 +140,20 @@ fn close_report(id: &str, reply: Result<Ended, ApiError>) -> Result<CloseReport,
         Ok(Ended::Session(session)) if session.id == id => Some(session.report()),
         Ok(Ended::Intent(intent)) if intent.id == id => Some(intent.report()),
         Ok(_) => None,
-        // The trade may be closed, paid or under way. The next query finds out which.
-        Err(error) if is_wrong_state(&error) => return Ok(CloseOutcome::AlreadyClosed.into()),
+        // Stripe returns this status both for a trade that has ended and for one that cannot be closed.
+        Err(error) if is_rejection(&error) => {
+            return Ok(CloseReport::rejected(format!("{}: {}", error.code, error.message)));
+        }
         Err(error) => return Err(error.into()),
     };
 
     Ok(CloseReport {
         outcome: CloseOutcome::Accepted,
         closed: report.filter(|report| report.trade.state == TradeState::Closed),
+        rejection: None,
     })
 }
 
-fn is_wrong_state(error: &ApiError) -> bool {
+fn is_rejection(error: &ApiError) -> bool {
     error.status == StatusCode::BAD_REQUEST
 }

@@ -47,6 +47,7 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
             ..query.payment.clone()
         },
         exists: false,
+        rejection: None,
         observed: Observations {
             is_number_unique,
             ..Observations::default()
@@ -87,7 +88,16 @@ struct Run<'a> {
     payment: PaymentFacts,
     /// True if the gateway has reported the trade.
     exists: bool,
+    /// Gateway's reason for rejecting the last close or release of the current try.
+    rejection: Option<String>,
     observed: Observations,
+}
+
+/// Result of a try whose calls all got a response.
+enum TryResult {
+    Concluded(Verdict),
+    /// The gateway has rejected the close or release for this reason, and the trade is still open.
+    Rejected(String),
 }
 
 impl Run<'_> {
@@ -96,11 +106,19 @@ impl Run<'_> {
         let started_at = Instant::now();
         let mut delays = TRIES.delays();
         let mut tries = 0;
+        let mut was_rejected = false;
 
         loop {
             tries += 1;
             let error = match self.take_steps().await {
-                Ok(verdict) => return verdict,
+                Ok(TryResult::Concluded(verdict)) => return verdict,
+                Ok(TryResult::Rejected(reason)) if was_rejected => return self.conclude_rejected(&reason),
+                // One rejection may be a race, for example with a payment that has failed before the next query.
+                Ok(TryResult::Rejected(_)) => {
+                    was_rejected = true;
+                    tokio::time::sleep(delays.next_delay()).await;
+                    continue;
+                }
                 Err(CallError::Unavailable(why)) => return Verdict::Held(why),
                 Err(CallError::Failed(error)) => error,
             };
@@ -119,8 +137,20 @@ impl Run<'_> {
         }
     }
 
+    /// Returns the verdict for a trade that the gateway does not close. The trade can still be paid, so the verdict
+    /// keeps it under observation, even if its order has ended.
+    fn conclude_rejected(&mut self, reason: &str) -> Verdict {
+        let problem = format!(
+            "the gateway rejects closing the trade {}: {reason}",
+            self.payment.trade_no
+        );
+
+        self.observed.close_rejection = Some(problem.clone());
+        Verdict::Unclear(problem)
+    }
+
     /// Makes the calls of one try.
-    async fn take_steps(&mut self) -> Result<Verdict, CallError> {
+    async fn take_steps(&mut self) -> Result<TryResult, CallError> {
         let Self {
             client, time, query, ..
         } = *self;
@@ -128,25 +158,30 @@ impl Run<'_> {
         let mut last = LastRequest::None;
         let mut queried_at = time.now();
         let mut step = self.step_after(&GatewayAnswer::Nothing);
+        self.rejection = None;
 
         loop {
             step = match step {
-                Step::Conclude(verdict) => return Ok(verdict),
+                Step::Conclude(verdict) => return Ok(TryResult::Concluded(verdict)),
                 Step::Query => {
                     queried_at = time.now();
                     let report = query_trade(client, &query.id, trade_no, last).await?;
+                    if is_unaffected_by(last, &report.trade)
+                        && let Some(reason) = self.rejection.take()
+                    {
+                        return Ok(TryResult::Rejected(reason));
+                    }
+
                     self.step_after_report(&report, &mut last).await?
                 }
-                Step::Close if !query.closes => {
-                    return Ok(Verdict::Later {
-                        at: time.now(),
-                        why: RetryReason::TooEarly,
-                    });
-                }
+                Step::Close if !query.closes => Step::Conclude(Verdict::Later {
+                    at: time.now(),
+                    why: RetryReason::TooEarly,
+                }),
                 Step::Close if client.settings.is_watching => {
                     let step = format!("close {trade_no}: not sent, because Overdue only watches");
                     client.log_step(OrderStep::GatewayQueried, &query.id, &step);
-                    return Ok(Verdict::Unpaid);
+                    Step::Conclude(Verdict::Unpaid)
                 }
                 Step::Close => {
                     let response = self.request("close", client.gateway.close_with_report(trade_no)).await;
@@ -155,7 +190,12 @@ impl Run<'_> {
                         .as_ref()
                         .map_or(true, |report| report.outcome == CloseOutcome::Accepted);
 
-                    let CloseReport { outcome, closed } = response?;
+                    let CloseReport {
+                        outcome,
+                        closed,
+                        rejection,
+                    } = response?;
+                    self.rejection = rejection;
                     last = LastRequest::Close;
 
                     // The gateway notifies the shop of the close, so the order should close before the shop reacts.
@@ -189,7 +229,8 @@ impl Run<'_> {
             Some(PhaseAction::Wait) => self.observed.is_under_way = true,
             Some(PhaseAction::Release) => {
                 let transaction_id = trade.transaction_id.as_ref().unwrap_or(&query.payment.trade_no);
-                self.request("release", client.gateway.release(transaction_id)).await?;
+                let response = self.request("release", client.gateway.release(transaction_id)).await?;
+                self.rejection = response.rejection;
                 *last = LastRequest::Release;
                 return Ok(Step::Query);
             }
@@ -209,14 +250,14 @@ impl Run<'_> {
     async fn request(
         &self,
         verb: &str,
-        call: impl Future<Output = Result<impl Into<CloseReport>, GatewayError>>,
+        call: impl Future<Output = Result<CloseReport, GatewayError>>,
     ) -> Result<CloseReport, CallError> {
         let trade_no = &self.payment.trade_no;
         let outcome = self
             .client
             .call(CallKind::Close, self.client.gateway.payment_no(trade_no), call)
             .await
-            .map(Into::into);
+            .or_else(rejection_report);
 
         log_step(
             self.client,
@@ -230,6 +271,27 @@ impl Run<'_> {
 
     fn step_after(&self, response: &GatewayAnswer<'_>) -> Step {
         next_step(&self.payment, &self.client.rules, response, self.time.now())
+    }
+}
+
+/// Returns true if the trade is still in the state that the last request should have ended.
+fn is_unaffected_by(last: LastRequest, trade: &Trade) -> bool {
+    match last {
+        LastRequest::None => false,
+        LastRequest::Close => matches!(trade.state, TradeState::NotPaid | TradeState::Failed),
+        LastRequest::Release => trade.state == TradeState::Authorized,
+    }
+}
+
+/// Converts the error of a close into a report if the gateway has rejected the request. `Misconfigured` counts as a
+/// rejection, because a query with the same settings has just succeeded.
+fn rejection_report(error: CallError) -> Result<CloseReport, CallError> {
+    match error {
+        CallError::Failed(GatewayError::Rejected { code, detail }) => {
+            Ok(CloseReport::rejected(format!("{code}: {detail}")))
+        }
+        CallError::Failed(GatewayError::Misconfigured(detail)) => Ok(CloseReport::rejected(detail)),
+        error => Err(error),
     }
 }
 
@@ -291,6 +353,10 @@ pub(crate) fn describe_trade(trade: &Trade) -> String {
 }
 
 fn describe_close(report: &CloseReport) -> String {
+    if let Some(reason) = &report.rejection {
+        return format!("rejected: {reason}");
+    }
+
     let text = match report.outcome {
         CloseOutcome::Accepted if report.closed.is_some() => "accepted, closed",
         CloseOutcome::Accepted => "accepted",
@@ -303,3 +369,6 @@ fn describe_close(report: &CloseReport) -> String {
     };
     text.to_owned()
 }
+
+#[cfg(test)]
+mod tests;

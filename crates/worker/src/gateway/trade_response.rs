@@ -86,6 +86,8 @@ pub(crate) struct Observations {
     pub(crate) is_under_way: bool,
     /// True if a request of this attempt may have closed the trade.
     pub(crate) has_sent_close: bool,
+    /// Description with the gateway's message, if the trade stays open because the gateway rejects closing it.
+    pub(crate) close_rejection: Option<String>,
     /// IDs that the shop may store instead of the transaction ID.
     pub(crate) other_ids: Vec<String>,
     /// Authorization that the close has cancelled.

@@ -28,6 +28,10 @@ use crate::gateway::gateway_settings::GatewaySettings;
 use crate::gateway::trade_response::{TradeQuery, TradeResponse, TradeResponses, older_payment, payment_of};
 use crate::outcome::{Outcome, Recheck, RetryTime};
 
+/// Number of attempts after which an order is parked if its gateway rejects the close. With the default back-off, they
+/// take half a minute, in which a temporary cause can pass.
+const REJECTED_ATTEMPTS_MAX: u32 = 5;
+
 /// `DueOrder` is an order of a batch, as the order store returned it.
 pub(crate) struct DueOrder<'a> {
     pub(crate) id: &'a OrderId,
@@ -317,6 +321,11 @@ impl OrderPlanner<'_> {
             attempts = attempts.plus(self.now, &retry.why);
         }
 
+        if let Some(detail) = self.lasting_rejection(&attempts) {
+            self.set_outcome(parked(ParkReason::PaymentUnknown, detail));
+            return;
+        }
+
         if attempts.made >= settings.attempts_max {
             let detail = format!(
                 "{} attempts to clarify its payment had no result; the last: {}",
@@ -345,6 +354,18 @@ impl OrderPlanner<'_> {
 
         self.add_recheck(attempts, when);
         self.set_outcome(Outcome::Retried(retry.why));
+    }
+
+    /// Returns the description of a rejected close if the order is to be parked for it. The sweep counts no attempts,
+    /// so it reports the order immediately, and then creates a message that makes them.
+    fn lasting_rejection(&self, attempts: &Attempts) -> Option<String> {
+        if attempts.made < REJECTED_ATTEMPTS_MAX && self.rules.source != OrderSource::SweepGateway {
+            return None;
+        }
+
+        self.responses
+            .iter()
+            .find_map(|response| response.observed.close_rejection.clone())
     }
 
     /// Schedules another query without using an attempt, because the gateway is unavailable.

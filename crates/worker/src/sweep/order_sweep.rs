@@ -75,6 +75,7 @@ impl OrderSweep {
     ) -> Result<(), IncompleteRound> {
         let outcomes = self.gateways.take_outcomes().await;
         self.record_outcomes(&outcomes).await;
+        self.request_parking(&outcomes).await;
 
         let mut after = None;
         let mut at_gateway = Vec::new();
@@ -97,7 +98,7 @@ impl OrderSweep {
 
             let outcomes = self.settle_page(&page.ids, &mut settle_wait_max).await?;
             self.record_outcomes(&outcomes).await;
-            self.park_unreadable(&outcomes).await;
+            self.request_parking(&outcomes).await;
 
             for (id, outcome) in outcomes {
                 if matches!(outcome, Outcome::HandedOver { .. }) && at_gateway.len() < self.gateway_orders_max {
@@ -166,26 +167,26 @@ impl OrderSweep {
         !self.context.retry_until.shutdown().is_cancelled() && self.store.inner.ready().await.is_ok()
     }
 
-    /// Requests that orders with invalid rows are parked, because they may have no message that would bring them to an
-    /// operator. After an error, a later round tries again.
-    async fn park_unreadable(&self, outcomes: &HashMap<OrderId, Outcome>) {
-        let is_unreadable = |outcome: &Outcome| {
+    /// Requests that orders with invalid rows or rejected closes are parked, because they may have no message that
+    /// would bring them to an operator. After an error, a later round tries again.
+    async fn request_parking(&self, outcomes: &HashMap<OrderId, Outcome>) {
+        let needs_operator = |outcome: &Outcome| {
             matches!(
                 outcome,
                 Outcome::Parked {
-                    reason: ParkReason::UnreadableOrder,
+                    reason: ParkReason::UnreadableOrder | ParkReason::PaymentUnknown,
                     ..
                 }
             )
         };
         let ids: Vec<OrderId> = outcomes
             .iter()
-            .filter(|(_, outcome)| is_unreadable(outcome))
+            .filter(|(_, outcome)| needs_operator(outcome))
             .map(|(id, _)| id.clone())
             .collect();
 
         if let Err(error) = self.store.inner.request_parking(&ids).await {
-            tracing::warn!(%error, "orders with invalid rows cannot be parked");
+            tracing::warn!(%error, "orders that need an operator cannot be parked");
         }
     }
 

@@ -293,6 +293,27 @@ fn an_order_without_a_clear_response_is_parked_after_sixty_attempts_with_growing
 }
 
 #[test]
+fn an_order_whose_close_is_rejected_is_parked_after_five_attempts_even_if_it_has_ended() {
+    for status in [OrderStatus::Pending, OrderStatus::Cancelled] {
+        let facts = OrderFacts {
+            status,
+            ..overdue_at_gateway()
+        };
+        let mut response = response(&facts, Verdict::Unclear("frozen".to_owned()));
+        response.observed.close_rejection = Some("frozen".to_owned());
+        let after = |source, made| plan(source, &loaded(facts.clone()), made, Some(response.clone()));
+
+        only_recheck(&after(OrderSource::GatewayQueue, 3));
+        for plan in [after(OrderSource::GatewayQueue, 4), after(OrderSource::SweepGateway, 0)] {
+            assert_eq!(
+                only_outcome(&plan),
+                &parked(ParkReason::PaymentUnknown, "frozen".to_owned())
+            );
+        }
+    }
+}
+
+#[test]
 fn an_unavailable_gateway_costs_no_attempt() {
     let plan = plan_with_verdict(Verdict::Held("wrong key".to_owned()), 7);
 
