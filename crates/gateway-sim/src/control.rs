@@ -45,6 +45,7 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
         (Method::POST, ["trades", no, "decline"]) => Ok(json!({ "changed": state.ledger.decline(no) })),
         (Method::POST, ["trades", no, "dispute"]) => Ok(json!({ "changed": state.ledger.dispute(no) })),
         (Method::POST, ["trades", no, "set-connect"]) => Ok(json!({ "changed": state.ledger.set_connect(no) })),
+        (Method::POST, ["trades", no, "transfer"]) => Ok(json!({ "changed": state.ledger.transfer(no) })),
 
         (Method::POST, ["trades", no, "close"]) => Ok(json!({ "before": state.ledger.close(no) })),
         (Method::POST, ["trades", no, "notify"]) => notify(state, request, Subject::Trade((*no).to_owned())).await,

@@ -12,6 +12,7 @@ mod objects;
 mod refunds;
 mod request;
 mod sessions;
+mod transfers;
 
 use serde_json::{Value, json};
 
@@ -66,6 +67,7 @@ fn route(request: &ApiRequest<'_>, path: &[&str]) -> Result<Value, ApiError> {
         ("POST", ["checkout", "sessions", id, "expire"]) => sessions::expire(request, id),
         ("POST", ["refunds"]) => refunds::create(request),
         ("GET", ["refunds"]) => refunds::list(request),
+        ("GET", ["transfers"]) => transfers::list(request),
         (method, _) => Err(ApiError::new(
             404,
             format!("Unrecognized request URL ({method}: /v1/{}).", path.join("/")),

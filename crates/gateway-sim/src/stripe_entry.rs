@@ -23,6 +23,9 @@ pub struct StripeEntry {
     pub(crate) is_manual_capture: bool,
     pub(crate) is_disputed: bool,
     pub(crate) is_connect: bool,
+    pub(crate) transfer_group: Option<String>,
+    /// True if the amount was sent to a connected account by a separate transfer.
+    pub(crate) is_transferred: bool,
     pub(crate) payment_method: Option<String>,
     pub(crate) client_reference_id: Option<String>,
     pub(crate) metadata: BTreeMap<String, String>,

@@ -1,5 +1,6 @@
 //! End-to-end tests against the Stripe simulator. `shop` contains the shared fixture.
 
+mod api;
 mod authorizations;
 mod credentials;
 mod payments;

@@ -57,6 +57,12 @@ impl Ledger {
         self.change_if(trade_no, |_| true, |trade| trade.stripe.is_connect = true)
     }
 
+    /// Transfers a payment to a connected account. The trade must have been created with a `transfer_group`.
+    pub fn transfer(&self, trade_no: &str) -> bool {
+        let has_group = |trade: &TradeEntry| trade.stripe.transfer_group.is_some();
+        self.change_if(trade_no, has_group, |trade| trade.stripe.is_transferred = true)
+    }
+
     fn change_if(&self, trade_no: &str, is_allowed: fn(&TradeEntry) -> bool, edit: fn(&mut TradeEntry)) -> bool {
         let mut entries = self.entries();
         let Some(trade) = entries.trades.get_mut(trade_no) else {

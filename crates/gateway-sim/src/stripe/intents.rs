@@ -20,6 +20,7 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
         trade.stripe.payment_method = form.get("payment_method").map(str::to_owned);
         trade.stripe.is_manual_capture = form.get("capture_method") == Some("manual");
         trade.stripe.is_connect = form.get("transfer_data[destination]").is_some();
+        trade.stripe.transfer_group = form.get("transfer_group").map(str::to_owned);
     });
 
     if form.get("confirm") == Some("true") {

@@ -93,6 +93,7 @@ pub(super) fn intent(trade_no: &str, trade: &TradeEntry) -> Value {
         "metadata": if trade.stripe.is_session { json!({}) } else { json!(trade.stripe.metadata) },
         "shipping": customer(),
         "transfer_data": transfer_data(trade),
+        "transfer_group": trade.stripe.transfer_group,
         "application_fee_amount": null,
         "on_behalf_of": null,
     })
@@ -145,6 +146,7 @@ pub(super) fn charge(trade_no: &str, trade: &TradeEntry) -> Option<Value> {
         "billing_details": customer(),
         "payment_method_details": payment_method_details(trade),
         "transfer_data": transfer_data(trade),
+        "transfer_group": trade.stripe.transfer_group,
     }))
 }
 

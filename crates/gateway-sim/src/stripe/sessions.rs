@@ -23,6 +23,7 @@ pub(super) fn create(request: &ApiRequest<'_>) -> Result<Value, ApiError> {
         trade.stripe.client_reference_id = form.get("client_reference_id").map(str::to_owned);
         trade.stripe.is_manual_capture = form.get("payment_intent_data[capture_method]") == Some("manual");
         trade.stripe.is_connect = form.get("payment_intent_data[transfer_data][destination]").is_some();
+        trade.stripe.transfer_group = form.get("payment_intent_data[transfer_group]").map(str::to_owned);
     });
 
     request.query(&id, objects::session)

@@ -9,6 +9,7 @@ mod refunds;
 #[cfg(test)]
 mod tests;
 mod trades;
+mod transfers;
 mod webhook;
 
 use std::num::NonZeroU32;

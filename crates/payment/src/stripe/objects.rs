@@ -36,6 +36,7 @@ pub(super) struct PaymentIntent {
     latest_charge: Option<Charge>,
     next_action: Option<NextAction>,
     cancellation_reason: Option<String>,
+    transfer_group: Option<String>,
     #[serde(flatten)]
     connect: ConnectFields,
 }
@@ -49,6 +50,7 @@ struct Charge {
     amount_refunded: i64,
     #[serde(default)]
     disputed: bool,
+    transfer_group: Option<String>,
     #[serde(flatten)]
     connect: ConnectFields,
 }
@@ -57,7 +59,6 @@ struct Charge {
 #[derive(Deserialize)]
 struct ConnectFields {
     transfer_data: Option<IgnoredAny>,
-    transfer_group: Option<IgnoredAny>,
     on_behalf_of: Option<IgnoredAny>,
     application_fee_amount: Option<IgnoredAny>,
 }
@@ -108,6 +109,15 @@ impl PaymentIntent {
             return Some("the payment is disputed, so a refund could pay the customer twice");
         }
         None
+    }
+
+    /// Returns the transfer group. Stripe sets one on the charge if a transfer names that charge as its source.
+    pub(super) fn transfer_group(&self) -> Option<&str> {
+        let of_charge = self
+            .latest_charge
+            .as_ref()
+            .and_then(|charge| charge.transfer_group.as_deref());
+        of_charge.or(self.transfer_group.as_deref())
     }
 
     fn state(&self) -> (TradeState, Option<Phase>) {
@@ -182,12 +192,7 @@ impl PaymentIntent {
 
 impl ConnectFields {
     fn is_set(&self) -> bool {
-        let fields = [
-            self.transfer_data,
-            self.transfer_group,
-            self.on_behalf_of,
-            self.application_fee_amount,
-        ];
+        let fields = [self.transfer_data, self.on_behalf_of, self.application_fee_amount];
         fields.iter().any(Option::is_some)
     }
 }

@@ -5,7 +5,7 @@ use serde::Deserialize;
 
 use super::amount::to_stripe;
 use super::client::{Client, Page};
-use super::trades;
+use super::{trades, transfers};
 use crate::gateway::parse::{invalid, truncate};
 use crate::gateway::{GatewayError, Refund, RefundRequest, RefundState};
 
@@ -38,6 +38,12 @@ pub(super) async fn request(client: &Client, request: &RefundRequest) -> Result<
     let intent = trades::intent(client, &request.transaction_id).await??;
     if let Some(reason) = intent.refund_blocker() {
         return Ok(blocked(reason));
+    }
+
+    if let Some(group) = intent.transfer_group()
+        && let Some(reason) = transfers::refund_blocker(client, group).await?
+    {
+        return Ok(blocked(&reason));
     }
 
     let Some(amount) = to_stripe(&request.amount) else {

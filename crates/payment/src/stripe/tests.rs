@@ -8,10 +8,9 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::amount::{from_stripe, to_stripe};
-use super::objects::PaymentIntent;
 use super::{Stripe, StripeSettings, webhook};
 use crate::fakes::{FakeGateway, map_err_kind, refund_request};
-use crate::{LastRequest, Notification, PaymentGateway, Phase, PhaseAction, RefundState, TradeReport};
+use crate::{LastRequest, Notification, PaymentGateway, Phase, PhaseAction, RefundRequest, RefundState, TradeReport};
 
 fn client(gateway: &Arc<FakeGateway>) -> Stripe {
     let settings = StripeSettings {
@@ -350,14 +349,39 @@ async fn the_response_to_a_close_is_final_only_if_it_shows_the_whole_closed_trad
     }
 }
 
-#[test]
-fn a_transfer_on_the_charge_alone_blocks_an_automatic_refund() {
-    let mut intent = charged_intent("succeeded");
-    intent["latest_charge"]["transfer_group"] = "group_1".into();
+#[tokio::test]
+async fn a_payment_in_a_transfer_group_is_refunded_only_if_the_group_has_no_transfers() {
+    let list = |data: Value| response(200, &json!({ "data": data, "has_more": false }));
+    let request = RefundRequest {
+        transaction_id: "pi_1".to_owned(),
+        ..refund_request()
+    };
 
-    let intent: PaymentIntent = serde_json::from_value(intent).unwrap();
+    let mut on_intent = charged_intent("succeeded");
+    on_intent["transfer_group"] = "group_1".into();
+    let mut on_charge = charged_intent("succeeded");
+    on_charge["latest_charge"]["transfer_group"] = "group_1".into();
 
-    assert!(intent.refund_blocker().unwrap().contains("Connect"));
+    for (intent, transfers, expected) in [
+        (&on_intent, list(json!([])), "Succeeded"),
+        (&on_intent, list(json!([{ "id": "tr_1" }])), "has transfers"),
+        (&on_charge, list(json!([{ "id": "tr_1" }])), "has transfers"),
+        (&on_intent, error_response(403, "", ""), "read permission for Transfers"),
+        (&on_intent, error_response(400, "", ""), "cannot be checked"),
+        (&on_intent, error_response(500, "", ""), "Transient"),
+        (&on_intent, error_response(429, "", ""), "RateLimited"),
+    ] {
+        let intent = response(200, intent);
+        let gateway = FakeGateway::new(move |request| match (request.method().as_str(), request.uri().path()) {
+            ("GET", "/v1/transfers") => transfers.clone(),
+            ("GET", "/v1/refunds") => list(json!([])),
+            ("GET", _) => intent.clone(),
+            _ => response(200, &json!({ "id": "re_1", "amount": 1999, "status": "succeeded" })),
+        });
+
+        let result = format!("{:?}", client(&gateway).refund(&request).await);
+        assert!(result.contains(expected), "{expected}: {result}");
+    }
 }
 
 #[tokio::test]

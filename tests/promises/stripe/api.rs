@@ -1,0 +1,43 @@
+//! Calls to the simulator's API, without a database.
+
+use std::collections::HashMap;
+
+use gateway_sim::{STRIPE_KEY, Simulator};
+use payment::Stripe;
+use reqwest::Method;
+use serde_json::Value;
+use tests::simulator;
+
+async fn call(simulator: &Simulator, method: Method, path: &str) -> Value {
+    let settings: HashMap<_, _> = simulator.stripe_settings().into_iter().collect();
+    let base_url = settings["OVERDUE_STRIPE_BASE_URL"].trim_end_matches('/');
+
+    let request = reqwest::Client::new()
+        .request(method, format!("{base_url}/v1/{path}"))
+        .bearer_auth(STRIPE_KEY)
+        .header("Stripe-Version", Stripe::API_VERSION);
+    let body = request.send().await.unwrap().bytes().await.unwrap();
+
+    serde_json::from_slice(&body).unwrap()
+}
+
+#[tokio::test]
+async fn a_transfer_is_listed_only_in_its_group() {
+    let simulator = simulator().await;
+    let count = async |group: &str| {
+        let page = call(&simulator, Method::GET, &format!("transfers?transfer_group={group}")).await;
+        page["data"].as_array().unwrap().len()
+    };
+
+    let intent = call(
+        &simulator,
+        Method::POST,
+        "payment_intents?amount=1999&currency=usd&transfer_group=a",
+    )
+    .await;
+    assert_eq!(intent["transfer_group"], "a");
+    assert_eq!(count("a").await, 0);
+
+    assert!(simulator.ledger().transfer(intent["id"].as_str().unwrap()));
+    assert_eq!((count("a").await, count("b").await), (1, 0));
+}
