@@ -53,6 +53,8 @@ fn kind_of(request: &ApiRequest<'_>, path: &[&str]) -> Kind {
 }
 
 fn route(request: &ApiRequest<'_>, path: &[&str]) -> Result<Value, ApiError> {
+    request.check_version()?;
+
     let mut object = match (request.http.method.as_str(), path) {
         ("GET", ["account"]) => Ok(json!({ "id": request.account(), "object": "account", "charges_enabled": true })),
         ("POST", ["payment_intents"]) => intents::create(request),

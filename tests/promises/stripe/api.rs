@@ -41,3 +41,26 @@ async fn a_transfer_is_listed_only_in_its_group() {
     assert!(simulator.ledger().transfer(intent["id"].as_str().unwrap()));
     assert_eq!((count("a").await, count("b").await), (1, 0));
 }
+
+#[tokio::test]
+async fn payment_method_types_is_an_unknown_parameter() {
+    let simulator = simulator().await;
+
+    for path in ["payment_intents", "payment_intents/pi_1/confirm", "checkout/sessions"] {
+        let response = call(&simulator, Method::POST, &format!("{path}?payment_method_types[]=card")).await;
+        assert_eq!(response["error"]["param"], "payment_method_types", "{path}: {response}");
+    }
+}
+
+#[tokio::test]
+async fn the_sandbox_recipe_creates_an_intent_in_the_clients_api_version() {
+    let page = include_str!("../../../docs/stripe.md");
+    assert!(page.contains(&format!("Stripe-Version: {}", Stripe::API_VERSION)));
+
+    let function = page.lines().find(|line| line.starts_with("intent()")).unwrap();
+    let parameters: Vec<&str> = function.split([' ', '\'']).filter(|word| word.contains('=')).collect();
+    let path = format!("payment_intents?{}", parameters.join("&"));
+
+    let intent = call(&simulator().await, Method::POST, &path).await;
+    assert_eq!(intent["status"], "requires_payment_method", "{intent}");
+}

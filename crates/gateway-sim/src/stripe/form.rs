@@ -55,8 +55,13 @@ impl Form {
 
     /// Rejects all parameters but these and `expand`.
     pub(super) fn allow_only(&self, allowed: &[&str]) -> Result<(), ApiError> {
+        self.reject(|name| name != "expand" && !allowed.contains(&name))
+    }
+
+    /// Rejects the parameters for which `is_unknown` returns true. It receives each name without its brackets.
+    pub(super) fn reject(&self, is_unknown: impl Fn(&str) -> bool) -> Result<(), ApiError> {
         let mut names = self.0.iter().filter_map(|(key, _)| key.split('[').next());
-        let Some(name) = names.find(|name| *name != "expand" && !allowed.contains(name)) else {
+        let Some(name) = names.find(|name| is_unknown(name)) else {
             return Ok(());
         };
 

@@ -54,6 +54,16 @@ impl<'a> ApiRequest<'a> {
         }
     }
 
+    /// Rejects the parameters that the call's API version does not have.
+    pub(super) fn check_version(&self) -> Result<(), ApiError> {
+        // Versions begin with their date, so they sort as text.
+        if self.http.header("stripe-version") < Some("2026-09-30") {
+            return Ok(());
+        }
+
+        self.form.reject(|name| name == "payment_method_types")
+    }
+
     pub(super) fn has_fault(&self, fault: &InjectedFault) -> bool {
         self.faults.contains(fault)
     }
