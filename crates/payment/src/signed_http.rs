@@ -147,9 +147,10 @@ pub(crate) struct RefundBody {
     succeeded_at: Option<OffsetDateTime>,
 }
 
+/// Body of an error response.
 #[derive(Deserialize)]
-struct ErrorBody {
-    code: String,
+pub(crate) struct ErrorBody {
+    pub(crate) code: String,
     message: Option<String>,
 }
 
@@ -199,7 +200,7 @@ impl ErrorBody {
     }
 }
 
-fn trade_state(name: &str) -> TradeState {
+pub(crate) fn trade_state(name: &str) -> TradeState {
     match name {
         "not_paid" => TradeState::NotPaid,
         "user_paying" => TradeState::UserPaying,
@@ -342,7 +343,7 @@ fn requested_refund(body: RefundBody, refund_no: &str) -> Result<Refund, Gateway
     Ok(refund(body))
 }
 
-fn has_code(body: &[u8], code: &str) -> bool {
+pub(crate) fn has_code(body: &[u8], code: &str) -> bool {
     error_body(body).is_some_and(|error| error.code == code)
 }
 

@@ -1,8 +1,6 @@
 //! Checks of a service's signatures, for `overdue shop verify` and `overdue gateway verify`. They send requests with
 //! deliberate defects, which the service must reject.
 
-use std::collections::HashSet;
-
 use http::Method;
 use http::request::Builder;
 use secrecy::{ExposeSecret, SecretString};
@@ -10,7 +8,7 @@ use serde::Serialize;
 use url::Url;
 
 use crate::signature::with_signature;
-use crate::{Environment, Secrets, hmac_signature, json_request};
+use crate::{Environment, ReplayGuard, Secrets, hmac_signature, json_request};
 
 /// Rule of a contract, with the result of checking it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -67,6 +65,8 @@ pub struct Caller {
     pub headers: Vec<(&'static str, String)>,
     /// Transport, clock and nonces.
     pub environment: Environment,
+    /// Nonces of the responses so far.
+    pub replays: ReplayGuard,
 }
 
 /// Deliberate defect of a request.
@@ -99,6 +99,20 @@ pub struct ProbeResponse {
     pub body: Vec<u8>,
     /// Nonce of the response if its signature covers the nonce of the request, or else a description of the error.
     pub verification: Result<String, String>,
+    /// True if an earlier response had the same nonce.
+    pub is_replay: bool,
+}
+
+impl ProbeResponse {
+    /// Checks what Overdue requires before it reads a response: a valid signature and a new nonce.
+    pub fn check_authentic(&self) -> Result<(), String> {
+        let nonce = self.verification.clone()?;
+
+        if self.is_replay {
+            return Err(format!("two responses have the nonce {nonce:?}"));
+        }
+        Ok(())
+    }
 }
 
 impl Caller {
@@ -156,10 +170,14 @@ impl Caller {
             .verify(response.headers(), &status_and_nonce, response.body(), now)
             .map(str::to_owned)
             .map_err(|error| error.to_string());
+        let is_replay = verification
+            .as_ref()
+            .is_ok_and(|nonce| !self.replays.is_new(nonce, now));
 
         Ok(ProbeResponse {
             status,
             verification,
+            is_replay,
             body: response.into_body(),
         })
     }
@@ -302,12 +320,8 @@ impl Probe<'_> {
     async fn check_nonces_are_unique(&self) -> Result<(), String> {
         const REQUESTS: usize = 5;
 
-        let mut nonces = HashSet::new();
         for _ in 0..REQUESTS {
-            let nonce = self.send(&Defect::None).await?.verification?;
-            if let Some(duplicate) = nonces.replace(nonce) {
-                return Err(format!("two responses have the nonce {duplicate:?}"));
-            }
+            self.send(&Defect::None).await?.check_authentic()?;
         }
 
         Ok(())

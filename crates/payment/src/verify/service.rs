@@ -3,14 +3,14 @@
 
 use futures_util::future::join_all;
 use http::Method;
-use order::{is_currency, is_transaction_id};
+use order::{TradeState, is_currency, is_transaction_id};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use signed::Environment;
 use signed::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
+use signed::{Environment, ReplayGuard};
 
 use crate::SignedHttpSettings;
-use crate::signed_http::{CloseBody, RefundBody, TradeBody, escape};
+use crate::signed_http::{CloseBody, ErrorBody, RefundBody, TradeBody, escape, has_code, trade_state};
 
 pub(super) const CONCURRENT_CLOSES: usize = 20;
 pub(super) const CONCURRENT_REFUNDS: usize = 5;
@@ -30,6 +30,7 @@ impl Service {
             secret: settings.secret.clone(),
             headers: Vec::new(),
             environment: environment.clone(),
+            replays: ReplayGuard::default(),
         };
 
         Self { caller, missing_no }
@@ -43,6 +44,10 @@ impl Service {
     async fn trade(&self, trade_no: &str) -> Result<TradeBody, String> {
         let trade: TradeBody = read_success(&self.query(trade_no).await?)?;
         expect_one_of("trade_no", &trade.trade_no, &[trade_no])?;
+
+        if let TradeState::Unrecognized(name) = trade_state(&trade.state) {
+            return Err(format!("the contract has no state {name:?}"));
+        }
         Ok(trade)
     }
 
@@ -77,7 +82,11 @@ impl Service {
     pub(super) async fn check_refund_of_unknown_trade(&self) -> Result<(), String> {
         let response = self.send_refund(&self.refund_of_missing_trade()).await?;
         expect_status(&response, &[404, 409, 422])?;
-        response.verification.map(drop)
+
+        if is_refund_in_progress(&response)? {
+            return Err("HTTP 409 without the code `refund_refused` means that the refund is in progress".to_owned());
+        }
+        Ok(())
     }
 
     pub(super) async fn check_unpaid(&self, trade_no: &str) -> Result<(), String> {
@@ -123,7 +132,10 @@ impl Service {
 
     pub(super) async fn check_close_same_key(&self, trade_no: &str) -> Result<(), String> {
         let key = self.new_idempotency_key();
-        let first: Value = read_success(&self.send_close(trade_no, &key).await?)?;
+        let response = self.send_close(trade_no, &key).await?;
+        close_outcome(&response)?;
+
+        let first: Value = read_success(&response)?;
         let second: Value = read_success(&self.send_close(trade_no, &key).await?)?;
 
         if first == second {
@@ -216,10 +228,7 @@ impl Service {
         let mut accepted = 0;
         for response in responses {
             let response = response?;
-            // Status 409 is correct while the same refund is in progress, and is skipped. With the code
-            // `refund_refused` it is a rejection, which fails the check.
-            let is_in_progress = response.status == 409 && error_code(&response)? != "refund_refused";
-            if !is_in_progress {
+            if !is_refund_in_progress(&response)? {
                 self.expect_accepted_refund(&response)?;
                 accepted += 1;
             }
@@ -241,7 +250,10 @@ impl Service {
 
     pub(super) async fn check_refund_again(&self, body: &Value) -> Result<(), String> {
         self.expect_accepted_refund(&self.send_refund(body).await?)?;
-        self.expect_accepted_refund(&self.query_refund(&self.refund_no()).await?)
+
+        let response = self.query_refund(&self.refund_no()).await?;
+        expect_status(&response, &[200])?;
+        self.expect_accepted_refund(&response)
     }
 
     /// Checks that the response describes the refund of this probe as in progress or succeeded.
@@ -256,10 +268,22 @@ impl Service {
 /// Returns the outcome of a close.
 fn close_outcome(response: &ProbeResponse) -> Result<String, String> {
     // Another request is closing the trade at this moment.
-    if response.status == 409 {
+    if response.status == 409 && !has_code(&response.body, "trade_not_found") {
+        expect_authentic(response)?;
         return Ok("in_progress".to_owned());
     }
-    Ok(read_success::<CloseBody>(response)?.outcome)
+
+    let body: CloseBody = read_success(response)?;
+    match body.parse_outcome() {
+        Ok(_) => Ok(body.outcome),
+        Err(_) => Err(format!("the contract has no outcome {:?}", body.outcome)),
+    }
+}
+
+/// Returns true if the response makes the worker request the refund again.
+fn is_refund_in_progress(response: &ProbeResponse) -> Result<bool, String> {
+    expect_authentic(response)?;
+    Ok(response.status == 409 && !has_code(&response.body, "refund_refused"))
 }
 
 /// Returns the body of a successful, signed response.
@@ -278,17 +302,17 @@ fn expect_status(response: &ProbeResponse, expected: &[u16]) -> Result<(), Strin
 
 /// Reads a response as the worker does.
 fn read<T: DeserializeOwned>(response: &ProbeResponse) -> Result<T, String> {
-    response.verification.clone()?;
+    expect_authentic(response)?;
     serde_json::from_slice(&response.body).map_err(|error| format!("the response does not match the contract: {error}"))
 }
 
-/// Returns the error code of a response.
-fn error_code(response: &ProbeResponse) -> Result<String, String> {
-    let body: Value = read(response)?;
-    Ok(body["code"].as_str().unwrap_or_default().to_owned())
+fn expect_authentic(response: &ProbeResponse) -> Result<(), String> {
+    response
+        .check_authentic()
+        .map_err(|reason| format!("{reason} (HTTP {})", response.status))
 }
 
 fn expect_not_found(response: &ProbeResponse, expected: &str) -> Result<(), String> {
     expect_status(response, &[404])?;
-    expect_one_of("code", &error_code(response)?, &[expected])
+    expect_one_of("code", &read::<ErrorBody>(response)?.code, &[expected])
 }

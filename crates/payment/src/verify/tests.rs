@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::service::{CONCURRENT_CLOSES, CONCURRENT_REFUNDS};
 use super::*;
-use crate::fakes::{FakeGateway, service_settings};
+use crate::fakes::{FakeGateway, service_response, service_settings};
 
 type Response = (u16, Value);
 
@@ -145,4 +145,34 @@ async fn simultaneous_refunds_must_return_the_money_once() {
 
         assert_eq!(checks[0].verdict == Verdict::Passed, passes, "{case}: {:?}", checks[0]);
     }
+}
+
+#[tokio::test]
+async fn a_conflict_needs_a_signature_and_a_new_nonce() {
+    let unsigned = FakeGateway::returning(http::Response::builder().status(409).body(Vec::new()).unwrap());
+    let same_nonce = FakeGateway::new(|request| service_response(request, 409, "same", &json!({ "code": "busy" })));
+
+    for gateway in [unsigned, same_nonce] {
+        let service = Service::new(&service_settings(), &gateway.environment(), "missing".to_owned());
+        service.close_concurrently("1").await.unwrap_err();
+    }
+}
+
+#[tokio::test]
+async fn responses_that_the_worker_reads_differently_fail() {
+    let missing_trade = service(vec![conflict("trade_not_found")]);
+    missing_trade.close_concurrently("1").await.unwrap_err();
+    missing_trade.check_refund_of_unknown_trade().await.unwrap_err();
+
+    let invalid_message = service(vec![(404, json!({ "code": "trade_not_found", "message": [] }))]);
+    invalid_message.check_unknown_trade().await.unwrap_err();
+
+    let unknown_outcome = service(vec![close_response("done")]);
+    unknown_outcome.check_close_same_key("1").await.unwrap_err();
+
+    let always_202 = service(vec![(
+        202,
+        json!({ "refund_no": "missing-refund", "state": "processing" }),
+    )]);
+    always_202.check_refund_again(&json!({})).await.unwrap_err();
 }

@@ -1,5 +1,6 @@
 //! The checks of signatures, against services in memory that have one flaw each.
 
+use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
@@ -102,6 +103,7 @@ fn failed_checks(flaw: Flaw) -> Vec<String> {
         key_id: "1".to_owned(),
         secret: SECRET.into(),
         headers: Vec::new(),
+        replays: ReplayGuard::default(),
         environment: Environment {
             transport: service.clone(),
             clock: service,

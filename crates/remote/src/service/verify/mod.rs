@@ -4,11 +4,12 @@
 mod batch_checks;
 mod checks;
 mod probes;
+mod response_body;
 
 use http::Method;
 use serde_json::json;
-use signed::Environment;
 use signed::conformance::{Caller, Check, Defect, Verdict, every_path_check, signature_checks};
+use signed::{Environment, ReplayGuard};
 
 use self::checks::Entry;
 use self::probes::{Probes, verified_body};
@@ -27,6 +28,7 @@ pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -
             ("Request-Timeout", format!("{}ms", settings.call_timeout.as_millis())),
         ],
         environment: environment.clone(),
+        replays: ReplayGuard::default(),
     };
 
     let description = describe(&caller).await;

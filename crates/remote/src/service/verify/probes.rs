@@ -5,8 +5,8 @@ use http::Method;
 use serde_json::{Value, json};
 use signed::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
 use time::OffsetDateTime;
-use time::format_description::well_known::Rfc3339;
 
+use super::response_body;
 use crate::service::requests::rfc3339;
 
 /// Amount of each order. A service that stores 19.99 as a floating-point number, multiplies it by 100 and truncates the
@@ -176,7 +176,11 @@ impl Probes {
             .caller
             .call(&Method::POST, path, body.to_string().as_bytes(), &Defect::None)
             .await?;
-        verified_body(path, &response)
+        let response = verified_body(path, &response)?;
+
+        response_body::check(path, body, &response, self.caller.environment.clock.now())
+            .map_err(|reason| format!("the response to {path} is not valid: {reason}"))?;
+        Ok(response)
     }
 }
 
@@ -191,7 +195,7 @@ pub(super) fn verified_body(path: &str, response: &ProbeResponse) -> Result<Valu
     }
 
     let body = || excerpt(&response.body);
-    if let Err(reason) = &response.verification {
+    if let Err(reason) = response.check_authentic() {
         return Err(format!("the response to {path} is not valid: {reason}{}", body()));
     }
 
@@ -209,13 +213,8 @@ fn excerpt(body: &[u8]) -> String {
     }
 }
 
-/// Returns the list `items` of a response. Also checks that the response has the service's time.
+/// Returns the list `items` of a response.
 fn items_of(mut response: Value) -> Result<Vec<Value>, String> {
-    let now = response["now"]
-        .as_str()
-        .and_then(|now| OffsetDateTime::parse(now, &Rfc3339).ok());
-    now.ok_or("the response has no `now` in RFC 3339 form")?;
-
     match response["items"].take() {
         Value::Array(items) => Ok(items),
         _ => Err("the response has no list `items`".to_owned()),
