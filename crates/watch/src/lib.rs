@@ -14,6 +14,9 @@ mod watching_store;
 pub use follower::{Follower, OrderDiscovery};
 pub use paid_orders::{PaymentLookup, PaymentTally, Share, recorded_payments};
 pub use reader::OrderReader;
-pub use report::{PendingOrders, Report, ReportRequest, SampledChange, StockSample, report};
+pub use report::{
+    PendingOrders, Report, ReportRequest, SampledChange, StockSample, has_order_blockers,
+    period_without_order_blockers, report,
+};
 pub use statuses::{StrayOrders, examine_sample, unreadable_sample};
 pub use watching_store::WatchingStore;

@@ -107,6 +107,7 @@ async fn blockers_prevent_go_live_unless_an_operator_forces_it() {
 
     let output = run_failing(&world, &["go-live"]).await;
     assert!(output.contains("has not seen an order that it would close"));
+    assert!(!output.contains("--since"), "{output}");
     assert!(is_watching(&world).await);
 
     assert_eq!(exit_code_as("operator", &["go-live", "--force"]).await, Some(0));
@@ -176,5 +177,31 @@ async fn the_report_of_an_earlier_watch_stays_available() {
             .await
             .contains("no watch 3")
     );
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn go_live_suggests_a_period_without_the_orders_that_block() {
+    let world = World::new().await;
+    run_ok(&world, &["watch", "start"]).await;
+    let record = async |status: &str, age: &str| {
+        let insert = format!(
+            "insert into watched_orders (order_id, status, decision, payment_deadline, decided_at)
+             values ('{status}', '{status}', 'close', now() - interval '{age}', now() - interval '{age}')"
+        );
+        world.execute(&insert).await;
+    };
+
+    record("paid", "210 minutes").await;
+    let output = run_failing(&world, &["go-live"]).await;
+    assert!(output.contains("wait until newer orders"), "{output}");
+
+    record("closed", "1 hour").await;
+    let output = run_failing(&world, &["go-live"]).await;
+    assert!(output.contains("`overdue go-live --since 3h`"), "{output}");
+
+    let output = run_ok(&world, &["go-live", "--since", "3h", "--force"]).await;
+    assert!(!output.contains("paid afterwards"), "{output}");
+
     world.close().await;
 }

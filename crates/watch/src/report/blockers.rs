@@ -49,6 +49,12 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
     blockers
 }
 
+/// Returns true if some of the compared orders cause a blocker.
+pub(super) fn has_blocking_orders(comparison: &Comparison) -> bool {
+    let is_slow = comparison.direct_delays.is_some_and(|delays| delays.p99_s > SLOW_S);
+    is_slow || !group_blockers(comparison).is_empty()
+}
+
 /// Returns a blocker if the watch has not found all pending orders of the shop.
 fn search_blockers(report: &Report) -> Vec<Finding> {
     let advice = "start a process with the role sweep; if one runs, its log has the cause";

@@ -5,6 +5,7 @@ mod blockers;
 mod coverage;
 mod model;
 mod pending_orders;
+mod recent_period;
 mod stock_sample;
 
 use std::time::Duration;
@@ -16,6 +17,7 @@ use time::OffsetDateTime;
 
 pub use self::model::Report;
 pub use self::pending_orders::PendingOrders;
+pub use self::recent_period::{has_order_blockers, period_without_order_blockers};
 pub use self::stock_sample::{SampledChange, StockSample};
 use crate::OrderReader;
 

@@ -9,6 +9,7 @@ use support::finding::Finding;
 use super::text;
 use crate::diagnosis::Scope;
 use crate::failure::Failure;
+use crate::order_location::OrderLocation;
 use crate::output::print;
 use crate::settings::{HumanDuration, positive};
 use crate::watch_report::Extent;
@@ -46,9 +47,11 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     print(text::decision(&report).join("\n").trim_start());
 
     if !report.blockers.is_empty() && !args.force {
-        return Err(Failure::negative(
-            "Overdue keeps watching: fix the findings above, or accept them with --force",
-        ));
+        let mut advice = "Overdue keeps watching: fix the findings above, or accept them with --force".to_owned();
+        if watch::has_order_blockers(&report.comparison, &report.paid_orders) {
+            advice = format!("{advice}\n{}", since_advice(&client, &args.scope).await?);
+        }
+        return Err(Failure::negative(advice));
     }
     if !args.yes && !is_confirmed() {
         return Err(Failure::negative("Overdue keeps watching"));
@@ -75,6 +78,24 @@ async fn processes_with_watch_flag(client: &Client) -> Result<Vec<Finding>, Fail
     }
 
     Ok(findings)
+}
+
+/// Explains how to leave out the orders that block, with a value for `--since` if there is one that does so.
+async fn since_advice(client: &Client, scope: &Scope) -> Result<String, Failure> {
+    let orders = OrderLocation::of(&scope.shop)?;
+
+    let action = match watch::period_without_order_blockers(client, orders.tables()).await {
+        Ok(Some(period)) => format!(
+            "leave them out with `overdue go-live --since {}`",
+            HumanDuration(period)
+        ),
+        // The value is optional, so an error of the search does not change the command's result.
+        Ok(None) | Err(_) => "wait until newer orders come due, then leave out the older ones with --since".to_owned(),
+    };
+
+    Ok(format!(
+        "Orders from before a fix still count. If you have fixed the cause, {action}"
+    ))
 }
 
 /// Asks for confirmation in a terminal. Scripts need no confirmation.
