@@ -72,3 +72,39 @@ pub(crate) async fn load_order_records(world: &World) -> HashMap<String, OrderRe
 
     records
 }
+
+/// Current outcome of a payment.
+#[derive(Debug)]
+pub(crate) struct PaymentRecord {
+    pub(crate) outcome: String,
+    pub(crate) reason: String,
+    /// Number of its row in `refunds` that needs an operator.
+    pub(crate) open_entry: Option<String>,
+    /// True if Overdue has created a refund for it, in any state.
+    pub(crate) has_refund: bool,
+}
+
+const PAYMENTS: &str = "
+    select m.trade_no, current.outcome, coalesce(current.reason, '') as reason,
+           current.refund_minor is not null as has_refund,
+           (select min(r.refund_no) from refunds r
+            where r.order_id = m.order_id and r.trade_no = m.trade_no and r.state = 'needs_person') as open_entry
+    from received_payments m, overdue_payment_outcome(m.trade_no, m.gateway, m.transaction_id, '1 hour') current
+    where m.order_id = any($1) and current.outcome <> 'duplicate'";
+
+/// Returns the payments of these orders by trade number.
+pub(crate) async fn load_payment_records(world: &World, order_ids: &[&str]) -> HashMap<String, PaymentRecord> {
+    let rows = sqlx::query(PAYMENTS).bind(order_ids).fetch_all(&world.pool).await;
+
+    let mut records = HashMap::new();
+    for row in rows.unwrap() {
+        let record = PaymentRecord {
+            outcome: row.get("outcome"),
+            reason: row.get("reason"),
+            open_entry: row.get("open_entry"),
+            has_refund: row.get("has_refund"),
+        };
+        records.insert(row.get("trade_no"), record);
+    }
+    records
+}

@@ -2,15 +2,17 @@
 //! killed. In the end, the gateways' ledgers and the shop's books (its database) must agree to the cent.
 //!
 //! A run draws the schedules ([`schedule`]), creates their orders and trades ([`setup`]), lets customers, gateways and
-//! staff act ([`actors`]), and compares the results ([`checks`]). `OVERDUE_TEST_SEED` selects the schedules, and
-//! `OVERDUE_TEST_SCHEDULES` sets their number.
+//! staff act ([`actors`], [`staff`]), and compares the results ([`checks`]). `OVERDUE_TEST_SEED` selects the schedules,
+//! and `OVERDUE_TEST_SCHEDULES` sets their number.
 
 mod actors;
 mod checks;
+mod manual_refunds;
 pub(super) mod random;
 mod schedule;
 mod setup;
 mod simulators;
+mod staff;
 mod stripe;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -21,6 +23,7 @@ use tests::{Process, Stock, World, eventually, simulator, wait_for_zero};
 use self::random::Random;
 use self::schedule::Schedule;
 use self::simulators::{Simulators, WeChatVersions, start_process};
+use self::staff::Staff;
 use self::stripe::Checkout;
 
 /// Default number of schedules. `make test-schedules` runs 10,000.
@@ -90,6 +93,7 @@ async fn run_schedules(versions: WeChatVersions, mix: GatewayMix) {
         world: &world,
         simulators: &simulators,
         schedules: &schedules,
+        staff: Staff::new(&world, &simulators, &schedules),
         seed,
         mix,
         processes: vec![start_process(&world, &simulators), start_process(&world, &simulators)],
@@ -110,6 +114,9 @@ async fn run_schedules(versions: WeChatVersions, mix: GatewayMix) {
     );
 
     run.assert_totals_and_stock().await;
+    run.staff.assert_finished().await;
+    checks::assert_only_surplus_is_refunded(&world, &simulators, &schedules).await;
+    checks::assert_listed_refunds(&world, &simulators).await;
     checks::assert_revivals(&world, &schedules, cups_sold).await;
     stripe::assert_cancelled_authorizations(&world, stripe_ledger, &checkouts).await;
     run.stop_and_audit().await;
@@ -130,6 +137,12 @@ fn draw_schedules(random: &mut Random, mix: GatewayMix) -> Vec<Schedule> {
             schedule::move_to_stripe(random, schedule);
         }
     }
+
+    let gateways: &[&str] = match mix {
+        GatewayMix::WithoutStripe => &["wechat", "http", "alipay"],
+        GatewayMix::MostlyStripe => &["stripe", "stripe", "stripe", "wechat", "http", "alipay"],
+    };
+    manual_refunds::mix_in(random, &mut schedules, gateways);
     schedules
 }
 
@@ -138,6 +151,7 @@ struct Run<'a> {
     world: &'a World,
     simulators: &'a Simulators,
     schedules: &'a [Schedule],
+    staff: Staff<'a>,
     seed: u64,
     mix: GatewayMix,
     processes: Vec<Process>,
@@ -162,6 +176,8 @@ impl Run<'_> {
             amqp.publish_due(body.as_bytes()).await;
 
             if random.percent_chance(10) && self.crashes < CRASHES_MAX {
+                self.staff.act().await;
+
                 self.crashes += 1;
                 let index = random.index(self.processes.len());
                 let replacement = start_process(self.world, self.simulators);
@@ -184,11 +200,12 @@ impl Run<'_> {
         wait_for_zero(&description, async || {
             // Each comparison reads all orders and trades.
             tokio::time::sleep(Duration::from_secs(1)).await;
-            actors::decide_mismatched_payments(self.world).await;
+            actors::decide_mismatched_payments(self.world, self.schedules).await;
             actors::pay_free_orders(self.world).await;
 
             let yet_to_pay = late_payers.load(Ordering::Relaxed);
-            let mismatches = checks::find_mismatches(self.world, self.simulators, self.schedules).await;
+            let mut mismatches = checks::find_mismatches(self.world, self.simulators, self.schedules).await;
+            mismatches.extend(self.staff.act().await);
             println!("{} mismatches, such as: {:?}", mismatches.len(), mismatches.first());
 
             let is_nearly_done = (1..=count / 20).contains(&mismatches.len());
@@ -208,7 +225,7 @@ impl Run<'_> {
         let paid_orders = "select count(*) from orders where status = 'paid'";
         let paid = self.world.query_i64(paid_orders).await;
         let at_gateways = checks::totals_at_gateways(self.simulators, self.schedules);
-        let in_books = checks::totals_in_books(self.world).await;
+        let in_books = checks::totals_in_books(self.world, self.schedules).await;
 
         let attempts: usize = self.schedules.iter().map(|schedule| schedule.attempts.len()).sum();
         println!(

@@ -10,6 +10,7 @@ use sqlx::Row;
 use tests::{World, fast_gateway_settings, gateways_of, wechat_v2_gateways};
 use worker::GatewaySettings;
 
+use super::manual_refunds;
 use super::schedule::{Attempt, LatePayer, PRICE, Schedule};
 use super::simulators::Simulators;
 use super::stripe::was_queried;
@@ -42,12 +43,7 @@ pub(super) async fn pay_late(
             }
 
             for attempt in &schedule.attempts {
-                let ledger = simulators.of(attempt.gateway).ledger();
-                ledger.open(&attempt.trade_no, PRICE, "CNY");
-                for (call, fault) in &attempt.plan {
-                    ledger.plan(&attempt.trade_no, *call, fault.clone());
-                }
-                assert!(ledger.pay(&attempt.trade_no));
+                open_and_pay(simulators, attempt);
             }
         }
 
@@ -56,6 +52,17 @@ pub(super) async fn pay_late(
     }
 
     cups_sold
+}
+
+/// Pays an attempt whose trade does not exist yet.
+pub(super) fn open_and_pay(simulators: &Simulators, attempt: &Attempt) {
+    let ledger = simulators.of(attempt.gateway).ledger();
+
+    ledger.open(&attempt.trade_no, PRICE, "CNY");
+    for (call, fault) in &attempt.plan {
+        ledger.plan(&attempt.trade_no, *call, fault.clone());
+    }
+    assert!(ledger.pay(&attempt.trade_no));
 }
 
 /// Sends the scheduled number of notifications for each paid trade, until `stop` is set.
@@ -146,13 +153,19 @@ pub(super) async fn extend_deadlines(
     }
 }
 
-/// Accepts or refunds, as an operator would, the payments whose amount does not match their pending order.
-pub(super) async fn decide_mismatched_payments(world: &World) {
+/// Accepts or refunds, as an operator would, the payments whose amount does not match their pending order, unless staff
+/// will refund them manually.
+pub(super) async fn decide_mismatched_payments(world: &World, schedules: &[Schedule]) {
     let mut connection = world.connection().await;
     let query = "
         select r.order_id, r.refund_no, r.went_back from refunds r join orders o on o.id = r.order_id
-        where r.state = 'needs_person' and o.status = 'pending' and r.cause is distinct from 'authorization_cancelled'";
-    let rows = sqlx::query(query).fetch_all(&mut *connection).await.unwrap();
+        where r.state = 'needs_person' and o.status = 'pending' and r.cause is distinct from 'authorization_cancelled'
+          and o.id <> all($1)";
+    let rows = sqlx::query(query)
+        .bind(manual_refunds::order_ids(schedules))
+        .fetch_all(&mut *connection)
+        .await
+        .unwrap();
 
     for row in rows {
         let order_id: &str = row.get("order_id");

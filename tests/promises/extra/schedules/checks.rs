@@ -1,8 +1,13 @@
 //! Compares the gateways' ledgers with the shop's books (its orders, payments and refunds in the database).
 
+use std::collections::BTreeSet;
+
 use gateway_sim::{State, TradeEntry};
+use serde_json::Value;
+use sqlx::AssertSqlSafe;
 use tests::{Stock, World};
 
+use super::manual_refunds;
 use super::schedule::{Schedule, ShopAction};
 use super::simulators::Simulators;
 use crate::schedules::{OrderRecords, WITHOUT_INTERIM_ENTRIES, load_order_records};
@@ -41,13 +46,17 @@ pub(super) async fn find_mismatches(world: &World, simulators: &Simulators, sche
     let orders = load_order_records(world).await;
     let no_records = OrderRecords::default();
 
-    schedules
-        .iter()
+    without_manual_refund(schedules)
         .flat_map(|schedule| {
             let order = orders.get(&schedule.id).unwrap_or(&no_records);
             order_mismatches(simulators, schedule, order)
         })
         .collect()
+}
+
+/// Returns the schedules whose payments [`super::staff`] does not check.
+fn without_manual_refund(schedules: &[Schedule]) -> impl Iterator<Item = &Schedule> {
+    schedules.iter().filter(|schedule| schedule.manual_refund.is_none())
 }
 
 fn order_mismatches(simulators: &Simulators, schedule: &Schedule, order: &OrderRecords) -> Vec<String> {
@@ -114,7 +123,7 @@ pub(super) struct Totals {
 pub(super) fn totals_at_gateways(simulators: &Simulators, schedules: &[Schedule]) -> Totals {
     let mut totals = Totals::default();
 
-    for attempt in schedules.iter().flat_map(|schedule| &schedule.attempts) {
+    for attempt in without_manual_refund(schedules).flat_map(|schedule| &schedule.attempts) {
         let Some(trade) = simulators.trade(attempt) else {
             continue;
         };
@@ -135,7 +144,7 @@ pub(super) fn totals_at_gateways(simulators: &Simulators, schedules: &[Schedule]
     totals
 }
 
-pub(super) async fn totals_in_books(world: &World) -> Totals {
+pub(super) async fn totals_in_books(world: &World, schedules: &[Schedule]) -> Totals {
     let is_accepted = "coalesce(problem, '') like '%accepted by hand%'";
     let is_returned_manually = "coalesce(problem, '') like '%returned by hand%'";
     let needs_operator = "state = 'needs_person' and cause is distinct from 'authorization_cancelled'";
@@ -149,13 +158,83 @@ pub(super) async fn totals_in_books(world: &World) -> Totals {
     let is_kept = format!("{needs_operator} or {is_accepted}");
     let is_refunded = format!("state = 'succeeded' and not {is_accepted} and not {is_returned_manually}");
 
+    let skipped = manual_refunds::order_ids(schedules);
+    let sum = async |table: &str, id_column: &str, condition: &str| -> i64 {
+        let query = format!(
+            "{WITHOUT_INTERIM_ENTRIES}
+             select coalesce(sum(amount_minor), 0)::bigint from {table} where ({condition}) and {id_column} <> all($1)"
+        );
+        sqlx::query_scalar(AssertSqlSafe(query))
+            .bind(&skipped)
+            .fetch_one(&world.pool)
+            .await
+            .unwrap()
+    };
+
     Totals {
-        kept: sum_amounts(world, "orders", is_paid_normally).await + sum_amounts(world, "refunds", &is_kept).await,
-        refunded: sum_amounts(world, "refunds", &is_refunded).await,
+        kept: sum("orders", "id", is_paid_normally).await + sum("refunds", "order_id", &is_kept).await,
+        refunded: sum("refunds", "order_id", &is_refunded).await,
     }
 }
 
-async fn sum_amounts(world: &World, table: &str, condition: &str) -> i64 {
-    let query = format!("select coalesce(sum(amount_minor), 0)::bigint from {table} where {condition}");
-    world.query_i64(&format!("{WITHOUT_INTERIM_ENTRIES} {query}")).await
+/// Asserts that Overdue has not refunded a second payment by itself if the order's own payment was partly refunded
+/// before the start.
+pub(super) async fn assert_only_surplus_is_refunded(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
+    let books = load_order_records(world).await;
+    let query = "select trade_no from refunds where kind = 'refund' and cause = 'second_payment'";
+    let second_payments: Vec<String> = sqlx::query_scalar(query).fetch_all(&world.pool).await.unwrap();
+
+    for schedule in without_manual_refund(schedules) {
+        let Some(order) = books.get(&schedule.id) else { continue };
+        let keeps_remainder = schedule
+            .attempts
+            .iter()
+            .filter(|attempt| attempt.returned_minor > 0)
+            .filter_map(|attempt| simulators.trade(attempt)?.transaction_id)
+            .any(|transaction| order.kept.contains(&transaction));
+
+        for attempt in &schedule.attempts {
+            if keeps_remainder && second_payments.contains(&attempt.trade_no) {
+                let trade = simulators.trade(attempt).unwrap();
+                assert_eq!(trade.state, State::Paid, "{} was not surplus", attempt.trade_no);
+            }
+        }
+    }
+}
+
+/// Asserts that `overdue refunds list` shows as succeeded exactly the refunds that Overdue has made at the gateways.
+pub(super) async fn assert_listed_refunds(world: &World, simulators: &Simulators) {
+    let list = [
+        "refunds",
+        "list",
+        "--state",
+        "succeeded",
+        "--json",
+        "--limit",
+        "1000000",
+    ];
+    let output = world.run_cli(&list).await;
+    assert!(output.status.success(), "{output:?}");
+
+    let rows: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap();
+    let amount = |row: &Value| row["amount_minor"].as_i64().unwrap_or_default();
+    let listed: BTreeSet<(String, i64)> = rows
+        .iter()
+        .map(|row| (row["refund_no"].as_str().unwrap().to_owned(), amount(row)))
+        .collect();
+    let made: BTreeSet<(String, i64)> = [&simulators.wechat, &simulators.http]
+        .iter()
+        .flat_map(|simulator| simulator.ledger().refunds())
+        .map(|(refund_no, refund)| (refund_no, refund.amount_minor))
+        .collect();
+
+    let listed_minor: i64 = rows.iter().map(amount).sum();
+    let made_minor: i64 = made.iter().map(|(_, amount_minor)| amount_minor).sum();
+    println!("{} refunds are listed, with {listed_minor} cents", rows.len());
+    assert!(
+        listed_minor == made_minor && listed == made,
+        "the gateways have refunded {made_minor} cents. Only listed: {:?}; only made: {:?}",
+        Vec::from_iter(listed.difference(&made)),
+        Vec::from_iter(made.difference(&listed))
+    );
 }

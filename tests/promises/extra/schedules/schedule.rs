@@ -4,6 +4,7 @@
 use gateway_sim::Call::{self, Close, Query, Refund, RefundQuery};
 use gateway_sim::InjectedFault;
 
+use super::manual_refunds::ManualRefund;
 use super::random::Random;
 use super::stripe::Checkout;
 
@@ -39,6 +40,8 @@ pub(super) enum ShopAction {
     Cancelled,
     /// Marked as paid, with the receipt number as transaction ID.
     PaidInCash,
+    /// Marked as paid, with the transaction ID of its first attempt.
+    PaidOnline,
     /// Marked as paid without a transaction ID.
     MarkedAsPaid,
     /// A coupon makes it cheaper after its trades were opened.
@@ -60,6 +63,7 @@ pub(super) struct Schedule {
     /// How often the timeout message is delivered.
     pub(super) deliveries: u64,
     pub(super) late: Option<LatePayer>,
+    pub(super) manual_refund: Option<ManualRefund>,
 }
 
 /// A customer who opens and pays the trades only after the order has closed.
@@ -119,6 +123,7 @@ pub(super) fn draw(random: &mut Random, number: usize) -> Schedule {
         is_extended,
         deliveries: 1 + random.below(3),
         late,
+        manual_refund: None,
     }
 }
 
@@ -134,7 +139,7 @@ fn postpone_until_closed(attempt: &mut Attempt) {
     attempt.in_mini_program = false;
 }
 
-fn draw_faults(random: &mut Random, gateway: &str) -> Vec<(Call, InjectedFault)> {
+pub(super) fn draw_faults(random: &mut Random, gateway: &str) -> Vec<(Call, InjectedFault)> {
     let error = |status, code: &str| InjectedFault::Error(status, code.to_owned());
     let faults = [
         InjectedFault::LoseRequest,

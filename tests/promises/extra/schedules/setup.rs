@@ -3,6 +3,7 @@
 use gateway_sim::MINI_PROGRAM_APPID;
 use tests::World;
 
+use super::manual_refunds::Occasion;
 use super::schedule::{Attempt, PRICE, Schedule, ShopAction};
 use super::simulators::Simulators;
 
@@ -13,8 +14,21 @@ pub(super) async fn create_orders_and_trades(world: &World, simulators: &Simulat
     for attempt in schedules.iter().flat_map(|schedule| &schedule.attempts) {
         open_trade(simulators, attempt);
     }
+    for schedule in schedules {
+        if let Some(refund) = schedule.manual_refund
+            && refund.occasion == Occasion::BeforeSecondIsFound
+        {
+            let first = &schedule.attempts[0];
+            refund.make(simulators.of(first.gateway).ledger(), &first.trade_no);
+        }
+    }
 
     let mut statements: Vec<String> = schedules.iter().flat_map(payments_sql).collect();
+    for schedule in schedules {
+        if schedule.shop_action == ShopAction::PaidOnline {
+            statements.push(paid_online_sql(simulators, schedule));
+        }
+    }
     statements.push(shop_actions_sql(schedules));
     statements.push(cups_sql(schedules));
     let transaction = format!("begin; {}; commit", statements.join("; "));
@@ -93,6 +107,15 @@ fn payments_sql(schedule: &Schedule) -> Vec<String> {
     }
 
     statements
+}
+
+fn paid_online_sql(simulators: &Simulators, schedule: &Schedule) -> String {
+    let trade = simulators.trade(&schedule.attempts[0]).unwrap();
+    format!(
+        "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = '{}' where id = '{}'",
+        trade.transaction_id.unwrap(),
+        schedule.id
+    )
 }
 
 /// Returns the statements that apply each order's [`ShopAction`] and adjust the stock.
