@@ -13,6 +13,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use crate::detours;
 use crate::sale::{Action, Payment, Sale};
 use crate::shop_code::{End, Line, MEMBERS, Order, SKUS, ShopCode, lines_of};
+use crate::staff;
 use crate::stage::{Stage, TIMEOUT_S};
 use crate::transaction::{Outcome, in_transaction, until_answered};
 
@@ -51,6 +52,9 @@ pub(crate) async fn sell<S: ShopCode>(stage: &Stage, seed: u64, duration: Durati
 /// Places an order, and may pay or cancel it. Returns `None` if the order was not created.
 async fn run_customer<S: ShopCode>(stage: &Stage, number: u64, mut rng: Rng) -> Option<Sale> {
     let mut order = random_order(number, &mut rng);
+    if let Some(intervention) = staff::of_customer(number) {
+        return Some(staff::intervene::<S>(stage, order, intervention).await);
+    }
     if let Some(detour) = detours::of_customer(number) {
         let (mut sale, can_pay) = detours::take::<S>(stage, order, detour).await?;
         if can_pay && rng.bool() {

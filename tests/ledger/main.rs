@@ -7,12 +7,14 @@
 
 mod customers;
 mod detours;
+mod interventions;
 mod ledger;
 mod money;
 mod outages;
 mod sale;
 mod shop_code;
 mod shops;
+mod staff;
 mod stage;
 mod transaction;
 
@@ -24,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::customers::sell;
 use crate::ledger::{differences, history, load_orders};
-use crate::money::{imbalance, unsettled};
+use crate::money::{imbalance, misreported_refunds, unsettled};
 use crate::outages::{Kills, assert_running, cause_outages};
 use crate::sale::{Action, Sale};
 use crate::shop_code::{End, ShopCode};
@@ -38,9 +40,10 @@ const STALL_TIMEOUT: Duration = Duration::from_mins(3);
 const PRINTED_MAX: usize = 40;
 
 /// Headings of the summary table, in the order of the cells in [`summary`].
-const COLUMNS: [&str; 13] = [
+const COLUMNS: [&str; 14] = [
     "orders",
     "detours",
+    "interventions",
     "closed",
     "paid",
     "paid, unrecorded",
@@ -101,6 +104,8 @@ async fn run_shop<S: ShopCode>(seed: u64) -> Vec<String> {
     stage.world.expire_refund_claims().await;
     let mut problems = wait_until_settled::<S>(&stage, &sales).await;
     problems.extend(imbalance(&stage).await);
+    problems.extend(misreported_refunds(&stage).await);
+    problems.extend(interventions::missing(&sales));
     problems.extend(differences::<S>(&stage, &sales).await);
     println!("{}", summary::<S>(&stage, &sales, kills).await);
 
@@ -126,17 +131,18 @@ async fn wait_until_settled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<S
     let mut fewest_remaining = usize::MAX;
     let mut last_progress = Instant::now();
     loop {
-        // All callbacks have arrived, so the minute for which Overdue awaits them is skipped.
-        let skip = "update received_payments set received_at = now() - interval '1 minute'
-                    where trade_no in (select trade_no from received_payments
-                                       where reason = 'missed_by_shop' and trade_no = any($1) for update skip locked)";
-        sqlx::query(skip)
-            .bind(&unrecorded_trades)
-            .execute(&stage.world.pool)
-            .await
-            .unwrap();
+        // All callbacks have arrived.
+        stage.skip_wait_for_callbacks(&unrecorded_trades).await;
 
-        let remaining = unsettled::<S>(stage, sales).await;
+        let mut remaining = interventions::unsettled::<S>(stage, sales).await;
+        let outdated_trades: Vec<String> = sales
+            .iter()
+            .filter(|sale| remaining.iter().any(|(id, _)| sale.order.id == Some(*id)))
+            .map(|sale| S::trade_no(&sale.order))
+            .collect();
+        stage.review_next(&outdated_trades).await;
+
+        remaining.extend(unsettled::<S>(stage, sales).await);
         if remaining.len() < fewest_remaining {
             fewest_remaining = remaining.len();
             last_progress = Instant::now();
@@ -172,6 +178,7 @@ async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> St
     let cells = [
         orders.len(),
         sales.iter().filter(|sale| sale.detour.is_some()).count(),
+        sales.iter().filter(|sale| sale.intervention.is_some()).count(),
         ages_at_close_s.len(),
         count(Action::Paid),
         count(Action::PaidUnrecorded),

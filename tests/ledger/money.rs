@@ -3,6 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use gateway_sim::State;
+use serde_json::Value;
 use sqlx::Row as _;
 use tests::shop_file_text;
 
@@ -21,6 +22,8 @@ struct Records {
     /// The table `refunds` has a row for the trade, in any state.
     has_refund_entry: bool,
     needs_operator: bool,
+    /// A refund is requested or processing.
+    is_refunding: bool,
 }
 
 /// Returns the ID of each order that still has to close, or whose trade lacks the right outcome, with the problem.
@@ -52,6 +55,11 @@ pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec
 
     for (trade_no, trade) in trades {
         let sale = sales_by_trade[&trade_no];
+        // The module `interventions` checks these trades.
+        if sale.intervention.is_some() {
+            continue;
+        }
+
         let order = orders[&sale.order.number];
         let records = records_by_trade.get(&trade_no).copied().unwrap_or_default();
 
@@ -105,6 +113,7 @@ fn trade_problem<S: ShopCode>(
         State::Paid if !records.needs_operator => Some("pays no order, and is not listed for an operator"),
         State::Refunded if order.end.is_none() && (is_first || !is_on_time) => Some("was refunded, but is not surplus"),
         State::Refunded if is_accepted_late && !records.needs_operator => Some("was refunded, but its order ships"),
+        _ if records.is_refunding => Some("has an unfinished refund"),
         _ => None,
     }
 }
@@ -115,7 +124,8 @@ async fn load_records(stage: &Stage) -> HashMap<String, Records> {
                bool_and(m.outcome is not null) as is_decided,
                bool_and((m.outcome = 'applied') is true) as is_applied,
                count(r.state) > 0 as has_refund_entry,
-               count(*) filter (where r.state = 'needs_person') > 0 as needs_operator
+               count(*) filter (where r.state = 'needs_person') > 0 as needs_operator,
+               count(*) filter (where r.state in ('requested', 'processing')) > 0 as is_refunding
         from received_payments m left join refunds r using (trade_no)
         group by trade_no";
 
@@ -126,6 +136,7 @@ async fn load_records(stage: &Stage) -> HashMap<String, Records> {
             is_applied: row.get("is_applied"),
             has_refund_entry: row.get("has_refund_entry"),
             needs_operator: row.get("needs_operator"),
+            is_refunding: row.get("is_refunding"),
         };
         records_by_trade.insert(row.get("trade_no"), records);
     }
@@ -148,4 +159,32 @@ pub(crate) async fn imbalance(stage: &Stage) -> Option<String> {
         return None;
     }
     Some(format!("the gateway has {at_gateway}, the audit {balances:?}"))
+}
+
+/// Returns the difference between the refunds that are listed as succeeded and those that Overdue has made at the
+/// gateway, if there is one.
+pub(crate) async fn misreported_refunds(stage: &Stage) -> Option<String> {
+    let list = [
+        "refunds",
+        "list",
+        "--state",
+        "succeeded",
+        "--json",
+        "--limit",
+        "1000000",
+    ];
+    let listed: Vec<Value> = serde_json::from_slice(&stage.run_cli(&list).await).unwrap();
+    let listed_minor: i64 = listed.iter().filter_map(|refund| refund["amount_minor"].as_i64()).sum();
+
+    let made = stage.gateway.ledger().refunds();
+    let made_minor: i64 = made.values().map(|refund| refund.amount_minor).sum();
+
+    if (listed.len(), listed_minor) == (made.len(), made_minor) {
+        return None;
+    }
+    Some(format!(
+        "the gateway has {} refunds of {made_minor}, the list {} of {listed_minor}",
+        made.len(),
+        listed.len()
+    ))
 }

@@ -13,6 +13,7 @@ pub(crate) struct Sale {
     /// True if the customer has cancelled the order before paying it.
     pub(crate) has_cancelled_first: bool,
     pub(crate) detour: Option<Detour>,
+    pub(crate) intervention: Option<Intervention>,
 }
 
 /// Whether and when the payment was started.
@@ -55,6 +56,26 @@ pub(crate) enum Detour {
     ChangedMethod,
 }
 
+/// Action of the shop's staff on a payment. A missed payment is one whose notification the shop has not received.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Intervention {
+    /// Staff refund the payment of a paid order. If the shop allows a second payment, the customer then makes it.
+    RefundKept(Extent),
+    /// Staff refund a missed payment that waits for an operator, and cancel the order.
+    RefundMissed(Extent),
+    /// Staff accept a missed payment, and record it in the shop.
+    AcceptMissed,
+    /// Staff resolve the entry of a missed payment, cancel the order, and keep the money.
+    ResolveMissed,
+}
+
+/// Share of a payment that staff refund.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Extent {
+    Whole,
+    Part,
+}
+
 impl Sale {
     pub(crate) fn new(order: Order) -> Self {
         Self {
@@ -64,6 +85,7 @@ impl Sale {
             action: Action::Nothing,
             has_cancelled_first: false,
             detour: None,
+            intervention: None,
         }
     }
 }

@@ -108,6 +108,8 @@ pub(crate) trait ShopCode {
     const INVALID_ROWS_QUERY: Option<&str> = None;
     /// True if the shop marks an order as paid that has ended before.
     const ACCEPTS_CLOSED: bool = false;
+    /// True if the shop implements [`Self::start_second_payment`].
+    const HAS_SECOND_PAYMENTS: bool = false;
     /// Number of transactions that record a payment.
     const PAYMENT_STEPS: usize = 1;
 

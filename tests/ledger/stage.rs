@@ -121,6 +121,30 @@ impl Stage {
         self.world.start_command(command)
     }
 
+    /// Runs an operator's command, which must succeed, and returns its output.
+    pub(crate) async fn run_cli(&self, arguments: &[&str]) -> Vec<u8> {
+        let output = self.world.run_cli(arguments).await;
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        output.stdout
+    }
+
+    /// Skips the minute for which Overdue waits for the shop to record the payments of these trades.
+    pub(crate) async fn skip_wait_for_callbacks(&self, trades: &[String]) {
+        let skip = "update received_payments set received_at = now() - interval '1 minute'
+                    where trade_no in (select trade_no from received_payments
+                                       where reason = 'missed_by_shop' and trade_no = any($1) for update skip locked)";
+        sqlx::query(skip).bind(trades).execute(&self.world.pool).await.unwrap();
+    }
+
+    /// Ages the open entries of these trades, so that Overdue reviews them at once, and before all others.
+    pub(crate) async fn review_next(&self, trades: &[String]) {
+        let age = "
+            update refunds set created_at = now() - interval '1 minute', next_attempt_at = now() - interval '1 hour'
+            where refund_no in (select refund_no from refunds
+                                where trade_no = any($1) and state = 'needs_person' for update skip locked)";
+        sqlx::query(age).bind(trades).execute(&self.world.pool).await.unwrap();
+    }
+
     pub(crate) async fn close(self) {
         std::fs::remove_file(&self.file).unwrap();
         self.world.close().await;

@@ -8,7 +8,7 @@ use sqlx::mysql::MySqlConnection;
 use crate::stage::{SHOP, Stage};
 
 /// Delay before a transaction is repeated.
-const REPEAT_AFTER: Duration = Duration::from_millis(300);
+pub(crate) const REPEAT_AFTER: Duration = Duration::from_millis(300);
 
 /// Result of a transaction of the shop.
 pub(crate) enum Outcome<T> {

@@ -58,6 +58,7 @@ impl ShopCode for Yudao {
          ) r where total_point <> balance",
     );
     const PAYMENT_STEPS: usize = 2;
+    const HAS_SECOND_PAYMENTS: bool = true;
 
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64> {
         adjust_stock(shop, order, &order.lines, Adjustment::Deduct).await?;
