@@ -89,7 +89,8 @@ async fn the_context_lists_the_other_paid_trades_with_their_own_refunds() {
         select 'a', 'wechat', trade_no, 'paid', trade_no from refunds;
         insert into payments (order_id, gateway, trade_no) values ('a', 'wechat', 'open');
         insert into received_payments (trade_no, gateway, transaction_id, account, order_id, refunded_minor)
-        select trade_no, 'alipay', trade_no, 'alipay', 'a', 5 from refunds;
+        select trade_no, 'alipay', trade_no, 'alipay', 'a', 5 from refunds where trade_no <> 'named'
+        union select 'open', 'wechat', 'unrecorded', 'wechat', 'a', null;
         update refunds set resolution = 'resolved' where refund_no = 'resolved';
         update refunds set kind = 'disputed' where refund_no = 'entry';
         update refunds set gateway = 'alipay' where refund_no = 'other-gateway';
@@ -103,6 +104,9 @@ async fn the_context_lists_the_other_paid_trades_with_their_own_refunds() {
         assert_eq!(other.has_refund, other.trade_no == "refunded", "{other:?}");
         assert_eq!(other.refunded_minor, 0, "{other:?}");
     }
+
+    let naming_unrecorded = refunds.context("a", Some("unrecorded")).await.unwrap();
+    assert_eq!(naming_unrecorded.others.len(), 7);
     world.close().await;
 }
 

@@ -6,6 +6,7 @@ mod entries;
 mod follow_ups;
 mod gateways;
 mod late_payment_rule;
+mod operator_reason;
 mod outcomes;
 mod paid_orders;
 mod payment_context;
@@ -15,7 +16,7 @@ mod refunds;
 mod traced_payments;
 mod trades;
 
-pub use self::entries::{Entries, EntryChange, OperatorReason};
+pub use self::entries::{Entries, EntryChange};
 pub use self::follow_ups::{FollowUps, Recheck};
 pub use self::gateways::{
     GatewayConflict, GatewayEntry, OpenTrades, RegisteredGateway, allow_other_account, disown_gateway, forget_gateway,
@@ -24,6 +25,7 @@ pub use self::gateways::{
     unknown_gateways, unrecorded_trades, unserved_gateways,
 };
 pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
+pub use self::operator_reason::OperatorReason;
 pub use self::outcomes::{CurrentOutcome, PaymentStatus, payments_of_order};
 pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
 pub use self::payment_context::{OtherPayment, PaymentContext, RefundOrigin};

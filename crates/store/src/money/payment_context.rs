@@ -62,13 +62,16 @@ pub(super) async fn load(client: &Client, number: &str, paid_with: Option<&str>)
     let row = client
         .query_one(include_str!("payment_context.sql"), &[&number, &paid_with])
         .await?;
-    let others = client.query_as(include_str!("other_payments.sql"), &[&number]).await?;
+    let paid_with: Option<String> = row.try_get("paid_with")?;
+    let others = client
+        .query_as(include_str!("other_payments.sql"), &[&number, &paid_with])
+        .await?;
 
     Ok(PaymentContext {
         order_id: row.try_get("order_id")?,
         origin: row.try_get::<_, &str>("origin")?.parse().unwrap_or_default(),
         pays_stored_order: row.try_get("pays_stored_order")?,
-        paid_with: row.try_get("paid_with")?,
+        paid_with,
         refunded_minor: row.try_get("refunded_minor")?,
         joint_orders: row.try_get("joint_orders")?,
         replaces_entry: row.try_get("replaces_entry")?,

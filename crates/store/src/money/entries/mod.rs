@@ -1,15 +1,12 @@
 //! Entries for an operator: payments that need a decision, and refunds that are held or have failed. Workers review
 //! them while they wait. The crate `shop` has the decisions to accept or return a payment.
 
-mod operator_reason;
-
 use database::{Arguments, Client};
 use time::OffsetDateTime;
 
-pub use self::operator_reason::OperatorReason;
 use super::refund_record::records;
 use crate::sql::accepted_clock_range;
-use crate::{RefundRecord, StoreError};
+use crate::{OperatorReason, RefundRecord, StoreError};
 
 /// Entries that wait for an operator.
 #[derive(Clone)]
