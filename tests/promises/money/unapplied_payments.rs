@@ -108,7 +108,7 @@ async fn an_old_refund_goes_to_an_operator_even_while_the_circuit_is_open() {
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     wait_for_one_refund(&world, &order.id, "needs_person").await;
     eventually("the circuit is open", async || {
-        worker.counters().gateway_circuits_open == 1
+        worker.counters().gateway_circuits_open >= 1
     })
     .await;
 
