@@ -30,9 +30,10 @@ grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_o
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
 grant execute on function overdue_decide_payment, overdue_payment_rules, overdue_payment_outcome, overdue_joint_amount, overdue_next_recheck,
     overdue_transaction_key, overdue_transaction_named, overdue_trades_under_way, overdue_shop_status to overdue_worker, overdue_operator;
-grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry, overdue_pass_to_shop,
-    overdue_reopen_entry, overdue_refund_entry, overdue_retry_refund, overdue_schedule_step, overdue_schedule_recheck,
-    overdue_entry_reason, overdue_is_paid_with, overdue_refund_failure to overdue_worker, overdue_operator;
+grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry,
+    overdue_pass_to_shop, overdue_reopen_entry, overdue_refund_entry, overdue_retry_refund, overdue_schedule_step,
+    overdue_schedule_recheck, overdue_entry_reason, overdue_is_paid_with, overdue_refund_failure
+    to overdue_worker, overdue_operator;
 
 -- Relay: publishes the outbox. It reads only the status and deadline of orders, for metrics.
 grant select, update (claimed_until, refused_type, events, data), delete on outbox to overdue_relay;
@@ -105,7 +106,8 @@ grant select on orders, order_items, inventory, order_log, idempotency_keys, out
 grant execute on function overdue_arm, overdue_cancel to overdue_operator;
 grant select, insert, update on parked to overdue_operator;
 grant select on received_payments to overdue_operator;
-grant update (state, succeeded_at, updated_at, problem, attempts, next_attempt_at, retried_at, resolution, overridden_hold, override_note)
+grant update (state, succeeded_at, updated_at, problem, attempts, next_attempt_at, retried_at, resolution,
+    overridden_hold, override_note)
     on refunds to overdue_operator;
 grant select, update on gateways to overdue_operator;
 grant select, update on registered_services to overdue_operator;

@@ -183,8 +183,9 @@ begin
         select t.id, 'none', t.id, 'none', 'closed' from overdue_unrecorded_trades() t on conflict do nothing;
     end if;
     update payments set state = 'closed' where state = 'open' and (gateway = named or starts_with(gateway, named || '@'));
-    perform overdue_stop_refunds(named || array(select distinct gateway from refunds where starts_with(gateway, named || '@')),
-                                 'the database of which this one is a copy refunds it');
+    perform overdue_stop_refunds(
+        named || array(select distinct gateway from refunds where starts_with(gateway, named || '@')),
+        'the database of which this one is a copy refunds it');
     delete from gateways where starts_with(name, named || '@');
     update gateways set account = null, owner = null, may_change_until = null where name = named;
     perform set_config('overdue.keeps_attempt', kept, true);

@@ -1,5 +1,6 @@
--- Types of rows that programs of earlier releases write. Only this file may depend on their sentences and on prefixes of refund numbers.
--- New rows keep both, because those programs read them during a rolling upgrade and after a rollback.
+-- Types of rows that programs of earlier releases write. Only this file may depend on their sentences and on prefixes
+-- of refund numbers. New rows keep both, because those programs read them during a rolling upgrade and after a
+-- rollback.
 
 -- Fills in the typed columns of `refunds` that the writer has left out.
 create or replace function overdue_refund_written() returns trigger language plpgsql as $$
@@ -52,7 +53,8 @@ end
 $$;
 
 -- Returns the `failure` of a refund that needs an operator, which programs from before schema 40 do not store.
-create or replace function overdue_refund_failure(failure text, obstacle text, problem text) returns text language sql immutable as $$
+create or replace function overdue_refund_failure(failure text, obstacle text, problem text)
+returns text language sql immutable as $$
     select case
         when failure is not null or obstacle is not null then failure
         when problem ^@ any(array[

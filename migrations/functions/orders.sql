@@ -109,7 +109,8 @@ begin
     insert into outbox (order_id, due_at)
     select new.id, clock_timestamp()
     where exists (select from payments p where p.order_id = new.id and p.state = 'open' and p.gateway <> 'none');
-    perform overdue_follow_order(id_of_order, new.status::text collate "default", new.transaction_id::text collate "default")
+    perform overdue_follow_order(id_of_order, new.status::text collate "default",
+        new.transaction_id::text collate "default")
     where exists (select from refunds r where r.order_id = id_of_order);
     update unreserved_orders set is_due = true where order_id = id_of_order and not is_due;
     return null;

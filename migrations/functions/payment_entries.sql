@@ -1,19 +1,24 @@
--- Entries for an operator, which are the rows of `refunds` in the state `needs_person`. The two statements that apply the decision table
--- create the entries of payments. Every later change goes through a function of this file.
+-- Entries for an operator, which are the rows of `refunds` in the state `needs_person`. The two statements that apply
+-- the decision table create the entries of payments. Every later change goes through a function of this file.
 --
--- An entry that has ended has the state `succeeded`, as released programs expect. Its `resolution` distinguishes it from a refund.
+-- An entry that has ended has the state `succeeded`, as released programs expect. Its `resolution` distinguishes it
+-- from a refund.
 
 -- Returns the code of the reason why a row needs an operator.
-create or replace function overdue_entry_reason(kind text, cause text, obstacle text) returns text language sql immutable as $$
+create or replace function overdue_entry_reason(kind text, cause text, obstacle text)
+returns text language sql immutable as $$
     select coalesce(obstacle, case kind when 'refund' then 'refund_failed' else cause end)
 $$;
 
 -- Creates an entry that an operator can only resolve. Returns false if it exists.
-create or replace function overdue_add_notice(number text, cause text, order_id text, gateway text, trade_no text, transaction_id text,
-    amount_minor bigint, currency text, reason text, problem text) returns boolean language plpgsql as $$
+create or replace function overdue_add_notice(number text, cause text, order_id text, gateway text, trade_no text,
+    transaction_id text, amount_minor bigint, currency text, reason text, problem text)
+returns boolean language plpgsql as $$
 begin
-    insert into refunds (refund_no, kind, state, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, problem)
-    values (number, 'notice', 'needs_person', cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, problem)
+    insert into refunds (refund_no, kind, state, cause, order_id, gateway, trade_no, transaction_id, amount_minor,
+        currency, reason, problem)
+    values (number, 'notice', 'needs_person', cause, order_id, gateway, trade_no, transaction_id, amount_minor,
+        currency, reason, problem)
     on conflict do nothing;
     return found;
 end
@@ -27,16 +32,18 @@ create or replace function overdue_end_entry(number text, how text, note text) r
     where refund_no = number collate "C"
 $$;
 
--- Replaces the reason why a locked row needs an operator; null restores the original one. Decisions depend on `cause`, which stays, so a
--- revision cannot lead to a refund. A null `new_problem` keeps the text.
-create or replace function overdue_revise_entry(number text, new_reason text, new_problem text) returns void language sql as $$
+-- Replaces the reason why a locked row needs an operator; null restores the original one. Decisions depend on `cause`,
+-- which stays, so a revision cannot lead to a refund. A null `new_problem` keeps the text.
+create or replace function overdue_revise_entry(number text, new_reason text, new_problem text)
+returns void language sql as $$
     update refunds
     set obstacle = new_reason, problem = coalesce(new_problem, problem), updated_at = clock_timestamp(),
         failure = case when kind = 'refund' then overdue_refund_failure(failure, obstacle, problem) end
     where refund_no = number collate "C"
 $$;
 
--- Records that the gateway has refunded some or all of an entry's payment, which voids its acceptance. `rest_minor` is null if unknown.
+-- Records that the gateway has refunded some or all of an entry's payment, which voids its acceptance. `rest_minor` is
+-- null if unknown.
 create or replace function overdue_reduce_entry(number text, rest_minor bigint) returns void language sql as $$
     update refunds set went_back = true, amount_minor = least(amount_minor, rest_minor), accepted_at = null
     where refund_no = number collate "C"
@@ -48,7 +55,8 @@ create or replace function overdue_pass_to_shop(number text, rest_minor bigint) 
     where refund_no = number collate "C"
 $$;
 
--- Reopens the entry of an accepted payment that the shop has not recorded. With `stays_accepted`, it ends when the shop does.
+-- Reopens the entry of an accepted payment that the shop has not recorded. With `stays_accepted`, it ends when the shop
+-- does.
 create or replace function overdue_reopen_entry(number text, new_reason text, note text, stays_accepted boolean)
 returns void language sql as $$
     update refunds
@@ -58,13 +66,16 @@ returns void language sql as $$
     where refund_no = number collate "C" and (recheck_at is not null) is true
 $$;
 
--- Updates the entries of a pending order that has been paid or cancelled. `paid_with` is the ID of the payment that the order names.
-create or replace function overdue_follow_order(wanted_order text, status text, paid_with text) returns void language plpgsql as $$
+-- Updates the entries of a pending order that has been paid or cancelled. `paid_with` is the ID of the payment that the
+-- order names.
+create or replace function overdue_follow_order(wanted_order text, status text, paid_with text)
+returns void language plpgsql as $$
 declare
     entry refunds;
 begin
     for entry in
-        select * from refunds where order_id = wanted_order collate "C" and kind in ('unmatched', 'disputed') order by refund_no for update
+        select * from refunds
+        where order_id = wanted_order collate "C" and kind in ('unmatched', 'disputed') order by refund_no for update
     loop
         if entry.state <> 'needs_person' then
             -- Programs from before schema 40 end an accepted entry even if the shop has not recorded the payment.
@@ -72,7 +83,8 @@ begin
                 perform overdue_pass_to_shop(entry.refund_no, null);
             end if;
         -- A wrong amount still needs a decision, because many shops do not compare it.
-        elsif status = 'paid' and entry.cause <> 'wrong_amount' and (entry.went_back and entry.amount_minor = 0) is not true
+        elsif status = 'paid' and entry.cause <> 'wrong_amount'
+            and (entry.went_back and entry.amount_minor = 0) is not true
             and entry.transaction_id = overdue_transaction_named(entry.order_id, paid_with collate "default") then
             perform overdue_end_entry(entry.refund_no, 'accepted', 'resolved: the order was marked as paid with it');
         else
@@ -83,5 +95,5 @@ end
 $$;
 
 -- These functions have only the privileges of their caller.
-grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry, overdue_pass_to_shop,
-    overdue_reopen_entry, overdue_entry_reason to public;
+grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry,
+    overdue_pass_to_shop, overdue_reopen_entry, overdue_entry_reason to public;

@@ -107,10 +107,12 @@ returns table (outcome text, reason text, refund_minor bigint) language sql stab
     ),
     evidence (place, outcome, reason, refund_minor) as (
         select 1, case state when 'succeeded' then 'refunded' when 'needs_person' then 'operator' else 'refunding' end,
-               case state when 'needs_person' then overdue_entry_reason(kind, cause, obstacle) else cause end, amount_minor
+               case state when 'needs_person' then overdue_entry_reason(kind, cause, obstacle) else cause end,
+               amount_minor
         from entries where kind = 'refund' and resolution is null
         union all
-        select 2, 'operator', overdue_entry_reason(kind, cause, obstacle), null from entries where state = 'needs_person'
+        select 2, 'operator', overdue_entry_reason(kind, cause, obstacle), null from entries
+        where state = 'needs_person'
         union all
         select 3, 'left_to_shop', 'returned_by_shop', null
         where exists (select from received where reason = 'returned_by_shop')

@@ -1,10 +1,12 @@
--- Refunds, which are the rows of `refunds` with the kind `refund`, and the schedules of all its rows. Apart from these functions, only
--- record_payments.sql creates a refund, and only record_refund.sql stores its progress.
+-- Refunds, which are the rows of `refunds` with the kind `refund`, and the schedules of all its rows. Apart from these
+-- functions, only record_payments.sql creates a refund, and only record_refund.sql stores its progress.
 
--- Creates the refund of an entry's payment. Its number is derived from the payment, so that the payment cannot be refunded twice. With
--- `is_order_unpaid`, workers check whether the shop still marks the order as paid.
-create or replace function overdue_refund_entry(number text, why text, is_order_unpaid boolean) returns setof refunds language sql as $$
-    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, recheck_at)
+-- Creates the refund of an entry's payment. Its number is derived from the payment, so that the payment cannot be
+-- refunded twice. With `is_order_unpaid`, workers check whether the shop still marks the order as paid.
+create or replace function overdue_refund_entry(number text, why text, is_order_unpaid boolean)
+returns setof refunds language sql as $$
+    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+        reason, recheck_at)
     select coalesce(refund_as, 'overdue-*' || md5(order_id || ' ' || gateway || ' ' || transaction_id)),
            'refund', 'returned_by_operator', order_id, gateway, trade_no, transaction_id, amount_minor, currency, why,
            case when is_order_unpaid then clock_timestamp() end
@@ -12,17 +14,20 @@ create or replace function overdue_refund_entry(number text, why text, is_order_
     returning *
 $$;
 
--- Returns a locked refund that needs an operator to the workers. They request it in spite of the obstacle `hold`, if one is given.
+-- Returns a locked refund that needs an operator to the workers. They request it in spite of the obstacle `hold`, if
+-- one is given.
 create or replace function overdue_retry_refund(number text, hold text, note text) returns void language sql as $$
     update refunds
-    set state = 'requested', attempts = 0, overridden_hold = coalesce(hold, overridden_hold), override_note = coalesce(note, override_note),
-        next_attempt_at = clock_timestamp(), retried_at = clock_timestamp(), updated_at = clock_timestamp()
+    set state = 'requested', attempts = 0, overridden_hold = coalesce(hold, overridden_hold),
+        override_note = coalesce(note, override_note), next_attempt_at = clock_timestamp(),
+        retried_at = clock_timestamp(), updated_at = clock_timestamp()
     where refund_no = number collate "C"
 $$;
 
 -- Hands the unfinished refunds at these gateways to an operator, for a reason that no retry can fix.
 create or replace function overdue_stop_refunds(names text[], why text) returns void language sql as $$
-    update refunds set state = 'needs_person', failure = 'final', obstacle = null, problem = why, updated_at = clock_timestamp()
+    update refunds
+    set state = 'needs_person', failure = 'final', obstacle = null, problem = why, updated_at = clock_timestamp()
     where gateway = any(names) and kind = 'refund'
       and (state in ('requested', 'processing')
            or state = 'needs_person' and overdue_refund_failure(failure, obstacle, problem) = 'repeatable')
@@ -34,17 +39,20 @@ create or replace function overdue_move_refunds(named text, renamed text) return
 $$;
 
 -- Schedules the next request, query or review of a row, and returns the row.
-create or replace function overdue_schedule_step(number text, due_at timestamptz) returns setof refunds language sql as $$
+create or replace function overdue_schedule_step(number text, due_at timestamptz)
+returns setof refunds language sql as $$
     update refunds set next_attempt_at = due_at where refund_no = number collate "C" returning *
 $$;
 
 -- Schedules the next comparison of a row with its order, and returns the row. Null ends the comparisons.
-create or replace function overdue_schedule_recheck(number text, due_at timestamptz) returns setof refunds language sql as $$
+create or replace function overdue_schedule_recheck(number text, due_at timestamptz)
+returns setof refunds language sql as $$
     update refunds set recheck_at = due_at where refund_no = number collate "C" returning *
 $$;
 
 -- Returns true if an order is stored as paid with this transaction, which no command can then refund.
-create or replace function overdue_is_paid_with(wanted_order text, wanted_transaction text) returns boolean language sql stable as $$
+create or replace function overdue_is_paid_with(wanted_order text, wanted_transaction text)
+returns boolean language sql stable as $$
     select exists (select from orders o
                    where o.id = (select wanted_order collate "default") and o.status::text = 'paid'
                      and overdue_transaction_named(o.id, o.transaction_id::text collate "default") = wanted_transaction)

@@ -81,7 +81,8 @@ begin
 end
 $$;
 
--- Returns those of these orders that ended before this time, have no later payment, and about which nothing is left to do.
+-- Returns those of these orders that ended before this time, have no later payment, and about which nothing is left to
+-- do.
 create or replace function overdue_prunable(ids text[], before timestamptz) returns text[] language sql stable as $$
     select array(
         select w.id
@@ -108,9 +109,10 @@ create or replace function overdue_prunable(ids text[], before timestamptz) retu
                            where r.order_id = w.id and (r.recheck_at is not null) is true
                              and overdue_next_recheck(r.created_at) is not null offset 0)
            and not exists (select from received_payments m where m.order_id = w.id and (m.decide_by is not null) is true offset 0)
-           -- The audit's balance needs every payment from `before` on, with all orders of a joint one. The time of a payment must not be
-           -- earlier here than in the store's `traced_payments.sql`.
-           and not exists (select from received_payments m where m.order_id = w.id and least(m.paid_at, m.received_at) >= before offset 0)
+           -- The audit's balance needs every payment from `before` on, with all orders of a joint one. The time of a
+           -- payment must not be earlier here than in the store's `traced_payments.sql`.
+           and not exists (select from received_payments m
+                           where m.order_id = w.id and least(m.paid_at, m.received_at) >= before offset 0)
            and not exists (select from payments p
                            where p.order_id = w.id and (p.state = 'paid' and p.gateway <> 'none') is true
                              and coalesce((select least(m.paid_at, m.received_at) from received_payments m
@@ -137,8 +139,8 @@ begin
         continue when exists (
             select from pg_class where oid in (name::regclass, case name when 'order_items' then 'orders'::regclass end)
               and relkind not in ('r', 'p'));
-        -- Open or new payments and unfinished refunds stay. They may have been recorded since `overdue_prunable` ran, because recording
-        -- them does not lock the order.
+        -- Open or new payments and unfinished refunds stay. They may have been recorded since `overdue_prunable` ran,
+        -- because recording them does not lock the order.
         execute format('delete from %I where %s', name, case name
             when 'orders' then 'id = any($1)'
             when 'payments' then $c$order_id = any($1) and (state = 'open' and gateway <> 'none') is not true$c$

@@ -99,7 +99,7 @@ mod tests {
         "d58ad16d532ad32d",
         "cccf7dcefcebc471",
         "d4afca77cef93ff7",
-        "7c6b7912876b1fcc",
+        "2532cca421a10a69",
     ];
 
     #[test]
