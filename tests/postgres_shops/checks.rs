@@ -139,7 +139,7 @@ async fn mistakes_are_reported_with_their_line() {
 async fn draft_quotes_names_and_omits_overdues_own_tables() {
     let shop = Shop::open().await;
 
-    let draft = postgres::draft_file(shop.parsed_url(), None).await.unwrap();
+    let draft = connector_postgres::draft_file(shop.parsed_url(), None).await.unwrap();
 
     for expected in [
         "table = \"Shop.Order\"",

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use connector::{Connector, ConnectorError, OrderLookup, Outcome, Report, TableOrder};
+use connector_postgres::PostgresUrl;
 use order::OrderId;
-use postgres::PostgresUrl;
 use shop_file::ShopFile;
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _};
 use tempfile::NamedTempFile;
@@ -166,7 +166,7 @@ impl Shop {
     }
 
     pub(crate) fn connector(&self) -> Arc<dyn Connector> {
-        postgres::connector(
+        connector_postgres::connector(
             ShopFile::parse("shop.toml", &self.file_text()).unwrap(),
             self.parsed_url(),
             None,

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use connector::Connector;
+use connector_mysql::MySqlUrl;
 use database::Purpose;
-use mysql::MySqlUrl;
 use remote::{RemoteStore, TableBackend};
 use shop_file::ShopFile;
 use sqlx::mysql::MySqlRow;
@@ -247,7 +247,7 @@ impl Shop {
 
 pub(crate) fn mysql_connector(file: ShopFile, url: &str) -> Arc<dyn Connector> {
     let url = MySqlUrl::parse(&url.to_owned().into()).unwrap();
-    mysql::connector(file, url, None)
+    connector_mysql::connector(file, url, None)
 }
 
 fn string_at(row: &MySqlRow, column: usize) -> Option<String> {

@@ -1,5 +1,5 @@
 //! Interface to the orders in an external shop's database. Workers, the search, the watch, `doctor` and the readiness
-//! probe use only [`Connector`], so they depend on neither a driver nor the shop file. `sql-connector` implements it.
+//! probe use only [`Connector`], so they depend on neither a driver nor the shop file. `connector-sql` implements it.
 
 mod comparison;
 mod connector;

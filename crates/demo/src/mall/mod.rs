@@ -12,9 +12,9 @@ mod watch;
 use std::sync::Arc;
 use std::time::Duration;
 
+use connector_mysql::MySqlUrl;
 use database::{Client, SqlxPool};
 use mall_sim::{Mall, SeedData};
-use mysql::MySqlUrl;
 use store::ShopSearch;
 use time::OffsetDateTime;
 

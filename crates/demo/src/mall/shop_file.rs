@@ -18,7 +18,7 @@ pub(super) fn text() -> String {
     let Timeouts { normal_s, flash_sale_s } = TIMEOUTS;
 
     // The value is an SQL expression in minutes. `order_type = 1` is a flash sale.
-    mysql::MALL.replace(
+    connector_mysql::MALL.replace(
         MINUTES,
         &format!("\nminutes = \"if(order_type = 1, {flash_sale_s}, {normal_s}) / 60e0\"\n"),
     )
@@ -38,7 +38,7 @@ mod tests {
         let text = text();
         let changed: Vec<&str> = text
             .lines()
-            .zip(mysql::MALL.lines())
+            .zip(connector_mysql::MALL.lines())
             .filter(|(ours, theirs)| ours != theirs)
             .map(|(ours, _)| ours)
             .collect();

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use connector::Connector;
-use mysql::MySqlUrl;
-use postgres::PostgresUrl;
+use connector_mysql::MySqlUrl;
+use connector_postgres::PostgresUrl;
 use secrecy::{ExposeSecret as _, SecretString};
 use shop_file::{ShopFile, Syntax};
 
@@ -45,8 +45,8 @@ impl ShopDatabaseSettings {
         };
 
         Ok(match url.map_err(Failure::settings)? {
-            ShopUrl::MySql(url) => mysql::connector(file, *url, Some(self.reader(MySqlUrl::parse))),
-            ShopUrl::Postgres(url) => postgres::connector(file, url, Some(self.reader(PostgresUrl::parse))),
+            ShopUrl::MySql(url) => connector_mysql::connector(file, *url, Some(self.reader(MySqlUrl::parse))),
+            ShopUrl::Postgres(url) => connector_postgres::connector(file, url, Some(self.reader(PostgresUrl::parse))),
         })
     }
 
@@ -56,8 +56,8 @@ impl ShopDatabaseSettings {
         let text = argument.map(|url| url.expose_secret().trim());
 
         match given.or(self.parsed(ShopUrl::parse)?) {
-            Some(ShopUrl::MySql(url)) => Ok(mysql::draft_file(*url, text).await?),
-            Some(ShopUrl::Postgres(url)) => Ok(postgres::draft_file(url, text).await?),
+            Some(ShopUrl::MySql(url)) => Ok(connector_mysql::draft_file(*url, text).await?),
+            Some(ShopUrl::Postgres(url)) => Ok(connector_postgres::draft_file(url, text).await?),
             None => Err(Failure::settings(
                 "name the shop's database: overdue shop init mysql://USER@HOST/DATABASE, or postgres://…",
             )),
