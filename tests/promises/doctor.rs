@@ -3,7 +3,7 @@
 use gateway_sim::InjectedFault;
 use reqwest::Method;
 use serde_json::{Value, json};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use tests::{World, env, eventually, management};
 use tokio::process::Command;
 
@@ -45,8 +45,9 @@ pub(crate) async fn run_doctor(mut command: Command) -> Vec<Finding> {
 
 /// Spells out the JSON keys, so that renaming one fails the tests.
 fn parse_finding(json: &Value) -> Finding {
-    let field = |key: &str| json[key].as_str().unwrap().to_owned();
-    Finding::new(field("object"), field("problem"), field("advice"))
+    let finding: Finding = serde_json::from_value(json.clone()).unwrap();
+    assert_ne!(finding.code, Code::Unknown, "{json}");
+    finding
 }
 
 /// Waits until the doctor reports this problem. RabbitMQ updates its queue statistics only periodically.

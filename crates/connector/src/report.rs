@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use order::OrderId;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use time::OffsetDateTime;
 
 use crate::orders::TableOrder;
@@ -105,25 +105,27 @@ impl Report {
     }
 
     /// Adds an error on this line. Duplicates are ignored.
-    pub fn error(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
-        self.add(Severity::Error, line, problem, advice.into());
+    pub fn error(&mut self, code: Code, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
+        self.add(Severity::Error, code, line, problem, advice.into());
     }
 
     /// Adds a remark that does not fail the check.
-    pub fn note(&mut self, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
-        self.add(Severity::Note, line, problem, advice.into());
+    pub fn note(&mut self, code: Code, line: Option<usize>, problem: impl Display, advice: impl Into<String>) {
+        self.add(Severity::Note, code, line, problem, advice.into());
     }
 
-    fn add(&mut self, severity: Severity, line: Option<usize>, problem: impl Display, advice: String) {
+    fn add(&mut self, severity: Severity, code: Code, line: Option<usize>, problem: impl Display, advice: String) {
         let place = line
             .map(|line| format!("{}, line {line}: ", self.file))
             .unwrap_or_default();
-        let finding = (
-            severity,
-            Finding::new(&self.database, format!("{place}{problem}"), advice),
-        );
-        if !self.findings.contains(&finding) {
-            self.findings.push(finding);
+        let finding = Finding {
+            part: line.map(|line| format!("line {line}")),
+            ..Finding::new(code, &self.database, format!("{place}{problem}"), advice)
+        };
+
+        let entry = (severity, finding);
+        if !self.findings.contains(&entry) {
+            self.findings.push(entry);
         }
     }
 }

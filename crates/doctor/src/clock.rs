@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use database::SqlxConnection;
 use order::Deadline;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 
 use crate::error::DoctorError;
@@ -101,7 +101,7 @@ fn skew(local: OffsetDateTime, database: OffsetDateTime, uncertainty: Duration) 
         Err(_) => "synchronize the clocks of all machines by NTP; until then, no order closes and no timer fires here",
     };
 
-    Some(Finding::new("clock of this machine", problem, advice))
+    Some(Finding::new(Code::ClockSkew, "clock of this machine", problem, advice))
 }
 
 #[cfg(test)]

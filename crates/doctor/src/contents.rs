@@ -9,7 +9,7 @@ use store::{
     MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint,
     StoppedEndpoints, StoreError, WebhooksRole,
 };
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use support::text::escape;
 
 use crate::deployment::Deployment;
@@ -57,7 +57,12 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
     if let Some(conflict) = store::order_location_conflict(client, deployment.orders.location.clone()).await? {
         let advice =
             "correct the settings: no process starts with them, because it would query the wrong location for orders";
-        findings.push(Finding::new("order store", conflict.to_string(), advice));
+        findings.push(Finding::new(
+            Code::OrderLocationConflict,
+            "order store",
+            conflict.to_string(),
+            advice,
+        ));
     }
 
     let webhooks = if deployment.has_endpoints {
@@ -80,6 +85,7 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         let problem = format!("{orders} orders past their deadline wait for it, but no worker has its settings");
         let advice = "set them for the workers again";
         findings.push(Finding::new(
+            Code::GatewayUnserved,
             format!("payment gateway {}", escape(&gateway)),
             problem,
             advice,
@@ -105,7 +111,7 @@ async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Findin
         rounded(age)
     );
     let advice = "start a relay; if one runs, its log has the cause";
-    Ok(Some(Finding::new("outbox", problem, advice)))
+    Ok(Some(Finding::new(Code::OutboxBacklog, "outbox", problem, advice)))
 }
 
 async fn missing_stock(client: &Client) -> Result<Vec<Finding>, DoctorError> {
@@ -118,7 +124,12 @@ async fn missing_stock(client: &Client) -> Result<Vec<Finding>, DoctorError> {
             "obtain the stock, or refund the payment; then run `delete from missing_stock where order_id = '{}'`",
             order.replace('\'', "''")
         );
-        findings.push(Finding::new(format!("order {}", escape(&order)), problem, advice));
+        findings.push(Finding::new(
+            Code::StockMissing,
+            format!("order {}", escape(&order)),
+            problem,
+            advice,
+        ));
     }
     Ok(findings)
 }
@@ -130,19 +141,25 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let count = store::orders_past_deadline(client).await?;
     let problem = "are pending although their deadline passed at least a minute ago";
     let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
-    findings.extend(counted("orders", count, problem, advice));
+    findings.extend(counted(Code::OrdersOverdue, "orders", count, problem, advice));
 
     let count = store::orders_unclear_at_gateway(client).await?;
     let problem =
         "are pending ten minutes after their deadline, because their gateway has not reported the state of the payment";
     let advice =
         "`overdue parked list` shows the orders that were parked; the worker's log has the reason why the others wait";
-    findings.extend(counted("orders at a gateway", count, problem, advice));
+    findings.extend(counted(
+        Code::OrdersOverdueAtGateway,
+        "orders at a gateway",
+        count,
+        problem,
+        advice,
+    ));
 
     let count = store::timers_past_due(client).await?;
     let problem = "are armed although they were due at least a minute ago";
     let advice = "start worker and sweep; if they run, their logs name the timers that they cannot fire";
-    findings.extend(counted("timers", count, problem, advice));
+    findings.extend(counted(Code::TimersOverdue, "timers", count, problem, advice));
 
     Ok(findings)
 }
@@ -153,18 +170,24 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let count = store::refunds_waiting(client).await?;
     let problem = "have waited for an hour or more for their gateway to accept them";
     let advice = "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator";
-    findings.extend(counted("refunds", count, problem, advice));
+    findings.extend(counted(Code::RefundsWaiting, "refunds", count, problem, advice));
 
     let count = store::refunds_needing_operator(client).await?;
     let advice = "`overdue refunds list --state needs_person` shows these payments and refunds, with advice";
-    findings.extend(counted("refunds", count, "need an operator", advice));
+    findings.extend(counted(
+        Code::RefundsNeedOperator,
+        "refunds",
+        count,
+        "need an operator",
+        advice,
+    ));
 
     Ok(findings)
 }
 
 /// Returns a finding if the count is above zero.
-fn counted(object: &str, count: i64, problem: &str, advice: &str) -> Option<Finding> {
-    (count > 0).then(|| Finding::new(object, format!("{count} {problem}"), advice))
+fn counted(code: Code, object: &str, count: i64, problem: &str, advice: &str) -> Option<Finding> {
+    (count > 0).then(|| Finding::new(code, object, format!("{count} {problem}"), advice))
 }
 
 async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, DoctorError> {
@@ -179,7 +202,12 @@ async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, DoctorError>
         } = endpoint;
         let problem = format!("was stopped by {}: {}", escape(&stopped_by), escape(&reason));
         let advice = format!("`overdue webhook resume {name}` resumes the deliveries");
-        findings.push(Finding::new(format!("endpoint {name}"), problem, advice));
+        findings.push(Finding::new(
+            Code::EndpointStopped,
+            format!("endpoint {name}"),
+            problem,
+            advice,
+        ));
     }
     Ok(findings)
 }
@@ -195,7 +223,7 @@ async fn sweep(store: &dyn OrderStore, has_leader: bool) -> Result<Option<Findin
     if store.overdue(&page).await?.is_none() {
         let problem = "is impossible, because this order store cannot list overdue orders";
         let advice = "add such a list to the order store, or monitor the orders past their deadline yourself";
-        return Ok(Some(Finding::new("sweep", problem, advice)));
+        return Ok(Some(Finding::new(Code::OrderListUnsupported, "sweep", problem, advice)));
     }
 
     Ok(missing_sweep(has_leader))
@@ -203,7 +231,7 @@ async fn sweep(store: &dyn OrderStore, has_leader: bool) -> Result<Option<Findin
 
 fn missing_sweep(has_leader: bool) -> Option<Finding> {
     let advice = "start a process with the role sweep: without it, orders whose messages are lost stay pending";
-    (!has_leader).then(|| Finding::new("sweep", "no process sweeps", advice))
+    (!has_leader).then(|| Finding::new(Code::SweepMissing, "sweep", "no process sweeps", advice))
 }
 
 async fn parked_messages(client: &Client) -> Result<Vec<Finding>, DoctorError> {
@@ -219,7 +247,7 @@ async fn parked_messages(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         let detail = detail.map_or_else(String::new, |detail| format!(" ({})", escape(&detail)));
         let problem = format!("{messages} messages need an operator: {}{detail}", escape(&reason));
         let advice = "`overdue parked groups` prints advice for each reason";
-        findings.push(Finding::new("parked messages", problem, advice));
+        findings.push(Finding::new(Code::MessagesParked, "parked messages", problem, advice).with_part(reason));
     }
     Ok(findings)
 }
@@ -230,7 +258,12 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
     for conflict in store::gateway_conflicts(client, &deployment.gateways.entries(), default).await? {
         let advice = "correct the settings: no process starts with them, because it would query fewer or other \
                       accounts than the others";
-        findings.push(Finding::new("payment gateways", conflict.to_string(), advice));
+        findings.push(Finding::new(
+            Code::GatewayConflict,
+            "payment gateways",
+            conflict.to_string(),
+            advice,
+        ));
     }
 
     for (gateway, orders) in store::unknown_gateways(client).await? {
@@ -238,6 +271,7 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
             format!("{orders} orders past their deadline wait for it, but no process has ever had its settings");
         let advice = "add its settings to the workers, or correct the name of the gateway in the orders' payments";
         findings.push(Finding::new(
+            Code::GatewayUnknown,
             format!("payment gateway {}", escape(&gateway)),
             problem,
             advice,

@@ -2,7 +2,7 @@
 
 use broker::{Broker, Management, RejectedEvents, Topology};
 use futures_util::FutureExt as _;
-use support::finding::{Diagnosis, Finding};
+use support::finding::{Code, Diagnosis, Finding};
 
 use crate::clock::DatabaseClock;
 use crate::deployment::Deployment;
@@ -77,7 +77,9 @@ impl<'a> Examination<'a> {
     /// Returns the result, with the error from connecting to RabbitMQ as a finding.
     pub fn finish_with_unreachable_broker(mut self, error: String) -> Diagnosis {
         let advice = "check that the broker runs, and that URL, user, password and virtual host are correct";
-        self.report.findings.push(Finding::new("broker", error, advice));
+        self.report
+            .findings
+            .push(Finding::new(Code::BrokerUnreachable, "broker", error, advice));
         self.report
     }
 
@@ -136,13 +138,13 @@ impl<'a> Examination<'a> {
         if let Ok(Ownership::Foreign(owner)) = ownership(client, broker).await {
             let problem = foreign_vhost_message(broker.vhost(), &owner);
             let advice = "start no process with these settings";
-            return Some(Finding::new("virtual host", problem, advice));
+            return Some(Finding::new(Code::VhostForeign, "virtual host", problem, advice));
         }
 
         if others_consume(client, broker, topology).await {
             let advice = "if this database is not a copy, start a worker, or find out why the running workers do not \
                           reach the database";
-            return Some(Finding::new("virtual host", OTHERS_CONSUME, advice));
+            return Some(Finding::new(Code::VhostShared, "virtual host", OTHERS_CONSUME, advice));
         }
         None
     }

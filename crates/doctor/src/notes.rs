@@ -1,7 +1,7 @@
 //! Facts about a deployment that are not problems, but that its operator should know.
 
 use store::{LatePaymentRule, Mode};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::deployment::Deployment;
 
@@ -15,6 +15,7 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
 
     if Mode::of(client).await == Ok(Mode::Watching) {
         notes.push(Finding::new(
+            Code::DryRun,
             "deployment",
             "only watches, and closes no order",
             "see `overdue watch`",
@@ -31,13 +32,19 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
             describe(deployment.late_payments)
         );
         let advice = "a process with these settings starts only if no other runs, and then changes the rule";
-        notes.push(Finding::new("late payments", problem, advice));
+        notes.push(Finding::new(
+            Code::LatePaymentRuleDiffers,
+            "late payments",
+            problem,
+            advice,
+        ));
     }
 
     if !deployment.has_retention && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
         let advice =
             "set OVERDUE_KEEP_ORDERS for the sweep; `overdue prune --dry-run --keep-orders 90days` counts first";
         notes.push(Finding::new(
+            Code::RetentionMissing,
             "orders",
             "a million or more are settled, and are kept for ever",
             advice,

@@ -3,7 +3,7 @@
 use connector::Connector;
 use database::Client;
 use store::{Mode, StoreError, Trades};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use worker::Gateways;
 
 use crate::gateway_checks::verify_recorded_trades;
@@ -35,6 +35,7 @@ pub(crate) async fn examine(
     for name in in_use.iter().filter(|name| !configured.contains(name)) {
         let advice = "run overdue doctor with the gateway settings of the workers";
         evidence.not_verified.push(Finding::new(
+            Code::CredentialMissing,
             format!("credentials for {name}"),
             "are not set here",
             advice,

@@ -1,7 +1,7 @@
 //! Findings about the database server and the connections to it.
 
 use database::{DatabaseError, Purpose, SchemaError, SessionProperties};
-use support::finding::{Diagnosis, Evidence, Finding};
+use support::finding::{Code, Diagnosis, Evidence, Finding};
 
 use crate::clock::{DatabaseClock, compare_clocks};
 use crate::contents::examine_contents;
@@ -33,7 +33,7 @@ pub(crate) async fn examine(
                       the connection was lost, run the check again";
         report
             .findings
-            .push(Finding::new("database", error.to_string(), advice));
+            .push(Finding::new(Code::CheckFailed, "database", error.to_string(), advice));
     }
     Ok(result.ok())
 }
@@ -44,7 +44,12 @@ async fn examine_sessions(deployment: &Deployment<'_>, findings: &mut Vec<Findin
     let sessions = deployment.new_client(2, Purpose::Shop)?.probe_sessions().await;
     if let Err(error @ DatabaseError::SharedSessions { .. }) = sessions {
         let advice = "nothing else can be checked until each connection has a session of its own";
-        findings.push(Finding::new("database sessions", error.to_string(), advice));
+        findings.push(Finding::new(
+            Code::SessionsShared,
+            "database sessions",
+            error.to_string(),
+            advice,
+        ));
         return Ok(false);
     }
 
@@ -52,13 +57,23 @@ async fn examine_sessions(deployment: &Deployment<'_>, findings: &mut Vec<Findin
     let (by_sqlx, by_tokio) = match properties {
         Ok(properties) => properties,
         Err(DatabaseError::HiddenRows(hidden)) => {
-            findings.push(Finding::new("row security", hidden.problem(), hidden.advice()));
+            findings.push(Finding::new(
+                Code::RowsHidden,
+                "row security",
+                hidden.problem(),
+                hidden.advice(),
+            ));
             return Ok(false);
         }
         Err(error @ (DatabaseError::Unreachable { .. } | DatabaseError::Rejected { .. })) => {
             let advice = "check that the server runs, that the URL and its certificates are correct, and that the \
                           user may log in";
-            findings.push(Finding::new("database", error.to_string(), advice));
+            findings.push(Finding::new(
+                Code::DatabaseUnreachable,
+                "database",
+                error.to_string(),
+                advice,
+            ));
             return Ok(false);
         }
         Err(error) => return Err(error.into()),
@@ -85,7 +100,7 @@ async fn examine_database(
         Err(SchemaError::Database(error)) => return Err(error.into()),
         Err(error) => {
             let advice = "nothing else can be checked until the schema matches this version";
-            findings.push(Finding::new("schema", error.to_string(), advice));
+            findings.push(Finding::new(Code::SchemaMismatch, "schema", error.to_string(), advice));
         }
     }
     Ok(clock)
@@ -102,7 +117,11 @@ async fn examine_tables(
     let unfit = store::unfit_columns(client).await?;
     if !unfit.is_empty() {
         let advice = "change the column, or the view that replaces its table";
-        findings.extend(unfit.into_iter().map(|column| Finding::new("columns", column, advice)));
+        findings.extend(
+            unfit
+                .into_iter()
+                .map(|column| Finding::new(Code::ColumnUnfit, "columns", column, advice)),
+        );
         return Ok(());
     }
 
@@ -125,7 +144,7 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
         let problem =
             format!("{property} is {sqlx} for the relay and the order service, but {tokio} for worker and sweep");
         let advice = "configure the load balancer or pooler in between to send all connections to the same server";
-        findings.push(Finding::new("database sessions", problem, advice));
+        findings.push(Finding::new(Code::SessionsDiffer, "database sessions", problem, advice).with_part(property));
     }
 
     if by_tokio.in_recovery || by_tokio.read_only {
@@ -135,13 +154,18 @@ fn compare_servers(by_sqlx: &SessionProperties, by_tokio: &SessionProperties) ->
             "does not accept writes"
         };
         let advice = "name the primary in the URL, or all hosts, so that Overdue finds the one that accepts writes";
-        findings.push(Finding::new("database", problem, advice));
+        findings.push(Finding::new(Code::DatabaseReadOnly, "database", problem, advice));
     }
 
     if !by_tokio.has_requested_settings {
         let problem = "lack the settings that Overdue has requested, because a pooler in between drops them";
         let advice = "use a pooler in session mode, or none";
-        findings.push(Finding::new("database sessions", problem, advice));
+        findings.push(Finding::new(
+            Code::SessionSettingsDropped,
+            "database sessions",
+            problem,
+            advice,
+        ));
     }
 
     findings

@@ -7,7 +7,7 @@ use database::Client;
 use order::LatePayments;
 use remote::{Feature, ServiceError, ShopService};
 use store::{StoreError, TradeCloses};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use watch::StrayOrders;
 
 use crate::escape::escaped;
@@ -29,12 +29,15 @@ pub(crate) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
         Err(error) => error,
     };
 
-    let advice = match error.kind {
-        ErrorKind::Misconfigured => "`overdue shop check` tests the shop file",
-        _ => "check that the database runs and can be reached from this machine; no order is settled until then",
+    let (code, advice) = match error.kind {
+        ErrorKind::Misconfigured => (Code::ShopMisconfigured, "`overdue shop check` tests the shop file"),
+        _ => (
+            Code::ShopUnreachable,
+            "check that the database runs and can be reached from this machine; no order is settled until then",
+        ),
     };
 
-    vec![Finding::new(object, error.to_string(), advice)]
+    vec![Finding::new(code, object, error.to_string(), advice)]
 }
 
 /// Finds orders in the shop's tables that Overdue could not close: new ones with an unknown status, and those that the
@@ -61,14 +64,18 @@ pub(crate) async fn examine_service(
     let description = match service.description().await {
         Ok(description) => description,
         Err(error) => {
-            let advice = match error {
-                ServiceError::Misconfigured(_) => {
+            let (code, advice) = match error {
+                ServiceError::Misconfigured(_) => (
+                    Code::ShopMisconfigured,
                     "compare OVERDUE_SHOP_SECRET, OVERDUE_SHOP_KEY_ID and OVERDUE_SHOP_URL with the service's \
-                     settings, and the clocks; `overdue shop verify` checks the details"
-                }
-                _ => "check that the service runs and can be reached from this machine; no order is settled until then",
+                     settings, and the clocks; `overdue shop verify` checks the details",
+                ),
+                _ => (
+                    Code::ShopUnreachable,
+                    "check that the service runs and can be reached from this machine; no order is settled until then",
+                ),
             };
-            return vec![Finding::new(object, error.to_string(), advice)];
+            return vec![Finding::new(code, object, error.to_string(), advice)];
         }
     };
 
@@ -76,6 +83,7 @@ pub(crate) async fn examine_service(
     let advice = "implement it as docs/order-service.md describes";
     if has_reminders && !description.offers(Feature::Overdue) {
         findings.push(Finding::new(
+            Code::OrderListUnsupported,
             &object,
             "lacks the feature `overdue`, so its orders get no reminders",
             advice,
@@ -83,6 +91,7 @@ pub(crate) async fn examine_service(
     }
     if late_payments == LatePayments::Accept && !description.offers(Feature::Revive) {
         findings.push(Finding::new(
+            Code::ReviveUnsupported,
             &object,
             "lacks the feature `revive`, so late payments are refunded",
             advice,
@@ -97,7 +106,7 @@ pub(crate) async fn examine_service(
             skew.whole_seconds()
         );
         let advice = "synchronize both clocks by NTP, because deadlines are compared with the service's clock";
-        findings.push(Finding::new(object, problem, advice));
+        findings.push(Finding::new(Code::ClockSkew, object, problem, advice));
     }
 
     findings

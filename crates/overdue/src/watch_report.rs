@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use store::{Mode, WatchRecords};
-use support::finding::{Diagnosis, Evidence, Finding};
+use support::finding::{Code, Diagnosis, Evidence, Finding};
 use watch::{Report, ReportRequest};
 
 use crate::diagnosis::{self, BrokerCheck, Scope};
@@ -74,7 +74,7 @@ pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>
         } = diagnosis::examine(scope, BrokerCheck::IfConfigured).boxed().await?;
         let not_verified = unchecked
             .into_iter()
-            .map(|text| Finding::new("deployment", text, "overdue doctor"))
+            .map(|text| Finding::new(Code::CheckSkipped, "deployment", text, "overdue doctor"))
             .collect();
 
         report.merge(Evidence {

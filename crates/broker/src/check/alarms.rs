@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 
 use super::management_state::Node;
@@ -48,7 +48,12 @@ pub(crate) async fn alarms(
                 "holds {} expired messages that no queue accepts",
                 queue.awaiting_dead_lettering()
             );
-            findings.push(Finding::new(&object, problem, stuck_advice(&version)));
+            findings.push(Finding::new(
+                Code::ExpiredMessagesStuck,
+                &object,
+                problem,
+                stuck_advice(&version),
+            ));
         }
 
         // Messages are delayed either by their publisher's header or by a policy for delayed retries. Only the header
@@ -58,7 +63,7 @@ pub(crate) async fn alarms(
                 "delays {} messages until their own delivery time: their orders close late",
                 queue.messages_delayed
             );
-            findings.push(Finding::new(&object, problem, DELAYED_ADVICE));
+            findings.push(Finding::new(Code::MessagesDelayed, &object, problem, DELAYED_ADVICE));
         }
     }
 
@@ -84,7 +89,12 @@ async fn clock_finding(
 
     let problem = format!("differs from the database's by {} s", skew.whole_seconds());
     let advice = "synchronize the clocks of all machines by NTP";
-    Ok(Some(Finding::new("clock of the broker", problem, advice)))
+    Ok(Some(Finding::new(
+        Code::ClockSkew,
+        "clock of the broker",
+        problem,
+        advice,
+    )))
 }
 
 fn stuck_advice(version: &str) -> String {
@@ -140,28 +150,32 @@ fn names_with_expired_messages(queues: &[QueueState]) -> HashSet<String> {
 fn node_findings(node: &Node) -> Vec<Finding> {
     let object = format!("node {}", node.name);
     let mut findings = Vec::new();
-    let mut report = |problem: &str, advice: &str| findings.push(Finding::new(&object, problem, advice));
+    let mut report = |code, problem: &str, advice: &str| findings.push(Finding::new(code, &object, problem, advice));
 
     if node.running == Some(false) {
         report(
+            Code::NodeDown,
             "does not run",
             "start it, because quorum queues need a majority of their nodes",
         );
     }
     if node.mem_alarm {
         report(
+            Code::MemoryAlarm,
             "has its memory alarm on: it blocks publishers",
             "give it memory, or find out what uses it; orders wait in the outbox meanwhile",
         );
     }
     if node.disk_free_alarm {
         report(
+            Code::DiskAlarm,
             "has its disk alarm on: it blocks publishers",
             "free disk space; orders wait in the outbox meanwhile",
         );
     }
     if !node.partitions.is_empty() {
         report(
+            Code::NetworkPartition,
             "reports a network partition",
             "repair the network, and restart the nodes that were cut off",
         );

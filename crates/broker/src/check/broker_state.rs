@@ -1,6 +1,6 @@
 //! Comparison of the live broker, as the management API shows it, with the topology.
 
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::management_state::{BindingState, ConsumerState, ExchangeState, FeatureFlag};
 use super::owner::OWNER_QUEUE;
@@ -108,7 +108,7 @@ impl BrokerState {
         for wanted in &topology.bindings {
             if !self.bindings.iter().any(|live| is_same_binding(wanted, live)) {
                 let object = binding_label(wanted.source, &wanted.queue, &wanted.routing_key);
-                findings.push(Finding::new(object, "is missing", DECLARE));
+                findings.push(Finding::new(Code::TopologyMissing, object, "is missing", DECLARE));
             }
         }
 
@@ -116,9 +116,9 @@ impl BrokerState {
             let object = binding_label(&live.source, &live.destination, &live.routing_key);
             if topology.retired.iter().any(|retired| is_same_binding(retired, live)) {
                 let problem = "belongs to an earlier version, and routes messages to the wrong lane";
-                findings.push(Finding::new(object, problem, DECLARE));
+                findings.push(Finding::new(Code::BindingRetired, object, problem, DECLARE));
             } else if let Some(problem) = foreign_binding_problem(topology, live) {
-                findings.push(Finding::new(object, problem, "remove it"));
+                findings.push(Finding::new(Code::BindingForeign, object, problem, "remove it"));
             }
         }
 
@@ -156,7 +156,12 @@ impl BrokerState {
              queues overdue '^overdue[.]' '{{\"consumer-disconnected-timeout\":1000}}'`, which this check can \
              read; only one policy applies to a queue, so add the key to a policy that you have"
         );
-        Some(Finding::new(format!("RabbitMQ {}", self.version), problem, advice))
+        Some(Finding::new(
+            Code::RedeliverySlow,
+            format!("RabbitMQ {}", self.version),
+            problem,
+            advice,
+        ))
     }
 
     /// Returns Overdue's queues that are not part of this topology. The queues of webhook endpoints do not count,
@@ -186,7 +191,12 @@ impl BrokerState {
 
         let problem = "is disabled; without it, lanes dead-letter at most once and may lose messages";
         let advice = format!("run `rabbitmqctl enable_feature_flag {name}`");
-        Some(Finding::new(format!("feature flag {name}"), problem, advice))
+        Some(Finding::new(
+            Code::FeatureFlagDisabled,
+            format!("feature flag {name}"),
+            problem,
+            advice,
+        ))
     }
 
     /// Returns the settings of a queue that differ from the topology.
@@ -208,7 +218,7 @@ impl BrokerState {
                 } else {
                     RECREATE.to_owned()
                 };
-                findings.push(Finding::new(&object, problem, advice));
+                findings.push(Finding::new(Code::EffectiveArgumentDiffers, &object, problem, advice).with_part(name));
             }
         }
 
@@ -221,7 +231,12 @@ impl BrokerState {
                 "the effective consumer-timeout is {consumer_timeout} ms: while a server is down, a worker may \
                  keep messages for longer; the broker then requeues them, and eventually parks them"
             );
-            findings.push(Finding::new(&object, problem, policy_advice(live)));
+            findings.push(Finding::new(
+                Code::ConsumerTimeoutShort,
+                &object,
+                problem,
+                policy_advice(live),
+            ));
         }
 
         findings
@@ -252,7 +267,12 @@ fn exchange_finding(exchange: &ExchangeState) -> Option<Finding> {
 
     let problem = "has a policy: if it sets an alternate exchange, messages that fit no lane count as published";
     let advice = format!("narrow the policy {policy} so that it does not match overdue.*, or apply it to queues only");
-    Some(Finding::new(format!("exchange {}", exchange.name), problem, advice))
+    Some(Finding::new(
+        Code::ExchangeHasPolicy,
+        format!("exchange {}", exchange.name),
+        problem,
+        advice,
+    ))
 }
 
 /// Returns a finding if a foreign consumer takes messages from one of Overdue's queues.
@@ -269,7 +289,7 @@ fn consumer_finding(topology: &Topology, consumer: &ConsumerState) -> Option<Fin
         consumer.consumer_tag
     );
     let advice = "stop that consumer, and remove its user's permission to read overdue.*";
-    Some(Finding::new(format!("queue {queue}"), problem, advice))
+    Some(Finding::new(Code::ConsumerForeign, format!("queue {queue}"), problem, advice).with_part(user))
 }
 
 /// Returns the problem of a binding that is not part of the topology, if it leads to or from one of Overdue's objects.

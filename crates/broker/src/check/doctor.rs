@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use lapin::Channel;
 use lapin::options::{BasicGetOptions, BasicNackOptions};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
@@ -155,7 +155,13 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
         _ => return None,
     };
 
-    Some(Finding::new(format!("queue {queue}"), problem, advice))
+    let code = if queue == UNREADABLE_QUEUE {
+        Code::MessagesUnreadable
+    } else {
+        Code::ConsumerMissing
+    };
+
+    Some(Finding::new(code, format!("queue {queue}"), problem, advice))
 }
 
 /// Returns a finding if the broker has denied access. `verify` has already reported missing objects.
@@ -165,6 +171,7 @@ fn permission_finding(object: String, outcome: Result<(), BrokerError>) -> Resul
         // The AMQP library may report the closed channel (`Protocol`) before the broker's reason has arrived. The
         // object exists, so the cause is a missing permission in that case, too.
         Err(BrokerError::AccessRefused(text) | BrokerError::Protocol(text)) => Ok(Some(Finding::new(
+            Code::BrokerPermissionMissing,
             object,
             format!("may not be used by this user ({text})"),
             PERMISSION_ADVICE,

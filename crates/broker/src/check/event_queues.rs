@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::inspection::{Inspection, find_queue, inspect};
 use super::management_state::BindingState;
@@ -95,7 +95,7 @@ pub async fn event_queue_problems(
 
     let mut problems = Vec::new();
     for queue in bound_queues(&queues, &bindings) {
-        if let Some((problem, _advice)) = queue.problem() {
+        if let Some(Finding { problem, .. }) = queue.problem() {
             problems.push(EventQueueProblem {
                 queue: queue.state.name.clone(),
                 problem,
@@ -143,10 +143,11 @@ impl BoundQueue<'_> {
     }
 
     /// Returns the reason why the queue accepts no messages, with advice, if the management API shows one.
-    fn problem(&self) -> Option<(String, &'static str)> {
+    fn problem(&self) -> Option<Finding> {
         if self.state.has_no_majority() {
+            let problem = "does not respond, because too few of its nodes run";
             let advice = "start the nodes of its members, or delete the queue and declare it again if they are lost";
-            return Some(("does not respond, because too few of its nodes run".to_owned(), advice));
+            return Some(self.finding(Code::QueueWithoutMajority, problem, advice));
         }
 
         // With any other overflow, a full queue accepts the event and drops its oldest message.
@@ -157,7 +158,16 @@ impl BoundQueue<'_> {
 
         let usage = self.reached_limit()?;
         let advice = "start its consumer, or raise the limit; if no service needs the queue, delete it";
-        Some((format!("is full ({usage}) and rejects events"), advice))
+        Some(self.finding(
+            Code::QueueFull,
+            &format!("is full ({usage}) and rejects events"),
+            advice,
+        ))
+    }
+
+    fn finding(&self, code: Code, problem: &str, advice: &str) -> Finding {
+        let object = format!("queue {}", self.state.name);
+        Finding::new(code, object, problem, format!("{advice}. {AFTERWARDS}"))
     }
 
     /// Describes the length limit that the queue has reached, if any: for example "7 of 7 messages".
@@ -225,10 +235,11 @@ fn findings(bound: &[BoundQueue<'_>], rejected: &RejectedEvents, unresponsive: &
 
     for queue in bound {
         let name = queue.state.name.as_str();
-        let (problem, advice) = match queue.problem() {
+        let mut finding = match queue.problem() {
             Some(known) => known,
-            None if unresponsive.contains(name) => (
-                "does not respond".to_owned(),
+            None if unresponsive.contains(name) => queue.finding(
+                Code::QueueUnresponsive,
+                "does not respond",
                 "restart the node that leads it, or delete the queue and declare it again",
             ),
             None => continue,
@@ -237,16 +248,10 @@ fn findings(bound: &[BoundQueue<'_>], rejected: &RejectedEvents, unresponsive: &
         let events: i64 = queue.rejected(rejected).map(|(_, events)| events).sum();
         explained.extend(queue.rejected(rejected).map(|(event_type, _)| event_type));
 
-        let problem = if events == 0 {
-            problem
-        } else {
-            format!("{problem}; {events} events wait in the outbox")
-        };
-        findings.push(Finding::new(
-            format!("queue {name}"),
-            problem,
-            format!("{advice}. {AFTERWARDS}"),
-        ));
+        if events > 0 {
+            finding.problem += &format!("; {events} events wait in the outbox");
+        }
+        findings.push(finding);
     }
 
     for (event_type, events) in rejected {
@@ -276,7 +281,7 @@ fn unknown_queue_finding(event_type: &str, events: i64, queues: &[&str], advice:
     };
 
     let problem = format!("{events} events wait in the outbox, because a queue did not accept them{queues}");
-    Finding::new(format!("events {event_type}"), problem, advice)
+    Finding::new(Code::EventsRejected, format!("events {event_type}"), problem, advice)
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@
 //!    `broker_state.rs` compares these.
 
 use lapin::Channel;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::broker_state::BrokerState;
 use super::declare::{declare_exchange, declare_queue};
@@ -64,6 +64,7 @@ pub async fn verify(
         Some(Ok(state)) => verify_by_management_api(topology, broker, &state, &mut verification),
         // A check that the user has requested and that failed must not count as passed.
         Some(Err(error)) => verification.findings.push(Finding::new(
+            Code::ManagementApiUnusable,
             "management API",
             format!("bindings, policies and broker version cannot be checked ({error})"),
             "repair that, or leave its URL out to check by AMQP alone",
@@ -185,14 +186,19 @@ impl Rejection {
     /// Describes the rejection. `replace_advice` is used only if the object has different arguments.
     fn into_finding(self, object: String, replace_advice: String) -> Finding {
         match self {
-            Self::Missing => Finding::new(object, "is missing", format!("run `{DECLARE}`")),
+            Self::Missing => Finding::new(Code::TopologyMissing, object, "is missing", format!("run `{DECLARE}`")),
             Self::DifferentArguments(text) => {
                 let problem = format!("was declared with different arguments ({text})");
-                Finding::new(object, problem, replace_advice)
+                Finding::new(Code::DeclarationDiffers, object, problem, replace_advice)
             }
             Self::AccessDenied(text) => {
                 let advice = "verify with a user that may configure and read overdue.*";
-                Finding::new(object, format!("cannot be checked ({text})"), advice)
+                Finding::new(
+                    Code::BrokerPermissionMissing,
+                    object,
+                    format!("cannot be checked ({text})"),
+                    advice,
+                )
             }
         }
     }
@@ -256,6 +262,7 @@ fn left_over_finding(broker: &Broker, queue: &QueueState) -> Finding {
     };
 
     Finding::new(
+        Code::QueueLeftOver,
         format!("queue {}", queue.name),
         "belongs to other settings, or to another version",
         advice,

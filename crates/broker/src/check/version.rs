@@ -1,6 +1,6 @@
 //! Known problems of RabbitMQ's versions.
 
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 /// Returns major, minor and patch version, or `None` if the text has another form, as that of a custom build may have.
 pub(crate) fn parse_version(version: &str) -> Option<(u32, u32, u32)> {
@@ -27,19 +27,19 @@ pub(crate) fn version_notes(version: &str, nodes: usize) -> Vec<Finding> {
             dead-lettering until it restarts";
         let advice = "if `overdue doctor` reports that lanes hold expired messages, restart the node; 3.10.20, \
             3.11.12 and later do not have this bug";
-        notes.push(Finding::new(&object, problem, advice));
+        notes.push(Finding::new(Code::DeadLetteringMayStop, &object, problem, advice));
     } else if nodes > 1 && may_stop_dead_lettering(version) {
         let problem = "nodes may stop dead-lettering expired messages until they restart, after many queues \
             have changed their leader at once, as when a node is replaced";
         let advice = "if `overdue doctor` reports that lanes hold expired messages, restart the nodes one after \
             the other; 4.3.3 and later do not have this bug";
-        notes.push(Finding::new(&object, problem, advice));
+        notes.push(Finding::new(Code::DeadLetteringMayStop, &object, problem, advice));
     }
 
     if nodes > 1 && parse_version(version) >= Some((4, 3, 0)) {
         let problem = "ignores the setting cluster_partition_handling";
         let advice = "remove the setting, because nodes without a majority stop by themselves";
-        notes.push(Finding::new(&object, problem, advice));
+        notes.push(Finding::new(Code::PartitionHandlingIgnored, &object, problem, advice));
     }
 
     notes
@@ -54,7 +54,12 @@ pub(crate) fn version_finding(version: &str) -> Option<Finding> {
     };
 
     let advice = "upgrade to RabbitMQ 3.10 or later, except 3.13.0 to 3.13.2";
-    Some(Finding::new(format!("RabbitMQ {version}"), problem, advice))
+    Some(Finding::new(
+        Code::BrokerVersionUnsafe,
+        format!("RabbitMQ {version}"),
+        problem,
+        advice,
+    ))
 }
 
 #[cfg(test)]

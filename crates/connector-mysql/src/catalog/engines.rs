@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use connector_sql::SqlError;
 use shop_file::{Catalog, Statement, Syntax, TableName};
 use sqlx::mysql::MySqlConnection;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::information_schema::{TableQuery, account};
 use super::triggers::trigger_bodies;
@@ -49,7 +49,12 @@ pub(crate) async fn engine_problems(
                 name.quoted(Syntax::MySql)
             );
 
-            findings.push(Finding::new(name.to_string(), problem, advice));
+            findings.push(Finding::new(
+                Code::TableWithoutTransactions,
+                name.to_string(),
+                problem,
+                advice,
+            ));
         }
 
         unchecked.extend(changed_with(&name, connection).await?);

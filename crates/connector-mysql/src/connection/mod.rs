@@ -11,7 +11,7 @@ use async_trait::async_trait;
 use connector::{Connector, ConnectorError};
 use connector_sql::{Cause, Connection, Driver, SqlConnector, SqlError};
 use shop_file::{ShopFile, TimeZone};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use support::reloadable::{Reloadable, Verdict};
 
 use self::login::{Login, TLS_ADVICE, log_in};
@@ -88,7 +88,7 @@ impl MySqlDriver {
 
     fn warn_once_about_tls(&self, url: &MySqlUrl, cause: &str) {
         let warning = format!("the TLS handshake failed ({cause}), so the connection is not encrypted");
-        let finding = Finding::new(url.address(), &warning, TLS_ADVICE);
+        let finding = Finding::new(Code::ConnectionUnencrypted, url.address(), &warning, TLS_ADVICE);
 
         let is_first = self.tls_warning.set(finding).is_ok();
         if is_first {

@@ -2,6 +2,7 @@
 
 use connector::PlannedStatement;
 use shop_file::{Operation, Plan, Reason, Settlement, Stage, Triggers};
+use support::finding::Code;
 
 use super::examination::Check;
 use super::grants::Grants;
@@ -15,6 +16,7 @@ impl Check<'_> {
         for change in self.file.changes().filter(|change| change.statement.action().is_none()) {
             let problem = "the statement cannot be analysed, so its changes are not shown";
             self.report.note(
+                Code::StatementOpaque,
                 Some(change.statement.line),
                 problem,
                 "it runs as written: verify its result in a copy",
@@ -46,7 +48,7 @@ impl Check<'_> {
             grants.statements(self.connection).await?
         );
 
-        self.report.note(None, problem, advice);
+        self.report.note(Code::TriggersHidden, None, problem, advice);
         Ok(())
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use shop_file::{Change, ShopFile, Statement};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 /// Statements that have returned or matched a row, by line and text, because several may share a line.
 #[derive(Default)]
@@ -33,14 +33,24 @@ impl Coverage {
         for step in &file.close.steps {
             if let Some(rows) = step.rows.as_ref().filter(|rows| !self.contains(rows)) {
                 let problem = "`rows` found nothing for these orders, so this step did not run";
-                findings.push(Finding::new(file.place(rows.line), problem, &advice));
+                findings.push(Finding::new(
+                    Code::StatementUntested,
+                    file.place(rows.line),
+                    problem,
+                    &advice,
+                ));
                 continue;
             }
 
             for Change { statement, .. } in &step.changes {
                 if !self.contains(statement) {
                     let problem = "the statement matched no row for these orders";
-                    findings.push(Finding::new(file.place(statement.line), problem, &advice));
+                    findings.push(Finding::new(
+                        Code::StatementUntested,
+                        file.place(statement.line),
+                        problem,
+                        &advice,
+                    ));
                 }
             }
         }

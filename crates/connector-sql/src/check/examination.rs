@@ -31,7 +31,7 @@ impl<'a> Check<'a> {
 
         let mut report = Report::new(&file.name, driver.address());
         if let Some(warning) = driver.warning() {
-            report.note(None, &warning.problem, &warning.advice);
+            report.note(warning.code, None, &warning.problem, &warning.advice);
         }
 
         Ok(Self {

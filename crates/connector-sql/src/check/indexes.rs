@@ -3,6 +3,7 @@
 
 use order::OrderId;
 use shop_file::{Orders, Query, Statement, TableUse, Value};
+use support::finding::Code;
 
 use super::examination::Check;
 use crate::driver::{Fetch as _, FullRead, SqlError};
@@ -25,7 +26,8 @@ impl Check<'_> {
             };
             let problem = format!("each close would {effect} all of {}", describe(read, &self.file.lock));
             let advice = "use an indexed column for `id`, such as the primary key";
-            self.report.error(Some(self.file.orders.id.line), problem, advice);
+            self.report
+                .error(Code::FullScan, Some(self.file.orders.id.line), problem, advice);
         }
 
         let steps = self.file.close.steps.iter().filter_map(|step| step.rows.as_ref());
@@ -51,7 +53,7 @@ impl Check<'_> {
                 .to_owned(),
         };
 
-        self.report.note(Some(statement.line), problem, advice);
+        self.report.note(Code::FullScan, Some(statement.line), problem, advice);
     }
 
     /// Notes a missing index on `created`, if some of the newest rows lack that time and so may become orders later.
@@ -75,7 +77,7 @@ impl Check<'_> {
             advice += &format!(":\n     {index}");
         }
 
-        self.report.note(Some(created.line), problem, advice);
+        self.report.note(Code::FullScan, Some(created.line), problem, advice);
         Ok(())
     }
 

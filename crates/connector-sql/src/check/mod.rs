@@ -16,7 +16,7 @@ mod trial;
 use connector::Report;
 use order::OrderId;
 use shop_file::{Change, GUESS, ShopFile};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 pub(crate) use self::coverage::Coverage;
 use self::examination::Check;
@@ -61,9 +61,12 @@ impl Check<'_> {
         self.examine_setup().await?;
         if self.report.has_errors() {
             let advice = format!("fix the failures, then run overdue shop check {}", self.file.name);
-            self.report
-                .not_verified
-                .push(Finding::new("closes and payments", "were not tried", advice));
+            self.report.not_verified.push(Finding::new(
+                Code::TrialSkipped,
+                "closes and payments",
+                "were not tried",
+                advice,
+            ));
             return Ok(self.report);
         }
 
@@ -136,6 +139,7 @@ impl Check<'_> {
         self.report.server = server.version;
         if server.is_read_only {
             self.report.error(
+                Code::DatabaseReadOnly,
                 None,
                 "the server is read-only, as a replica is",
                 "name the primary server in the URL",
@@ -145,6 +149,7 @@ impl Check<'_> {
         if let Some(path) = server.search_path {
             let advice = "if the shop uses another one, add it to the URL: search_path=SCHEMA,public";
             self.report.note(
+                Code::SearchPath,
                 None,
                 format!("statements and triggers run with the search path {path}"),
                 advice,
@@ -161,7 +166,8 @@ impl Check<'_> {
         for Change { statement, .. } in changes {
             for table in statement.possibly_changed_tables(&self.catalog) {
                 for finding in self.connection.transaction_problems(&table).await? {
-                    self.report.error(Some(statement.line), finding.problem, finding.advice);
+                    self.report
+                        .error(finding.code, Some(statement.line), finding.problem, finding.advice);
                 }
             }
         }
@@ -177,6 +183,7 @@ impl Check<'_> {
         if !guessed_keys.is_empty() {
             let advice = format!("confirm each value, and delete its `{GUESS}`");
             limits.push(Finding::new(
+                Code::GuessesUnconfirmed,
                 "guesses of `overdue shop init`",
                 guessed_keys.join(", "),
                 advice,
@@ -185,6 +192,7 @@ impl Check<'_> {
 
         let problem = "may differ from the shop's own in status, stock, coupons or points";
         limits.push(Finding::new(
+            Code::CloseNotCompared,
             "the close",
             problem,
             format!("overdue shop compare {name}"),
@@ -192,6 +200,7 @@ impl Check<'_> {
 
         let advice = "compare them with real orders: overdue watch start";
         limits.push(Finding::new(
+            Code::DeadlineUnverified,
             "`waiting`, `paid` and `minutes`",
             "may select the wrong orders or deadline",
             advice,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use connector::GatewayName;
 use shop_file::{Orders, Query};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::Duration;
 
 use super::examination::Check;
@@ -43,8 +43,12 @@ impl Check<'_> {
             .await?;
 
         for warning in self.connection.warnings().await? {
-            self.report
-                .error(Some(minutes.line), format!("`minutes`: {warning}"), "return a number");
+            self.report.error(
+                Code::StatementInvalid,
+                Some(minutes.line),
+                format!("`minutes`: {warning}"),
+                "return a number",
+            );
         }
 
         Ok(())
@@ -73,7 +77,8 @@ impl Check<'_> {
             let problem = format!("orders have payments at the gateway {name:?}, {problem}: they stay open");
             let advice =
                 format!("{fix}; or let the shop's tables alone decide about them: unqueried_gateways = [{name:?}]");
-            self.report.error(Some(trades.line), problem, advice);
+            self.report
+                .error(Code::GatewayUnknown, Some(trades.line), problem, advice);
         }
     }
 
@@ -89,9 +94,12 @@ impl Check<'_> {
             .flatten()
             .map(|row| snapshot.now - row.times.created_at);
         let Some(age) = ages.filter(|age| age.abs() < ZONE_DIFFERENCE_MAX).min() else {
-            self.report
-                .not_verified
-                .push(Finding::new("`time_zone`", "there is no order of the last day", VERIFY));
+            self.report.not_verified.push(Finding::new(
+                Code::TimeZoneUnverified,
+                "`time_zone`",
+                "there is no order of the last day",
+                VERIFY,
+            ));
             return Ok(());
         };
 
@@ -107,6 +115,7 @@ impl Check<'_> {
             };
 
             self.report.error(
+                Code::TimeZoneWrong,
                 line,
                 format!("the newest order was created {} in the future", format_duration(-age)),
                 advice,
@@ -121,7 +130,7 @@ impl Check<'_> {
             let problem = format!("the newest order is {} old", format_duration(age));
             self.report
                 .not_verified
-                .push(Finding::new("`time_zone`", problem, advice));
+                .push(Finding::new(Code::TimeZoneUnverified, "`time_zone`", problem, advice));
         } else {
             self.report
                 .verified

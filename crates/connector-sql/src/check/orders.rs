@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use connector::{OrderLookup, ShopStatus, TableOrder};
 use order::OrderId;
+use support::finding::Code;
 use time::OffsetDateTime;
 
 use super::examination::Check;
@@ -82,7 +83,12 @@ impl Check<'_> {
         if chosen.is_empty() && !self.report.has_errors() {
             let problem = "no order is waiting for payment, so no close could be tested";
             let advice = "place an order in the shop without paying it, and run the check again";
-            self.report.error(Some(self.file.orders.waiting.line), problem, advice);
+            self.report.error(
+                Code::NoWaitingOrder,
+                Some(self.file.orders.waiting.line),
+                problem,
+                advice,
+            );
         }
 
         if are_named {
@@ -102,8 +108,12 @@ impl Check<'_> {
         match newest_ids(self.connection, schema, &waiting.text, WAITING_MAX).await {
             Err(error) if error.cause == Cause::Timeout => {
                 let problem = format!("the search for waiting orders takes too long: {error}");
-                self.report
-                    .error(Some(waiting.line), problem, "name orders: overdue shop check FILE ID");
+                self.report.error(
+                    Code::CheckFailed,
+                    Some(waiting.line),
+                    problem,
+                    "name orders: overdue shop check FILE ID",
+                );
                 Ok(Vec::new())
             }
             found => found,
@@ -130,7 +140,7 @@ impl Check<'_> {
         };
 
         if is_named || self.report.findings.len() < FINDINGS_MAX {
-            self.report.error(None, problem, advice);
+            self.report.error(Code::OrderUnusable, None, problem, advice);
         }
 
         None

@@ -3,6 +3,7 @@
 use shop_file::{
     Change, ORDER_ID, PAYMENT_PARAMETERS, Parameters, PaymentRecord, Row, Settlement, Statement, Step, Value,
 };
+use support::finding::Code;
 use time::OffsetDateTime;
 
 use super::examination::Check;
@@ -82,7 +83,7 @@ impl Check<'_> {
         let problem = format!("the user {} lacks privileges: {denial}", account.user);
         let advice = format!("grant them: {}", self.missing.statements(self.connection).await?);
 
-        self.report.error(None, problem, advice);
+        self.report.error(Code::PrivilegeMissing, None, problem, advice);
         Ok(())
     }
 
@@ -149,7 +150,8 @@ impl Check<'_> {
         {
             let problem = "`may_change` is written before `must_change`, but runs after it";
             let advice = "move it below `must_change`; or, if it has to run first, into a separate step above";
-            self.report.note(Some(optional.statement.line), problem, advice);
+            self.report
+                .note(Code::StatementReordered, Some(optional.statement.line), problem, advice);
         }
     }
 
@@ -163,7 +165,8 @@ impl Check<'_> {
         if let Some(name) = change.statement.parameters().find(is_missing) {
             let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
             let advice = format!("add it to `rows`: select … as {name}");
-            self.report.error(Some(change.statement.line), problem, advice);
+            self.report
+                .error(Code::ColumnMissing, Some(change.statement.line), problem, advice);
         }
 
         Ok(())
@@ -220,14 +223,19 @@ impl Check<'_> {
             }
             Cause::RowSecurity => {
                 let user = self.file.syntax.quoted(&self.connection.account().await?.user);
-                self.report.error(None, error, format!("alter role {user} bypassrls;"));
+                self.report
+                    .error(Code::RowsHidden, None, error, format!("alter role {user} bypassrls;"));
                 return Ok(None);
             }
             _ => "correct the statement",
         };
 
-        self.report
-            .error(Some(statement.line), format!("`{key}`: {error}"), advice);
+        self.report.error(
+            Code::StatementInvalid,
+            Some(statement.line),
+            format!("`{key}`: {error}"),
+            advice,
+        );
         Ok(None)
     }
 
@@ -237,8 +245,12 @@ impl Check<'_> {
         let Some(columns) = columns else { return };
         for name in names.iter().filter(|name| columns.get(name).is_none()) {
             let advice = format!("add such a column: select … as {name}");
-            self.report
-                .error(Some(query.line), format!("the query returns no column {name}"), advice);
+            self.report.error(
+                Code::ColumnMissing,
+                Some(query.line),
+                format!("the query returns no column {name}"),
+                advice,
+            );
         }
     }
 }

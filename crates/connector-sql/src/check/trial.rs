@@ -4,7 +4,7 @@
 use connector::{ErrorKind, MissedPayment, RowChange, TableOrder, Trade, Trial};
 use order::OrderId;
 use shop_file::{PaymentRecord, Plan, Row, Settlement};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::examination::Check;
 use super::preview::Preview;
@@ -85,12 +85,17 @@ impl Check<'_> {
                 .verified
                 .push("several orders close in one transaction".to_owned()),
             Err(error) if matches!(error.kind, ErrorKind::Slow | ErrorKind::Busy) => {
-                let finding = Finding::new("closing several orders together", error.to_string(), advice(&error));
+                let finding = Finding::new(
+                    Code::TrialSkipped,
+                    "closing several orders together",
+                    error.to_string(),
+                    advice(&error),
+                );
                 self.report.not_verified.push(finding);
             }
             Err(error) => {
                 let problem = format!("each order can be closed, but not all of them: {error}");
-                self.report.error(None, problem, advice(&error));
+                self.report.error(Code::TrialFailed, None, problem, advice(&error));
             }
         }
 
@@ -113,11 +118,17 @@ impl Check<'_> {
                     changes,
                 });
             }
-            Err(error) if error.cause == Cause::FullRead => self.report.error(None, &error, advice(&error)),
+            Err(error) if error.cause == Cause::FullRead => {
+                self.report.error(Code::FullScan, None, &error, advice(&error))
+            }
             Err(error) => {
                 let action = if is_payment { "recorded as paid" } else { "closed" };
-                self.report
-                    .error(None, format!("order {id} cannot be {action}: {error}"), advice(&error));
+                self.report.error(
+                    Code::TrialFailed,
+                    None,
+                    format!("order {id} cannot be {action}: {error}"),
+                    advice(&error),
+                );
             }
         }
 
@@ -208,6 +219,7 @@ impl Check<'_> {
         if ids_meeting(self.connection, schema, cancelled, ids).await?.len() < ids.len() {
             let problem = "an order does not meet `cancelled` after its close";
             self.report.error(
+                Code::CancelledConditionUnmet,
                 Some(cancelled.line),
                 problem,
                 "include the status that `close.set` writes",
@@ -225,7 +237,7 @@ impl Check<'_> {
         let advice = "as an administrator, find that table, undo the change, and give it a transactional engine";
 
         self.report.has_incomplete_rollback = true;
-        self.report.error(None, problem, advice);
+        self.report.error(Code::RollbackIncomplete, None, problem, advice);
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use connector::{Agreement, CloseComparison};
 use shop_file::{ShopFile, TableName};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::delta::{Changes, changed_rows};
 use super::matching::{Matcher, Pair, pairs};
@@ -79,9 +79,12 @@ impl Observation {
 
         for (name, reason) in &self.unread {
             let advice = format!("{repeat_advice}, or add the table to `ignore` under [compare]");
-            evidence
-                .not_verified
-                .push(Finding::new(format!("table {name}"), reason, advice));
+            evidence.not_verified.push(Finding::new(
+                Code::CloseNotCompared,
+                format!("table {name}"),
+                reason,
+                advice,
+            ));
         }
 
         if self.have_other_orders_changed(file, differences) {
@@ -89,7 +92,9 @@ impl Observation {
             let advice = format!(
                 "{repeat_advice}, and name all orders that the shop will close; if its close changes them, add a step"
             );
-            evidence.not_verified.push(Finding::new("the close", problem, advice));
+            evidence
+                .not_verified
+                .push(Finding::new(Code::ComparisonDisturbed, "the close", problem, advice));
             return evidence;
         }
 
@@ -102,9 +107,12 @@ impl Observation {
                     ignore_advice(name)
                 );
 
-                evidence
-                    .not_verified
-                    .push(Finding::new(object, "was also changed while the orders waited", advice));
+                evidence.not_verified.push(Finding::new(
+                    Code::ComparisonDisturbed,
+                    object,
+                    "was also changed while the orders waited",
+                    advice,
+                ));
                 continue;
             }
 
@@ -116,9 +124,12 @@ impl Observation {
                 advice += "; if a trigger makes it, grant this user TRIGGER so that the comparison can see that";
             }
 
-            evidence
-                .failed
-                .push(Finding::new(object, "file and shop change it differently", advice));
+            evidence.failed.push(Finding::new(
+                Code::CloseDiffers,
+                object,
+                "file and shop change it differently",
+                advice,
+            ));
         }
 
         evidence
@@ -149,6 +160,7 @@ impl Observation {
         for column in random_columns {
             let advice = format!("compare a value of the shop with that of {check}");
             limits.push(Finding::new(
+                Code::CloseNotCompared,
                 column,
                 "both write a generated value, such as a serial number",
                 advice,
@@ -157,7 +169,12 @@ impl Observation {
 
         if !file.ignored.is_empty() {
             let advice = "remove them from `ignore` to compare them";
-            limits.push(Finding::new("intended differences", file.ignored.join(", "), advice));
+            limits.push(Finding::new(
+                Code::DifferencesIgnored,
+                "intended differences",
+                file.ignored.join(", "),
+                advice,
+            ));
         }
 
         if let Some(delay) = self.ending.delay {
@@ -165,6 +182,7 @@ impl Observation {
             let distance = time::Duration::seconds(delay.whole_seconds().abs());
             let problem = format!("the shop closed {distance} {side} the file's deadline");
             limits.push(Finding::new(
+                Code::DeadlineUnverified,
                 "`minutes`",
                 problem,
                 "compare it with real orders: overdue watch start",
@@ -173,11 +191,17 @@ impl Observation {
 
         let advice = "repeat with coupons, points, promotions and quantities above 1; send `order.closed` to the shop";
         limits.push(Finding::new(
+            Code::CloseNotCompared,
             "other kinds of orders, caches and messages",
             "were not compared",
             advice,
         ));
-        limits.push(Finding::new("amounts and trade numbers", "were not compared", check));
+        limits.push(Finding::new(
+            Code::CloseNotCompared,
+            "amounts and trade numbers",
+            "were not compared",
+            check,
+        ));
         limits
     }
 }

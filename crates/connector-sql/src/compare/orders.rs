@@ -2,7 +2,7 @@
 
 use connector::{OrderLookup, ShopStatus, TableOrder};
 use order::OrderId;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::Duration;
 
 use super::stop::Stop;
@@ -68,6 +68,7 @@ pub(super) fn require_waiting<'a>(id: &OrderId, lookup: Option<&'a OrderLookup>)
             PLACE_ORDER,
         )),
         Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => Err(Stop::Failed(vec![Finding::new(
+            Code::OrderUnusable,
             format!("order {id}"),
             reason,
             "correct the file or the order",

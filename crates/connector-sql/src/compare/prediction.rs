@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{Action, Catalog, Plan, Reason, ShopFile, TableName};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::baseline::Baseline;
 use super::delta::Changes;
@@ -54,7 +54,12 @@ pub(super) async fn predict(
     if connection.rollback().await? == Rollback::Incomplete {
         let problem = "was incomplete: a trigger or stored function has changed a table without transactions";
         let advice = "find that table, undo the change, and give it a transactional engine";
-        return Err(Stop::Failed(vec![Finding::new("the rollback", problem, advice)]));
+        return Err(Stop::Failed(vec![Finding::new(
+            Code::RollbackIncomplete,
+            "the rollback",
+            problem,
+            advice,
+        )]));
     }
 
     prediction
@@ -106,6 +111,7 @@ fn stop_for(error: SqlError) -> Stop {
             "run the comparison again",
         ),
         _ => Stop::Failed(vec![Finding::new(
+            Code::TrialFailed,
             "the file cannot close the orders",
             &error.text,
             advice(&error),

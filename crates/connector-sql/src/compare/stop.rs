@@ -1,6 +1,6 @@
 //! Reasons why a comparison ends before it has a diff.
 
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::driver::SqlError;
 
@@ -15,7 +15,7 @@ pub(super) enum Stop {
 
 impl Stop {
     pub(super) fn not_verified(reason: impl Into<String>, advice: impl Into<String>) -> Self {
-        Self::NotVerified(Finding::new("the close", reason, advice))
+        Self::NotVerified(Finding::new(Code::CloseNotCompared, "the close", reason, advice))
     }
 }
 

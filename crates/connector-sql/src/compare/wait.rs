@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use connector::{CompareRequest, ShopStatus};
 use order::OrderId;
 use shop_file::TableName;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::activity::Activity;
 use super::baseline::Baseline;
@@ -101,6 +101,7 @@ fn still_waiting(snapshot: &Snapshot, ids: &[OrderId]) -> Result<Vec<OrderId>, S
             }
             Some(Err(problem)) => {
                 return Err(Stop::Failed(vec![Finding::new(
+                    Code::OrderUnusable,
                     format!("order {id}"),
                     problem,
                     "correct the file",

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use order::{Trade, TradeState};
 use payment::{GatewayError, LastRequest, PaymentGateway, Phase, TradeReport};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use uuid::Uuid;
 use worker::Gateways;
 
@@ -38,16 +38,18 @@ impl Accounts {
             };
 
             let object = format!("payment gateway {account}");
-            let finding = |advice| Finding::new(object, format!("a test query failed: {error}"), advice);
+            let finding = |code, advice| Finding::new(code, object, format!("a test query failed: {error}"), advice);
             match error {
-                GatewayError::RateLimited(_) => evidence.not_verified.push(finding("run this command again later")),
+                GatewayError::RateLimited(_) => evidence
+                    .not_verified
+                    .push(finding(Code::GatewayRateLimited, "run this command again later")),
                 GatewayError::Transient(_) => {
                     let advice = "check its URL, and that this machine reaches it";
-                    evidence.failed.push(finding(advice));
+                    evidence.failed.push(finding(Code::GatewayUnreachable, advice));
                 }
                 _ => {
                     let advice = "compare keys and IDs with the gateway's back office (docs/gateway.md)";
-                    evidence.failed.push(finding(advice));
+                    evidence.failed.push(finding(Code::CredentialFailed, advice));
                 }
             }
         }

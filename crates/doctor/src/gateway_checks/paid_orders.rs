@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use connector::{Connector, ConnectorError, OrderLookup, Profile, TableOrder, Trade};
 use order::{Money, OrderId};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use watch::{PaymentLookup, PaymentTally};
 
 use super::accounts::Accounts;
@@ -62,7 +62,12 @@ pub async fn verify_paid_orders(
 
     if let Some(error) = errors.first() {
         let problem = format!("some could not be looked up, such as {error}");
-        let finding = Finding::new("paid orders", problem, format!("fix that, then run {command}"));
+        let finding = Finding::new(
+            Code::PaymentLookupFailed,
+            "paid orders",
+            problem,
+            format!("fix that, then run {command}"),
+        );
 
         if errors.len() == ERRORS_MAX {
             evidence.failed.push(finding);
@@ -99,6 +104,7 @@ fn unqueried_payments_finding(profile: &Profile, accounts: &Accounts, command: &
     };
 
     Some(Finding::new(
+        Code::GatewayNotQueried,
         "payments and amounts",
         problem,
         format!("{fix} (docs/payments.md), then run {command}"),
@@ -178,7 +184,9 @@ impl Sample<'_> {
             let problem = format!("{wrong} of {all} do not fit their order, such as {example}");
             let advice = "`amount_minor` and `currency` must be what the gateway charges, after discounts; `trades` \
                           must return all orders of a trade; and all application IDs of the shop must be configured";
-            evidence.failed.push(Finding::new("payments", problem, advice));
+            evidence
+                .failed
+                .push(Finding::new(Code::PaymentMismatch, "payments", problem, advice));
         } else if all > 0 {
             evidence.verified.push(format!(
                 "`amount_minor` and `currency` equal the payments that were found ({all})"

@@ -6,7 +6,7 @@
 use order::TradeState;
 use payment::{GatewayError, PaymentGateway};
 use store::{StoreError, Trades};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use worker::Gateways;
 
 const SAMPLE_SIZE: i64 = 5;
@@ -52,10 +52,13 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
                 "use a key of the account and mode (test or live) in which the shop creates its payments; if another \
                  is registered, first run `overdue gateway forget {name}`"
             );
-            evidence.failed.push(Finding::new(subject, problem, advice));
+            evidence
+                .failed
+                .push(Finding::new(Code::AccountMismatch, subject, problem, advice));
         }
         Some(problem) => {
             evidence.failed.push(Finding::new(
+                Code::TradeNotFound,
                 subject,
                 problem,
                 "other trades are found, so correct this one",
@@ -66,9 +69,12 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
             .push(format!("{account} has the recorded trades ({found} queried)")),
         None => {
             let problem = "no open trade was queried, so the shop may use another account or mode";
-            evidence
-                .not_verified
-                .push(Finding::new(subject, problem, "run `overdue gateway check --paid ID`"));
+            evidence.not_verified.push(Finding::new(
+                Code::AccountUnverified,
+                subject,
+                problem,
+                "run `overdue gateway check --paid ID`",
+            ));
         }
     }
 

@@ -3,7 +3,7 @@
 
 use connector::{Profile, Sample, Trade};
 use order::{Money, TradeState};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::accounts::Accounts;
 use super::paid_orders::{ERRORS_MAX, ORDERS_MAX};
@@ -35,13 +35,18 @@ pub async fn find_unrecorded_payments(sample: &Sample, profile: &Profile, accoun
                 let problem = format!("is {class} ({status}), but {gateway} has {amount} for it under {trade_no}");
                 let advice = "if the shop counts it as paid, `paid` is too narrow; otherwise the customer has paid for \
                               a lost sale: deliver or refund it";
-                evidence.not_verified.push(Finding::new(object, problem, advice));
+                evidence
+                    .not_verified
+                    .push(Finding::new(Code::PaymentUnrecorded, object, problem, advice));
             }
             Err(error) => {
                 let problem = format!("could not be looked up: {error}");
-                evidence
-                    .not_verified
-                    .push(Finding::new(object, problem, "check again later"));
+                evidence.not_verified.push(Finding::new(
+                    Code::PaymentLookupFailed,
+                    object,
+                    problem,
+                    "check again later",
+                ));
 
                 errors += 1;
                 if errors == ERRORS_MAX {

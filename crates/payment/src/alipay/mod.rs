@@ -19,7 +19,7 @@ use order::{CloseOutcome, Money, Trade, TradeState};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use signed::Environment;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use self::client::Client;
 use self::codes::{Rejection, trade_state};
@@ -259,6 +259,7 @@ impl PaymentGateway for Alipay {
 
         if self.client.has_several_keys() {
             evidence.not_verified.push(Finding::new(
+                Code::CredentialUnverified,
                 "Alipay's public keys",
                 "a query tests only the one that signs its response",
                 "compare the others with the open platform",

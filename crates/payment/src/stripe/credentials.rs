@@ -3,7 +3,7 @@
 use http::StatusCode;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::client::{ApiError, Client, Reply};
 use crate::gateway::GatewayError;
@@ -42,6 +42,7 @@ pub(super) async fn check(client: &Client, account: &str) -> Evidence {
     } else {
         let problem = format!("Stripe has not confirmed that it belongs to {account}");
         evidence.not_verified.push(Finding::new(
+            Code::CredentialUnverified,
             "Stripe key",
             problem,
             "`--paid ID` tests that it finds your trades",
@@ -93,6 +94,7 @@ fn record_permission(action: &str, reply: Reply<IgnoredAny>, evidence: &mut Evid
         }
         Ok(Err(error)) if error.status == StatusCode::FORBIDDEN => {
             evidence.failed.push(Finding::new(
+                Code::CredentialFailed,
                 subject,
                 error.message,
                 "edit the restricted key (docs/stripe.md)",
@@ -100,9 +102,12 @@ fn record_permission(action: &str, reply: Reply<IgnoredAny>, evidence: &mut Evid
         }
         _ => {
             let problem = "the response to a test request was not conclusive";
-            evidence
-                .not_verified
-                .push(Finding::new(subject, problem, "try it in a sandbox (docs/stripe.md)"));
+            evidence.not_verified.push(Finding::new(
+                Code::CredentialUnverified,
+                subject,
+                problem,
+                "try it in a sandbox (docs/stripe.md)",
+            ));
         }
     }
 }

@@ -20,7 +20,7 @@ use http::{HeaderMap, StatusCode};
 use order::{CloseOutcome, Trade, TradeState};
 use secrecy::{ExposeSecret, SecretString};
 use signed::Environment;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use url::Url;
 
 use self::client::Client;
@@ -181,6 +181,7 @@ impl PaymentGateway for Stripe {
         if self.webhook_secret.is_some() {
             let advice = "send an event from Stripe, and expect the status 204";
             evidence.not_verified.push(Finding::new(
+                Code::CredentialUnverified,
                 "Stripe's webhook secret",
                 "only an event can test it",
                 advice,

@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use http::HeaderMap;
 use order::{CloseOutcome, Trade, TradeState};
 use signed::Environment;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use url::Url;
 
 use self::merchant::Merchant;
@@ -202,7 +202,12 @@ impl PaymentGateway for WeChatPay {
         let mut evidence = Evidence::default();
         let missing = |version: &str| {
             let advice = "add them if the shop creates trades with that version (docs/wechat-pay.md)";
-            Finding::new(format!("WeChat Pay's API {version}"), "has no credentials", advice)
+            Finding::new(
+                Code::CredentialMissing,
+                format!("WeChat Pay's API {version}"),
+                "has no credentials",
+                advice,
+            )
         };
 
         match self.v2.first() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 
 use crate::{CircuitState, CircuitTarget, ProcessRow};
@@ -91,13 +91,13 @@ fn finding(circuit: &CircuitState) -> Finding {
                 "check that it can be reached, and correct the setting that it rejects; if it limits requests, \
                  reduce `OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX`; {consequence} until it responds"
             );
-            Finding::new(format!("payment gateway {name}"), problem, advice)
+            Finding::new(Code::GatewayFailing, format!("payment gateway {name}"), problem, advice).with_part(call)
         }
         CircuitTarget::Endpoint => {
             let problem = format!("does not accept events: {error}");
             let advice = "find out from its log why it rejects the events; they wait until it returns 2xx. If it \
                           reads only JSON, as Express does, set `content_type = \"application/json\"`";
-            Finding::new(format!("endpoint {name}"), problem, advice)
+            Finding::new(Code::EndpointFailing, format!("endpoint {name}"), problem, advice)
         }
     }
 }

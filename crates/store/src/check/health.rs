@@ -2,7 +2,7 @@
 //! the metrics. Orders on hold (due before `order_book.held_before`) do not count, because they wait for an operator.
 
 use database::Client;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::StoreError;
 
@@ -129,7 +129,12 @@ pub async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, StoreError
             "orders_ended_by_deadline" => "run `overdue migrate`",
             _ => "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid",
         };
-        findings.push(Finding::new(format!("index {index}"), problem, advice));
+        findings.push(Finding::new(
+            Code::IndexMissing,
+            format!("index {index}"),
+            problem,
+            advice,
+        ));
     }
 
     Ok(findings)

@@ -2,7 +2,7 @@
 //! overdue before Overdue first ran, or long before a watch ended. It stays pending until `overdue order close-old`.
 
 use database::Client;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
 
@@ -24,7 +24,12 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
         let advice = "run `overdue order close-old --with-stock` if their stock is reserved here, or \
                       `overdue order close-old --without-stock` if it is not, as after an import; customers are \
                       notified of each close. Cancel the orders that must not be closed";
-        return Ok(Some(Finding::new("orders", problem(count), advice)));
+        return Ok(Some(Finding::new(
+            Code::OldOrdersHeld,
+            "orders",
+            problem(count),
+            advice,
+        )));
     }
 
     // Old orders in the shop's tables have no row in `orders`. The search for orders stores only their number.
@@ -40,7 +45,12 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
     } else {
         "cancel those that must not be closed, then run `overdue order close-old`"
     };
-    Ok(Some(Finding::new("orders of the shop", problem(count), advice)))
+    Ok(Some(Finding::new(
+        Code::OldOrdersHeld,
+        "orders of the shop",
+        problem(count),
+        advice,
+    )))
 }
 
 /// Returns true if new orders contradict the shop file's time zone, or if none has confirmed it yet and a wrong zone

@@ -10,7 +10,7 @@ use std::sync::LazyLock;
 
 use database::Client;
 use postgres_from_row::FromRow;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use self::grants::{Grant, parse_grants};
 use crate::StoreError;
@@ -100,7 +100,7 @@ fn role_finding(role: &str, missing: &[String]) -> Finding {
 
     let problem = format!("is missing privileges in this database: {}", missing.join(", "));
     let advice = format!("run `{}`, or docs/database-roles.sql again", statements.join("; "));
-    Finding::new(format!("role {role}"), problem, advice)
+    Finding::new(Code::PrivilegeMissing, format!("role {role}"), problem, advice)
 }
 
 /// Finds users whose inserts into `orders` fail, because they may not execute `overdue_is_id`, which checks the ID.
@@ -115,7 +115,7 @@ pub(super) async fn users_unable_to_insert_orders(client: &Client) -> Result<Vec
     let finding = |user: String| {
         let advice = format!("run `grant execute on function overdue_is_id to {user}`");
         let problem = "may insert orders, but not execute the function that checks their IDs";
-        Finding::new(format!("user {user}"), problem, advice)
+        Finding::new(Code::PrivilegeMissing, format!("user {user}"), problem, advice)
     };
     Ok(users.into_iter().map(finding).collect())
 }
@@ -136,7 +136,7 @@ pub async fn remote_order_findings(client: &Client) -> Result<Vec<Finding>, Stor
     let finding = |user: String| {
         let problem = "may not write the rows that mirror the orders of the shop's service, so no order is settled";
         let advice = format!("run `grant overdue_mirror to {user}`");
-        Finding::new(format!("user {user}"), problem, advice)
+        Finding::new(Code::MirrorRoleMissing, format!("user {user}"), problem, advice)
     };
     Ok(users.into_iter().map(finding).collect())
 }

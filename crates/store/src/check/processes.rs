@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::ProcessRow;
 
@@ -39,7 +39,7 @@ pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec
 fn missing_roles(alive: &[&ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> {
     if alive.is_empty() {
         let advice = "start `overdue run`; without a process no order is closed";
-        return vec![Finding::new("processes", "none is running", advice)];
+        return vec![Finding::new(Code::NoProcess, "processes", "none is running", advice)];
     }
 
     let mut needed = vec!["relay", "worker"];
@@ -52,7 +52,7 @@ fn missing_roles(alive: &[&ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> 
         .filter(|role| !alive.iter().any(|process| process.serves(role)))
         .map(|role| {
             let advice = format!("start one: `overdue run --only {role}`");
-            Finding::new(format!("role {role}"), "no process runs it", advice)
+            Finding::new(Code::RoleMissing, format!("role {role}"), "no process runs it", advice)
         })
         .collect()
 }
@@ -65,7 +65,7 @@ fn mixed_versions(alive: &[&ProcessRow]) -> Option<Finding> {
 
     let problem = format!("run in different versions: {}", Vec::from_iter(versions).join(", "));
     let advice = "finish the upgrade or undo it: restart the processes of the other version";
-    Some(Finding::new("processes", problem, advice))
+    Some(Finding::new(Code::VersionsMixed, "processes", problem, advice))
 }
 
 fn dropped_log_lines(process: &ProcessRow) -> Option<Finding> {
@@ -76,7 +76,7 @@ fn dropped_log_lines(process: &ProcessRow) -> Option<Finding> {
 
     let problem = format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
     let advice = "check that the program that collects the logs runs and reaches its server, then restart the process";
-    Some(Finding::new(name(process), problem, advice))
+    Some(Finding::new(Code::LogLinesDropped, name(process), problem, advice))
 }
 
 fn missing_heartbeat(process: &ProcessRow) -> Finding {
@@ -85,7 +85,7 @@ fn missing_heartbeat(process: &ProcessRow) -> Finding {
 
     let problem = format!("has sent no heartbeat for {silent_for} ({roles})");
     let advice = "check that it runs and reaches the database; this finding ends an hour after its last heartbeat";
-    Finding::new(name(process), problem, advice)
+    Finding::new(Code::HeartbeatMissing, name(process), problem, advice)
 }
 
 /// Returns true if a process that was started later on the same machine has the same roles.

@@ -2,7 +2,7 @@
 //! `setup_findings` adds the findings of the modules `triggers` and `privileges`.
 
 use database::Client;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::privileges::{missing_privileges, users_unable_to_insert_orders};
 use super::triggers::missing_triggers;
@@ -59,7 +59,12 @@ async fn unsafe_settings(client: &Client) -> Result<Vec<Finding>, StoreError> {
         };
 
         let problem = format!("is off{scope}: a crash loses closes and payments that were already confirmed");
-        findings.push(Finding::new(format!("setting {name}"), problem, advice));
+        findings.push(Finding::new(
+            Code::DurabilityOff,
+            format!("setting {name}"),
+            problem,
+            advice,
+        ));
     }
 
     Ok(findings)
@@ -76,6 +81,7 @@ async fn unlogged_tables(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let finding = |table: String| {
         let advice = format!("run `alter table {table} set logged`");
         Finding::new(
+            Code::TableUnlogged,
             format!("table {table}"),
             "is unlogged: a crash of the server empties it",
             advice,
@@ -90,7 +96,7 @@ async fn row_security(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let hidden = client.hidden_rows().await?;
     Ok(hidden
         .into_iter()
-        .map(|hidden| Finding::new("row security", hidden.problem(), hidden.advice()))
+        .map(|hidden| Finding::new(Code::RowsHidden, "row security", hidden.problem(), hidden.advice()))
         .collect())
 }
 
@@ -115,5 +121,5 @@ async fn foreign_lock_holder(client: &Client) -> Result<Option<Finding>, StoreEr
          there is no sweep"
     );
     let advice = format!("run `select pg_terminate_backend({pid})`, and have that program use another advisory lock");
-    Ok(Some(Finding::new("sweep", problem, advice)))
+    Ok(Some(Finding::new(Code::SweepLockForeign, "sweep", problem, advice)))
 }

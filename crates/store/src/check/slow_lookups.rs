@@ -4,7 +4,7 @@
 
 use database::{Client, ClientWrapper};
 use serde_json::Value;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::error::SqlState;
 
@@ -104,7 +104,12 @@ impl Scan {
             self.table
         );
 
-        Ok(Finding::new(column, problem, self.advice(client, expressions).await?))
+        Ok(Finding::new(
+            Code::FullScan,
+            column,
+            problem,
+            self.advice(client, expressions).await?,
+        ))
     }
 
     /// Returns how to create an index on these expressions.

@@ -3,7 +3,7 @@
 
 use database::{Client, ClientWrapper, means_busy};
 use order::RELEASE_STOCK;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use tokio_postgres::Error;
 use tokio_postgres::error::SqlState;
 
@@ -186,7 +186,7 @@ async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreErr
                  the change{suspects}"
             );
             let advice = "correct the trigger, rule or policy that causes this; `\\d orders` in psql lists them";
-            failed(Finding::new("orders", problem, advice))
+            failed(Finding::new(Code::CloseDiscarded, "orders", problem, advice))
         }
         Trial::WrongStock { id, sku } => {
             let problem = format!(
@@ -194,7 +194,7 @@ async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreErr
             );
             let advice = "check that the view stores both columns, and that no trigger of the shop returns the stock \
                           as well (docs/own-tables.md#stock-triggers)";
-            failed(Finding::new("inventory", problem, advice))
+            failed(Finding::new(Code::StockNotReleased, "inventory", problem, advice))
         }
         Trial::Skipped(reason) => not_verified(reason),
     })
@@ -229,6 +229,7 @@ fn rejection(error: &Error) -> Evidence {
     };
 
     failed(Finding::new(
+        Code::TrialFailed,
         "orders",
         format!("the database rejects a trial close: {cause}{place}"),
         advice,
@@ -247,7 +248,12 @@ fn not_verified(reason: &str) -> Evidence {
     let advice = "repeat this while an order with items is pending, as a user with the roles overdue_operator and \
                   overdue_worker";
     Evidence {
-        not_verified: vec![Finding::new("the shop's views and triggers", problem, advice)],
+        not_verified: vec![Finding::new(
+            Code::TrialSkipped,
+            "the shop's views and triggers",
+            problem,
+            advice,
+        )],
         ..Evidence::default()
     }
 }

@@ -1,7 +1,7 @@
 //! The check of `overdue doctor` that Overdue's triggers exist and are enabled.
 
 use database::Client;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::StoreError;
 
@@ -109,7 +109,12 @@ pub(super) async fn missing_triggers(client: &Client) -> Result<Vec<Finding>, St
         let problem = format!("is missing or disabled on the table {table}: {consequence}");
         let advice =
             format!("run `alter table {table} enable trigger {name}`, or create it as migrations/{migration} does");
-        findings.push(Finding::new(format!("trigger {name}"), problem, advice));
+        findings.push(Finding::new(
+            Code::TriggerMissing,
+            format!("trigger {name}"),
+            problem,
+            advice,
+        ));
     }
 
     Ok(findings)

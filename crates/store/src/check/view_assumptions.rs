@@ -1,7 +1,7 @@
 //! Checks whether the columns of a shop's views mean what Overdue assumes, as far as their values can show that.
 
 use database::Client;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::views::{STOCK_MODEL, query_strings};
 use crate::StoreError;
@@ -25,15 +25,21 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
         if let Some(sku) = query_strings(client, OVER_RESERVED).await?.first() {
             let problem =
                 format!("is higher for {sku:?} than pending orders need, as if paid orders kept their reservation");
-            evidence
-                .failed
-                .push(Finding::new("inventory.reserved", problem, STOCK_MODEL));
+            evidence.failed.push(Finding::new(
+                Code::StockOverReserved,
+                "inventory.reserved",
+                problem,
+                STOCK_MODEL,
+            ));
         }
 
         let problem = "if it shows the stock on hand, each close adds stock that does not exist";
-        evidence
-            .not_verified
-            .push(Finding::new("inventory.available", problem, STOCK_MODEL));
+        evidence.not_verified.push(Finding::new(
+            Code::StockModelUnverified,
+            "inventory.available",
+            problem,
+            STOCK_MODEL,
+        ));
     }
 
     if is_view(client, "orders").await?
@@ -44,9 +50,12 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
              cancelled it"
         );
         let advice = "show the time of payment, or use a shop file (docs/own-tables.md#missing-columns)";
-        evidence
-            .not_verified
-            .push(Finding::new("orders.paid_at", problem, advice));
+        evidence.not_verified.push(Finding::new(
+            Code::PaymentTimeMissing,
+            "orders.paid_at",
+            problem,
+            advice,
+        ));
     }
 
     Ok(evidence)

@@ -3,7 +3,7 @@
 
 use database::{Client, ClientWrapper};
 use order::OrderStatus;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use tokio_postgres::error::SqlState;
 
 use crate::StoreError;
@@ -59,7 +59,12 @@ pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> 
                     .to_owned(),
             };
             let problem = "cannot be updated through the view, so closing or paying an order fails";
-            findings.push(Finding::new(format!("{view}.{column}"), problem, advice));
+            findings.push(Finding::new(
+                Code::ColumnReadOnly,
+                format!("{view}.{column}"),
+                problem,
+                advice,
+            ));
         }
     }
 
@@ -69,7 +74,7 @@ pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> 
             let advice = "make the view return a unique ID, such as `store || '-' || number`, the same in \
                           order_items and in what you publish, with an index on that expression; docs/own-tables.md \
                           has an example";
-            findings.push(Finding::new("orders.id", problem, advice));
+            findings.push(Finding::new(Code::KeyNotUnique, "orders.id", problem, advice));
         }
         findings.extend(status_finding(&query_strings(client, STATUSES).await?));
     }
@@ -80,7 +85,7 @@ pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> 
         let problem = format!("is not unique: there is more than one row for {sku:?}, and no order with it is closed");
         let advice = "make the view return one row per SKU: of one warehouse, or with the warehouse in the SKU \
                       (`warehouse || '/' || sku`), the same in order_items";
-        findings.push(Finding::new("inventory.sku_id", problem, advice));
+        findings.push(Finding::new(Code::KeyNotUnique, "inventory.sku_id", problem, advice));
     }
 
     Ok(findings)
@@ -94,7 +99,7 @@ fn status_finding(statuses: &[String]) -> Option<Finding> {
 
     if let Some(status) = statuses.iter().find(is_misspelled) {
         let problem = format!("is {status:?} for some orders: they are never closed");
-        return Some(Finding::new("orders.status", problem, advice));
+        return Some(Finding::new(Code::StatusMisspelled, "orders.status", problem, advice));
     }
 
     if statuses.is_empty() || statuses.iter().any(|status| status.parse::<OrderStatus>().is_ok()) {
@@ -106,7 +111,7 @@ fn status_finding(statuses: &[String]) -> Option<Finding> {
         "has no known status, only {}: no order is ever closed",
         examples.join(", ")
     );
-    Some(Finding::new("orders.status", problem, advice))
+    Some(Finding::new(Code::StatusesUnknown, "orders.status", problem, advice))
 }
 
 /// Returns true if PostgreSQL cannot update this column of a view. Preparing the update needs no privilege.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use connector::{Profile, TableOrder};
 use serde::Serialize;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 /// Orders without a payment that are tolerated, because operators mark some as paid by hand. Both limits must be
 /// exceeded. The alert `OverduePaidOrdersWithoutPayment` has the same values.
@@ -115,7 +115,11 @@ impl PaymentTally {
 
         for (gateway, share @ Share { orders, missing, .. }) in &self.gateways {
             let has_failed = share.exceeds(MISSING_RATIO_MAX) || !has_found_any;
-            let finding = share.finding(format!("payment gateway {gateway}"), "has no payment");
+            let finding = share.finding(
+                Code::PaymentNotFound,
+                format!("payment gateway {gateway}"),
+                "has no payment",
+            );
 
             if has_failed {
                 evidence.failed.extend(finding);
@@ -131,7 +135,9 @@ impl PaymentTally {
             }
         }
 
-        let finding = self.without_trade.finding("`trades`".to_owned(), "returns nothing");
+        let finding =
+            self.without_trade
+                .finding(Code::PaidOrdersWithoutTrade, "`trades`".to_owned(), "returns nothing");
         if self.without_trade.exceeds(WITHOUT_TRADE_RATIO_MAX) {
             evidence.failed.extend(finding);
         } else {
@@ -151,19 +157,29 @@ impl PaymentTally {
                 "{} were not looked up under their current trade numbers",
                 self.unanswered
             );
-            gaps.push(Finding::new("other paid orders", problem, "overdue shop check FILE"));
+            gaps.push(Finding::new(
+                Code::PaymentLookupFailed,
+                "other paid orders",
+                problem,
+                "overdue shop check FILE",
+            ));
         }
 
         if self.exempt > 0 {
             let problem = format!("{} are free, or have a trade in `unqueried_gateways`", self.exempt);
             let advice = format!("if customers paid them at a gateway, correct the shop file, then run {command}");
-            gaps.push(Finding::new("other paid orders", problem, advice));
+            gaps.push(Finding::new(Code::PaymentsExempt, "other paid orders", problem, advice));
         }
 
         for gateway in expected.iter().filter(|gateway| !self.gateways.contains_key(*gateway)) {
             let object = format!("account, trade numbers and amounts at {gateway}");
             let advice = format!("pay an order there, then run {command}");
-            gaps.push(Finding::new(object, "no paid order was looked up", advice));
+            gaps.push(Finding::new(
+                Code::AccountUnverified,
+                object,
+                "no paid order was looked up",
+                advice,
+            ));
         }
         gaps
     }
@@ -187,12 +203,12 @@ impl Share {
     }
 
     /// Describes the orders without a payment, or returns `None` if there are none.
-    fn finding(&self, object: String, verb: &str) -> Option<Finding> {
+    fn finding(&self, code: Code, object: String, verb: &str) -> Option<Finding> {
         let example = self.example.as_ref()?;
         let Self { orders, missing, .. } = self;
 
         let problem = format!("{verb} for {missing} of {orders} paid orders, such as {example}");
-        Some(Finding::new(object, problem, CAUSES))
+        Some(Finding::new(code, object, problem, CAUSES))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Finds blockers in the watch's report: problems to fix before Overdue is allowed to close orders.
 
 use store::{Comparison, OrderGroup};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::model::Report;
 
@@ -21,6 +21,7 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
     if would_close.count == 0 {
         let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
         blockers.push(Finding::new(
+            Code::DryRunWithoutCloses,
             "the watch",
             "has not seen an order that it would close",
             advice,
@@ -33,13 +34,14 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
             delays.p99_s
         );
         let advice = "look for slow statements and outages in the log of the worker";
-        blockers.push(Finding::new("closes", problem, advice));
+        blockers.push(Finding::new(Code::ClosesSlow, "closes", problem, advice));
     }
 
     if let Some(problem) = &report.period.closing_problem {
         let advice =
             "grant the privileges of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
         blockers.push(Finding::new(
+            Code::ClosingImpossible,
             "the database user of the sweep",
             format!("cannot close orders: {problem}"),
             advice,
@@ -61,6 +63,7 @@ fn search_blockers(report: &Report) -> Vec<Finding> {
     match &report.pending {
         Some(pending) if pending.missed > 0 => {
             vec![Finding::new(
+                Code::OrdersMissed,
                 "overdue orders",
                 format!("{} were not found by the watch", pending.missed),
                 advice,
@@ -68,6 +71,7 @@ fn search_blockers(report: &Report) -> Vec<Finding> {
         }
         Some(pending) if pending.in_shop.is_some() && !report.period.is_listed => {
             vec![Finding::new(
+                Code::DryRunListIncomplete,
                 "the watch",
                 "has not listed all pending orders yet",
                 advice,
@@ -81,27 +85,32 @@ fn search_blockers(report: &Report) -> Vec<Finding> {
 fn group_blockers(comparison: &Comparison) -> Vec<Finding> {
     let blockers = [
         group_blocker(
+            Code::OrdersPaidAfterwards,
             &comparison.paid_afterwards,
             "would have been closed, and were paid afterwards",
             "give customers more time, or exclude such orders from those that count as pending; \
              or accept these lost sales",
         ),
         group_blocker(
+            Code::OrdersWithoutTimeout,
             &comparison.without_timeout,
             "came due without a message, so only the sweep would close them, a minute or two late",
             "create a timeout with each order (docs/contract.md)",
         ),
         group_blocker(
+            Code::OrdersWouldPark,
             &comparison.would_park,
             "would need an operator",
             "correct the cause; docs/runbook.md explains the reasons",
         ),
         group_blocker(
+            Code::OrdersUnanswered,
             &comparison.unanswered,
             "got no usable response from their payment gateway",
             "check the gateway's settings, and that this machine reaches it",
         ),
         group_blocker(
+            Code::OrdersUndecided,
             &comparison.undecided,
             "have no decision ten minutes after their deadline",
             "start worker and sweep; if they run, their logs name the orders that they cannot settle",
@@ -111,7 +120,7 @@ fn group_blockers(comparison: &Comparison) -> Vec<Finding> {
     blockers.into_iter().flatten().collect()
 }
 
-fn group_blocker(group: &OrderGroup, problem: &str, advice: &str) -> Option<Finding> {
+fn group_blocker(code: Code, group: &OrderGroup, problem: &str, advice: &str) -> Option<Finding> {
     if group.count == 0 {
         return None;
     }
@@ -121,7 +130,7 @@ fn group_blocker(group: &OrderGroup, problem: &str, advice: &str) -> Option<Find
         None => format!(" (such as order {})", order.id),
     });
     let description = format!("{} {problem}{}", group.count, example.unwrap_or_default());
-    Some(Finding::new("orders", description, advice))
+    Some(Finding::new(code, "orders", description, advice))
 }
 
 #[cfg(test)]

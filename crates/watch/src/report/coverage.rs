@@ -3,7 +3,7 @@
 use connector::{Connector, SampleDetail};
 use database::Client;
 use store::StoreError;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::model::Report;
 use super::stock_sample::StockSample;
@@ -17,6 +17,7 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
         Some(pending) if pending.in_shop.is_none() => {
             let advice = "add the feature `overdue` to the service, then run overdue watch";
             evidence.not_verified.push(Finding::new(
+                Code::OrderListUnsupported,
                 "pending orders",
                 "cannot be listed, so some may be missed",
                 advice,
@@ -35,9 +36,12 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
     if also_closed == 0 {
         let problem = "the shop has closed none of those that Overdue would have";
         let advice = "let the shop's job close an overdue order, then run overdue watch";
-        evidence
-            .not_verified
-            .push(Finding::new("the choice of orders", problem, advice));
+        evidence.not_verified.push(Finding::new(
+            Code::DeadlineUnverified,
+            "the choice of orders",
+            problem,
+            advice,
+        ));
     } else {
         evidence.verified.push(format!(
             "the shop also closed {also_closed} of the {would_close} orders that Overdue would have"
@@ -50,6 +54,7 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
         _ => "compare the stock sample of `overdue watch` with an order that the shop closes",
     };
     evidence.not_verified.push(Finding::new(
+        Code::CloseNotCompared,
         "the changes of a close",
         "a watch does not compare them with the shop's",
         advice,
@@ -79,7 +84,9 @@ pub(super) async fn add_payments(
     if gateways.is_empty() {
         let problem = "no gateway is queried, so an order whose payment notification is lost would close";
         let advice = "configure the gateway (docs/gateway.md), then run overdue watch";
-        report.not_verified.push(Finding::new("payments", problem, advice));
+        report
+            .not_verified
+            .push(Finding::new(Code::GatewayNotQueried, "payments", problem, advice));
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use connector::Connector;
 use store::{Mode, StoreError, WatchPeriod, WatchRecords};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 
 pub use self::model::Report;
@@ -70,6 +70,7 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         Err(error) => {
             let advice = "check that this command has the settings of the processes, and reaches the shop";
             report.blockers.push(Finding::new(
+                Code::CheckFailed,
                 "pending orders",
                 format!("cannot be listed: {error}"),
                 advice,
@@ -89,9 +90,12 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     }
     if let Err(error) = coverage::add_payments(&mut report, reader.client(), tables).await {
         let advice = "run this command as a user with the role overdue_operator, where it reaches the shop";
-        report
-            .blockers
-            .push(Finding::new("paid orders", format!("cannot be read: {error}"), advice));
+        report.blockers.push(Finding::new(
+            Code::CheckFailed,
+            "paid orders",
+            format!("cannot be read: {error}"),
+            advice,
+        ));
     }
 
     Ok(report)

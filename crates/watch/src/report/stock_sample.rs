@@ -4,7 +4,7 @@ use connector::{ColumnChange, Connector, RowChange, RowChangeKind};
 use database::Client;
 use serde::Serialize;
 use store::{SampledItem, StoreError};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::OrderReader;
 
@@ -60,7 +60,12 @@ pub(super) async fn take(
 
     result.unwrap_or_else(|error| {
         let advice = "run this command as a user who may read the items and the stock";
-        let finding = Finding::new("stock", format!("cannot be sampled: {error}"), advice);
+        let finding = Finding::new(
+            Code::CheckFailed,
+            "stock",
+            format!("cannot be sampled: {error}"),
+            advice,
+        );
         (StockSample::Failed, vec![finding])
     })
 }
@@ -76,6 +81,7 @@ async fn sample_postgres(client: &Client, has_pending: bool) -> Result<(StockSam
     if items.is_empty() && store::has_reserved_stock_without_items(client).await? {
         let problem = "is reserved, but no pending order has items, so closes would return none";
         findings.push(Finding::new(
+            Code::StockOverReserved,
             "stock",
             problem,
             "fill order_items, or correct its view (docs/own-tables.md)",
@@ -90,7 +96,7 @@ async fn sample_postgres(client: &Client, has_pending: bool) -> Result<(StockSam
             let object = format!("SKU {} of order {}", item.sku, item.order);
             let advice =
                 "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
-            findings.push(Finding::new(object, problem, advice));
+            findings.push(Finding::new(Code::StockNotReserved, object, problem, advice));
         }
     }
 

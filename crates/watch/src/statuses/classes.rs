@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use connector::ShopStatus::{Closed, Paid, Pending, Unclassified};
 use connector::{Profile, Sample, SampledOrder, ShopStatus, StatusColumn, is_unset};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::listing::summary;
 use super::meaning::{Meaning, meaning};
@@ -32,7 +32,12 @@ pub(super) fn examine(sample: &Sample, profile: &Profile) -> Evidence {
     if !profile.defines_cancelled {
         let problem = "is missing, so a cancellation is recognized only if it has the status of `close.set`";
         let advice = "add the condition under [orders] (docs/shop-statuses.md)";
-        evidence.not_verified.push(Finding::new("`cancelled`", problem, advice));
+        evidence.not_verified.push(Finding::new(
+            Code::CancelledConditionMissing,
+            "`cancelled`",
+            problem,
+            advice,
+        ));
     }
     evidence
 }
@@ -44,7 +49,12 @@ fn overlaps(sample: &Sample) -> Vec<Finding> {
         let orders = summary(sample, sample.orders.iter().filter(|order| order.overlap == Some(pair)))?;
         let object = format!("`{}` and `{}`", one.class(), other.class());
         let advice = "let each order meet one condition at most; an order that was paid and cancelled later is paid";
-        Some(Finding::new(object, format!("overlap: {orders}"), advice))
+        Some(Finding::new(
+            Code::ConditionsOverlap,
+            object,
+            format!("overlap: {orders}"),
+            advice,
+        ))
     };
     pairs.into_iter().filter_map(finding).collect()
 }
@@ -59,12 +69,18 @@ fn waiting_orders(sample: &Sample) -> Evidence {
             // A reopened order may keep the time of its close.
             || sample.values(order).any(|(column, value)| !column.is_set_by_close && is_cancel_mark(column, value))
     };
-    evidence
-        .failed
-        .extend(finding(sample, Pending, is_cancelled, "look cancelled", exclude));
+    evidence.failed.extend(finding(
+        Code::OrdersLookCancelled,
+        sample,
+        Pending,
+        is_cancelled,
+        "look cancelled",
+        exclude,
+    ));
 
     let is_paid = |order: &SampledOrder| main_meaning(sample, order) == Some(Meaning::Paid);
     evidence.failed.extend(finding(
+        Code::OrdersLookPaid,
         sample,
         Pending,
         is_paid,
@@ -80,6 +96,7 @@ fn waiting_orders(sample: &Sample) -> Evidence {
             .collect();
 
         let several = finding(
+            Code::WaitingStatusesMixed,
             sample,
             Pending,
             |_| statuses.len() > 1,
@@ -87,6 +104,7 @@ fn waiting_orders(sample: &Sample) -> Evidence {
             &advice,
         );
         let marked = finding(
+            Code::OrdersLookCancelled,
             sample,
             Pending,
             |order| hints_at_cancel(sample, order),
@@ -108,12 +126,18 @@ fn other_orders(sample: &Sample) -> Evidence {
             && !hints_at_cancel(sample, order)
     };
     let advice = "list only the statuses of ended orders, because their trades are closed and their payments refunded";
-    evidence
-        .failed
-        .extend(finding(sample, Closed, is_alive, "look open or paid", advice));
+    evidence.failed.extend(finding(
+        Code::OrdersLookOpen,
+        sample,
+        Closed,
+        is_alive,
+        "look open or paid",
+        advice,
+    ));
 
     let doubts = [
         finding(
+            Code::OrdersLookOpen,
             sample,
             Paid,
             looks(Meaning::Open),
@@ -121,6 +145,7 @@ fn other_orders(sample: &Sample) -> Evidence {
             "if they are, exclude them",
         ),
         finding(
+            Code::OrdersLookPaid,
             sample,
             Unclassified,
             looks(Meaning::Paid),
@@ -128,6 +153,7 @@ fn other_orders(sample: &Sample) -> Evidence {
             "if they are, add them to `paid`",
         ),
         finding(
+            Code::OrdersLookCancelled,
             sample,
             Unclassified,
             looks(Meaning::Cancelled),
@@ -139,9 +165,12 @@ fn other_orders(sample: &Sample) -> Evidence {
 
     if sample.with_status(Paid).next().is_none() {
         let advice = "pay an order in the shop; if there is a paid one already, correct the condition";
-        evidence
-            .not_verified
-            .push(Finding::new("`paid`", "matches no recent order", advice));
+        evidence.not_verified.push(Finding::new(
+            Code::PaidConditionUnmet,
+            "`paid`",
+            "matches no recent order",
+            advice,
+        ));
     }
     evidence
 }
@@ -154,7 +183,14 @@ fn amounts(sample: &Sample) -> Evidence {
 
     for (status, support) in [(Pending, count_free(Closed)), (Paid, 0)] {
         let are_all_free = sample.with_status(status).all(|order| order.is_free);
-        let free = finding(sample, status, |order| order.is_free, "have the amount 0", advice);
+        let free = finding(
+            Code::AmountZero,
+            sample,
+            status,
+            |order| order.is_free,
+            "have the amount 0",
+            advice,
+        );
 
         if are_all_free && count_free(status) + support >= FREE_ORDERS_MIN {
             evidence.failed.extend(free);
@@ -167,6 +203,7 @@ fn amounts(sample: &Sample) -> Evidence {
 
 /// Returns a finding about those orders of a class that match, if there are any.
 fn finding(
+    code: Code,
     sample: &Sample,
     status: ShopStatus,
     matches: impl Fn(&SampledOrder) -> bool,
@@ -179,7 +216,7 @@ fn finding(
         _ => format!("orders that meet `{}`", status.class()),
     };
 
-    Some(Finding::new(object, format!("{problem}: {orders}"), advice))
+    Some(Finding::new(code, object, format!("{problem}: {orders}"), advice))
 }
 
 /// Returns the status of the order itself. If the close sets a status, the others describe its payment or shipping.

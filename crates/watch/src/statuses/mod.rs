@@ -10,7 +10,7 @@ mod tests;
 mod trades;
 
 use connector::{ConnectorError, Profile, Sample};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 pub use self::stray_orders::StrayOrders;
 
@@ -26,6 +26,7 @@ pub fn examine_sample(sample: &Sample, profile: &Profile) -> Evidence {
 #[must_use]
 pub fn unreadable_sample(error: &ConnectorError) -> Evidence {
     let finding = Finding::new(
+        Code::CheckFailed,
         "statuses of recent orders",
         format!("cannot be read: {error}"),
         "fix that, and check again",

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use connector::{Profile, Sample, SampledOrder, ShopStatus};
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 /// Number of unpaid orders from which the lack of any trade among them is no coincidence.
 const UNPAID_MIN: usize = 20;
@@ -48,10 +48,14 @@ pub(super) fn examine(sample: &Sample, profile: &Profile) -> Evidence {
                  the customer can pay, such as in a table with a row per attempt, and return it from `trades`; or \
                  accept that risk with unqueried_gateways = [{gateway:?}]"
             );
-            evidence.failed.push(Finding::new("`trades`", problem, advice));
+            evidence
+                .failed
+                .push(Finding::new(Code::UnpaidOrdersWithoutTrade, "`trades`", problem, advice).with_part(gateway));
         } else {
             let advice = "start a payment there without completing it, and check again";
-            evidence.not_verified.push(Finding::new("`trades`", problem, advice));
+            evidence
+                .not_verified
+                .push(Finding::new(Code::UnpaidOrdersWithoutTrade, "`trades`", problem, advice).with_part(gateway));
         }
     }
     evidence

@@ -2,7 +2,7 @@
 
 use doctor::gateway_checks::Accounts;
 use order::Trade;
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use crate::evidence_text;
 use crate::failure::Failure;
@@ -50,9 +50,12 @@ async fn check_payments(accounts: &Accounts, trade_numbers: &[String]) -> Eviden
             Err(problem) => {
                 let advice = "use the trade number of a paid order, and configure the account, application ID and \
                               API version with which the shop created it";
-                evidence
-                    .failed
-                    .push(Finding::new(format!("trade {trade_no}"), problem, advice));
+                evidence.failed.push(Finding::new(
+                    Code::PaymentNotFound,
+                    format!("trade {trade_no}"),
+                    problem,
+                    advice,
+                ));
             }
         }
     }
@@ -60,7 +63,9 @@ async fn check_payments(accounts: &Accounts, trade_numbers: &[String]) -> Eviden
     for gateway in untested {
         let problem = "the shop's trades may belong to another account or application";
         let advice = "add `--paid TRADE_NO` for a paid order of each application";
-        evidence.not_verified.push(Finding::new(gateway, problem, advice));
+        evidence
+            .not_verified
+            .push(Finding::new(Code::AccountUnverified, gateway, problem, advice));
     }
 
     evidence

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use support::finding::{Diagnosis, Finding};
+use support::finding::{Code, Diagnosis, Finding};
 use tokio::process::Command;
 
 use crate::evidence_text;
@@ -89,8 +89,15 @@ impl Report {
         let audit: Audit = query(&["audit"], settings).await?;
         for Rule { rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
             let problem = format!("the rule \"{rule}\" is broken by {violations} rows");
-            self.findings
-                .push(Finding::new("audit", problem, "`overdue audit` lists examples"));
+            self.findings.push(
+                Finding::new(
+                    Code::AuditRuleViolated,
+                    "audit",
+                    problem,
+                    "`overdue audit` lists examples",
+                )
+                .with_part(rule),
+            );
         }
         Ok(())
     }
@@ -172,6 +179,7 @@ async fn query<T: DeserializeOwned>(arguments: &[&str], settings: &Variables) ->
 
     result.await.map_err(|error| {
         Finding::new(
+            Code::CheckFailed,
             format!("overdue {}", arguments[0]),
             error.to_string(),
             "fix this, so that the checks can run",
@@ -187,7 +195,7 @@ mod tests {
     fn the_state_ignores_ages_and_counts() {
         let state = |object: &str, problem: &str| {
             Report {
-                findings: vec![Finding::new(object, problem, "")],
+                findings: vec![Finding::new(Code::OutboxBacklog, object, problem, "")],
                 waiting: Vec::new(),
             }
             .state()

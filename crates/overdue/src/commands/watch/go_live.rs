@@ -4,7 +4,7 @@ use std::io::{IsTerminal as _, stdin, stdout};
 
 use database::Client;
 use store::{Mode, Processes};
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::text;
 use crate::diagnosis::Scope;
@@ -70,6 +70,7 @@ async fn processes_with_watch_flag(client: &Client) -> Result<Vec<Finding>, Fail
     for process in Processes::new(client.clone()).all().await? {
         if !process.is_silent() && !process.heartbeat.follows_mode {
             findings.push(Finding::new(
+                Code::DryRunFlagSet,
                 format!("process {} on {}", process.heartbeat.pid, process.heartbeat.host),
                 "has --watch (OVERDUE_WATCH), so it would exit instead of closing orders",
                 "run `overdue watch start`, then restart the process without that setting",

@@ -1,6 +1,6 @@
 //! Check of the merchant's certificate, which a query in API v2 does not use.
 
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::Client;
 use crate::GatewayError;
@@ -16,32 +16,40 @@ impl Client {
             ("refund_fee", "1"),
         ];
 
-        let finding = |problem: &str, advice| Finding::new("WeChat Pay's merchant certificate", problem, advice);
+        let finding =
+            |code, problem: &str, advice| Finding::new(code, "WeChat Pay's merchant certificate", problem, advice);
         let mut evidence = Evidence::default();
 
         match self.call_refund(&fields).await {
             Ok(_) if self.merchant.base_url.scheme() != "https" => {
-                evidence
-                    .not_verified
-                    .push(finding("was not presented", "use an https:// URL"));
+                evidence.not_verified.push(finding(
+                    Code::CredentialUnverified,
+                    "was not presented",
+                    "use an https:// URL",
+                ));
             }
             Ok(_) => evidence
                 .verified
                 .push("WeChat Pay v2 accepts the merchant's certificate for refunds".to_owned()),
             Err(GatewayError::MissingCredential(problem)) => {
-                evidence
-                    .not_verified
-                    .push(finding(&problem, "until then, refunds wait in `overdue refunds list`"));
+                evidence.not_verified.push(finding(
+                    Code::CredentialMissing,
+                    &problem,
+                    "until then, refunds wait in `overdue refunds list`",
+                ));
             }
             Err(error @ GatewayError::Unauthenticated(_)) => {
                 evidence.failed.push(finding(
+                    Code::CredentialFailed,
                     &error.to_string(),
                     "use the certificate with which the shop refunds",
                 ));
             }
             Err(error) => {
                 let advice = "follow the first refund in `overdue refunds list`";
-                evidence.not_verified.push(finding(&error.to_string(), advice));
+                evidence
+                    .not_verified
+                    .push(finding(Code::CredentialUnverified, &error.to_string(), advice));
             }
         }
         evidence

@@ -1,6 +1,6 @@
 //! Checks of the credentials that a query in API v3 may leave unused.
 
-use support::finding::{Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 
 use super::Client;
 use crate::GatewayError;
@@ -8,7 +8,7 @@ use crate::GatewayError;
 impl Client {
     /// Tests the APIv3 key on the platform certificates, which are the only encrypted data that can be requested.
     pub(crate) async fn check_api_key(&self) -> Evidence {
-        let finding = |problem: &str, advice| Finding::new("WeChat Pay's APIv3 key", problem, advice);
+        let finding = |code, problem: &str, advice| Finding::new(code, "WeChat Pay's APIv3 key", problem, advice);
         let mut evidence = Evidence::default();
 
         match self.download_certificates().await {
@@ -16,17 +16,20 @@ impl Client {
                 .verified
                 .push("the APIv3 key decrypts WeChat Pay's certificates".to_owned()),
             Ok(None) => evidence.not_verified.push(finding(
+                Code::CredentialUnverified,
                 "the merchant has no platform certificates to test it on",
                 "after the first notification, search the log for `a notification was rejected`",
             )),
             Err(GatewayError::MissingCredential(problem)) => {
                 evidence
                     .not_verified
-                    .push(finding(&problem, "set it if you use either"));
+                    .push(finding(Code::CredentialMissing, &problem, "set it if you use either"));
             }
-            Err(error) => evidence
-                .failed
-                .push(finding(&error.to_string(), "compare it with the shop's configuration")),
+            Err(error) => evidence.failed.push(finding(
+                Code::CredentialFailed,
+                &error.to_string(),
+                "compare it with the shop's configuration",
+            )),
         }
         evidence
     }
@@ -42,6 +45,7 @@ impl Client {
 
         let advice = "compare its file and ID with the merchant platform";
         Some(Finding::new(
+            Code::CredentialUnverified,
             "WeChat Pay's public key",
             "did not sign the response to a test query",
             advice,

@@ -4,7 +4,7 @@
 //! the same amount, such as eight hours, the zone is wrong.
 
 use postgres_from_row::FromRow;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 use time::Duration;
 
 /// Number of new orders that must agree on an offset, or that must match the zone after one has not.
@@ -104,7 +104,12 @@ impl ShopClock {
             advice.push_str("; if the shop backdates orders on purpose, set `backdated = true` under [orders]");
         }
 
-        Some(Finding::new("new orders of the shop", problem, advice))
+        Some(Finding::new(
+            Code::TimeZoneWrong,
+            "new orders of the shop",
+            problem,
+            advice,
+        ))
     }
 }
 

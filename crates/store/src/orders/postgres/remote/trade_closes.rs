@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use database::Client;
 use order::OrderId;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use crate::sql::{array_of, order_ids};
 use crate::{StoreError, TradeClose, TradeCloseLog};
@@ -60,7 +60,7 @@ impl TradeCloses {
         let advice = "check their stock, and make the shop's webhook ignore closed trades; then run `delete from \
                       trade_closes where ended_at is not null`. If the shop returns the stock itself, set \
                       `shop_returns_stock = true` under [close] in the shop file";
-        Ok(Some(Finding::new("orders", problem, advice)))
+        Ok(Some(Finding::new(Code::CloseOvertaken, "orders", problem, advice)))
     }
 
     async fn execute(&self, statement: &str, attempts: &[TradeClose]) -> Result<(), StoreError> {

@@ -1,15 +1,25 @@
 //! The result of every check of a deployment: `overdue doctor`, `overdue topology verify`, `overdue shop check` and the
 //! report of a watch. Start with [`Finding`].
 
+mod code;
+
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::code::Code;
+
 /// A problem with advice, or a note of the same form.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// Part of the deployment that is concerned, such as a queue, a table or a process.
+    /// Kind of the problem. Programs decide by this code, never by the text.
+    #[serde(default = "Code::unknown")]
+    pub code: Code,
+    /// Subject of the finding, such as a queue, a table or a process.
     pub object: String,
+    /// Part of the object, if several parts can have this problem, such as an argument of a queue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub part: Option<String>,
     /// Description of the problem, which continues a sentence that starts with the object.
     pub problem: String,
     /// Action that fixes the problem.
@@ -68,11 +78,22 @@ const NAMED_MAX: usize = 3;
 
 impl Finding {
     /// Creates a finding.
-    pub fn new(object: impl Into<String>, problem: impl Into<String>, advice: impl Into<String>) -> Self {
+    pub fn new(code: Code, object: impl Into<String>, problem: impl Into<String>, advice: impl Into<String>) -> Self {
         Self {
+            code,
             object: object.into(),
+            part: None,
             problem: problem.into(),
             advice: advice.into(),
+        }
+    }
+
+    /// Names the part of the object that has the problem.
+    #[must_use]
+    pub fn with_part(self, part: impl Into<String>) -> Self {
+        Self {
+            part: Some(part.into()),
+            ..self
         }
     }
 
@@ -120,8 +141,8 @@ mod tests {
 
     #[test]
     fn many_objects_with_the_same_problem_are_summarized() {
-        let missing = |object: String| Finding::new(object, "is missing", "declare it");
-        let mut findings = vec![Finding::new("queue 0", "is full", "make room")];
+        let missing = |object: String| Finding::new(Code::TopologyMissing, object, "is missing", "declare it");
+        let mut findings = vec![Finding::new(Code::QueueFull, "queue 0", "is full", "make room")];
         findings.extend((1..=NAMED_MAX).map(|number| missing(format!("queue {number}"))));
         let objects = |findings: &[Finding]| {
             Finding::summarize(findings)
