@@ -1,6 +1,6 @@
 //! Closing orders: PostgreSQL syntax, parameter types, and failures of single orders.
 
-use connector::Outcome;
+use connector::{Closed, OrderError};
 
 use crate::shop::{Shop, id, load, problems, trigger_function};
 
@@ -11,7 +11,7 @@ async fn orders_close_with_quoted_names_casts_json_operators_and_dollar_quotes()
 
     assert_eq!(
         shop.close(&["1", "2"]).await,
-        [Outcome::Done(None), Outcome::Done(None)]
+        [Ok(Closed { at: None }), Ok(Closed { at: None })]
     );
 
     assert_eq!(shop.state().await, "EXPIRED EXPIRED UNPAID, stock 98");
@@ -89,7 +89,7 @@ async fn an_order_that_fails_in_a_statement_trigger_or_commit_does_not_stop_the_
         let outcomes = shop.close(&["1", "2", "3"]).await;
 
         assert!(
-            matches!(outcomes[1], Outcome::Rejected(_)),
+            matches!(outcomes[1], Err(OrderError::Rejected(_))),
             "{break_order_2}: {outcomes:?}"
         );
         assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED, stock 98");

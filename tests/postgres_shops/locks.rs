@@ -1,6 +1,6 @@
 //! Closes that run concurrently with customers' transactions.
 
-use connector::{ErrorKind, Outcome};
+use connector::{ErrorKind, OrderError};
 use tests::eventually;
 
 use crate::shop::{Shop, close, id, load, run};
@@ -34,16 +34,16 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
         loop {
             match connector.close(&due, None).await {
                 Err(error) => assert_eq!(error.kind, ErrorKind::Slow),
-                Ok((_, verdicts)) => return verdicts,
+                Ok((_, results)) => return results,
             }
         }
     };
-    let (verdicts, ()) = tokio::join!(closing, async {
+    let (results, ()) = tokio::join!(closing, async {
         shop.wait_for_row(LOCK_WAITERS).await;
         run(&mut customer, "commit").await;
     });
 
-    assert_eq!(verdicts[&id("1")], Ok(Outcome::Changed));
+    assert_eq!(results[&id("1")], Err(OrderError::Changed));
     assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID, stock 94");
     shop.finish().await;
 }
@@ -88,7 +88,7 @@ async fn a_locked_row_delays_only_the_orders_that_need_it() {
 
     let outcomes = shop.close(&["1", "2", "3"]).await;
 
-    assert!(matches!(outcomes[1], Outcome::Locked(_)), "{outcomes:?}");
+    assert!(matches!(outcomes[1], Err(OrderError::Blocked(_))), "{outcomes:?}");
     assert_eq!(shop.state().await, "EXPIRED UNPAID EXPIRED, stock 98");
 
     drop(customer);

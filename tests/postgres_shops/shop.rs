@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use connector::{Connector, ConnectorError, OrderLookup, Outcome, Report, TableOrder};
+use connector::{CloseResult, Connector, ConnectorError, Report, ShopOrder};
 use connector_postgres::PostgresUrl;
 use order::OrderId;
 use shop_file::ShopFile;
@@ -177,7 +177,7 @@ impl Shop {
         self.connector().check(&[], &[]).await.unwrap()
     }
 
-    pub(crate) async fn close(&self, ids: &[&str]) -> Vec<Outcome> {
+    pub(crate) async fn close(&self, ids: &[&str]) -> Vec<CloseResult> {
         close(&*self.connector(), ids).await.unwrap()
     }
 
@@ -213,24 +213,24 @@ pub(crate) fn id(text: &str) -> OrderId {
     OrderId::new(text).unwrap()
 }
 
-pub(crate) async fn load(connector: &dyn Connector, order: &str) -> TableOrder {
+pub(crate) async fn load(connector: &dyn Connector, order: &str) -> ShopOrder {
     let (_, mut found) = connector.load(&[id(order)]).await.unwrap();
 
     match found.remove(&id(order)) {
-        Some(OrderLookup::Order(order)) => order,
+        Some(Ok(order)) => order,
         other => panic!("{order}: {other:?}"),
     }
 }
 
 /// Loads and closes orders, and returns their outcomes in the order of `ids`.
-pub(crate) async fn close(connector: &dyn Connector, ids: &[&str]) -> Result<Vec<Outcome>, ConnectorError> {
+pub(crate) async fn close(connector: &dyn Connector, ids: &[&str]) -> Result<Vec<CloseResult>, ConnectorError> {
     let mut orders = Vec::new();
     for order in ids {
         orders.push((id(order), load(connector, order).await.revision));
     }
 
-    let (_, verdicts) = connector.close(&orders, None).await?;
-    Ok(orders.iter().map(|(id, _)| verdicts[id].clone().unwrap()).collect())
+    let (_, results) = connector.close(&orders, None).await?;
+    Ok(orders.iter().map(|(id, _)| results[id].clone()).collect())
 }
 
 /// Returns the problems in a report as text, which is empty if the check passed.

@@ -23,12 +23,12 @@ async fn timestamp_without_a_zone_uses_the_zone_of_the_file_or_else_the_database
     ] {
         shop.write_file(&format!("{setting}\n{}", include_str!("shop.toml")));
         assert_eq!(
-            load(&*shop.connector(), "1").await.times.created_at,
+            load(&*shop.connector(), "1").await.times().created_at,
             datetime!(2026-07-01 12:00 UTC)
         );
 
         shop.edit_file("placedAt", "paidAt");
-        let times = load(&*shop.connector(), "1").await.times;
+        let times = load(&*shop.connector(), "1").await.times();
         assert_eq!(times.created_at, expected, "{setting}");
         assert_eq!(times.repeated_at, None, "{setting}");
     }
@@ -56,7 +56,7 @@ async fn local_time_is_ambiguous_only_when_daylight_saving_time_ends() {
         shop.execute(&format!(r#"update "Order" set "paidAt" = '{local}'"#))
             .await;
 
-        let times = load(&*shop.connector(), "1").await.times;
+        let times = load(&*shop.connector(), "1").await.times();
         assert_eq!(times.created_at, first, "{local}");
         assert_eq!(times.repeated_at, second, "{local}");
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use connector::{OrderLookup, ShopStatus};
+use connector::ShopStatus;
 use order::OrderId;
 use store::ItemReply;
 use tests::{World, read};
@@ -93,7 +93,7 @@ async fn describe_due_orders(shop: &Shop, ids: &[String]) -> Vec<String> {
 
     let mut lines = Vec::new();
     for id in &ids {
-        let OrderLookup::Order(order) = &orders[id] else {
+        let Ok(order) = &orders[id] else {
             panic!("{id}: {:?}", orders[id])
         };
         if order.status != ShopStatus::Pending || !order.deadline.is_past(now) {

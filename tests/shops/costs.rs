@@ -1,8 +1,9 @@
 //! The work for an order does not grow with the number of other orders or customers.
 
+use connector::{PaymentAttempt, ShopOrder, Trade};
 use database::Purpose;
-use order::{Deadline, Money, OrderStatus, Prepay};
-use store::{RemoteOrder, RemotePayment, ShopSearch};
+use order::{Deadline, Money};
+use store::ShopSearch;
 use tests::{World, read_by};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -10,23 +11,20 @@ use time::format_description::well_known::Rfc3339;
 use crate::shop::{NOW, Shop};
 use crate::support::orders::{assert_done, id, load_for_close, settle};
 
-fn pending_order(number: u32) -> RemoteOrder {
-    RemoteOrder {
-        id: id(&number.to_string()),
-        status: OrderStatus::Pending,
-        deadline: Deadline::at(OffsetDateTime::now_utc() + time::Duration::HOUR),
-        previous_deadline: None,
-        amount: Money {
-            minor: 1,
-            currency: "CNY".to_owned(),
-        },
-        created_at: None,
-        payments: vec![RemotePayment {
-            gateway: "wechat".to_owned(),
-            trade_no: None,
-            prepay: Prepay::Attempted,
-            begun_at: None,
-        }],
+fn pending_order(number: u32) -> ShopOrder {
+    let deadline = Deadline::at(OffsetDateTime::now_utc() + time::Duration::HOUR);
+    let amount = Money {
+        minor: 1,
+        currency: "CNY".to_owned(),
+    };
+    let trade = Trade {
+        gateway: "wechat".to_owned(),
+        trade_no: number.to_string(),
+    };
+
+    ShopOrder {
+        attempts: vec![PaymentAttempt::of(trade)],
+        ..ShopOrder::pending(id(&number.to_string()), deadline, amount)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Property: closing orders together leaves the same rows as closing them one after another. `OVERDUE_TEST_SEED`
 //! selects other files and orders.
 
-use connector::{ErrorKind, Outcome};
+use connector::{ErrorKind, OrderError};
 use fastrand::Rng;
 use order::OrderId;
 use tests::World;
@@ -173,7 +173,10 @@ async fn closing_together_equals_closing_one_after_another() {
         if update_count < ids.len() as u64 {
             batched += 1;
         }
-        if outcomes.iter().any(|outcome| matches!(outcome, Outcome::Rejected(_))) {
+        if outcomes
+            .iter()
+            .any(|outcome| matches!(outcome, Err(OrderError::Rejected(_))))
+        {
             with_rejections += 1;
         }
     }

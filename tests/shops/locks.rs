@@ -1,6 +1,6 @@
 //! Closes that need rows which other transactions have locked.
 
-use connector::Outcome;
+use connector::Closed;
 use order::OrderId;
 use sqlx::Connection as _;
 use store::{ItemReply, OrderStore};
@@ -87,7 +87,7 @@ async fn an_update_privilege_on_the_stock_column_suffices() {
     .await;
 
     let connector = shop.connector_at(&shop.url().replace("root@", "stocker@"));
-    assert_eq!(close(&connector, &[id("101")]).await, [Outcome::Done(None)]);
+    assert_eq!(close(&connector, &[id("101")]).await, [Ok(Closed { at: None })]);
     world.close().await;
 }
 
@@ -116,7 +116,10 @@ async fn two_processes_close_orders_with_the_same_stock_concurrently() {
         .partition(|id| id.as_str().ends_with(['1', '3', '5', '7', '9']));
     let (odd_outcomes, even_outcomes) = tokio::join!(close(&first, &odd), close(&second, &even));
 
-    assert_eq!([odd_outcomes, even_outcomes].concat(), vec![Outcome::Done(None); 200]);
+    assert_eq!(
+        [odd_outcomes, even_outcomes].concat(),
+        vec![Ok(Closed { at: None }); 200]
+    );
     let query = "select sum(lock_stock) from pms_sku_stock";
     assert_eq!(shop.query_column(query).await, ["0"]);
     world.close().await;

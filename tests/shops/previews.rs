@@ -1,6 +1,6 @@
 //! Output of `overdue shop check` that depends on the parsed SQL: grants, changed rows, indexes and batching.
 
-use connector::Outcome;
+use connector::Closed;
 use tests::World;
 
 use crate::shop::Shop;
@@ -63,7 +63,7 @@ async fn printed_grants_suffice_and_allow_no_change_of_a_table_that_is_only_read
         assert!(output.contains(CHECK_PASSED), "{change}\n{output}");
         assert_eq!(
             close(&shop.connector_at(&shop.clerk_url()), &due_orders()).await,
-            vec![Outcome::Done(None); 3]
+            vec![Ok(Closed { at: None }); 3]
         );
     }
     world.close().await;

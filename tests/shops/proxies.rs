@@ -1,6 +1,6 @@
 //! Shops behind a database proxy, which may support only some prepared statements and may generate its own errors.
 
-use connector::{NoVerdict, OrderLookup, Outcome};
+use connector::{Closed, OrderError};
 use tests::World;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -85,17 +85,17 @@ async fn an_error_after_a_commit_is_uncertain_unless_it_means_a_rollback() {
     mall::add_due_orders(&shop, 5).await;
 
     let cases = [
-        (ER_CONNECTION_KILLED, Some(Err(NoVerdict::NoResponse))),
-        (CR_SERVER_LOST, Some(Err(NoVerdict::NoResponse))),
-        (ER_ERROR_DURING_COMMIT, Some(Err(NoVerdict::NoResponse))),
-        (ER_QUERY_INTERRUPTED, Some(Err(NoVerdict::NoResponse))),
+        (ER_CONNECTION_KILLED, Some(Err(OrderError::NoResponse))),
+        (CR_SERVER_LOST, Some(Err(OrderError::NoResponse))),
+        (ER_ERROR_DURING_COMMIT, Some(Err(OrderError::NoResponse))),
+        (ER_QUERY_INTERRUPTED, Some(Err(OrderError::NoResponse))),
         // This error implies a rollback, so the whole call fails and there is no outcome per order.
         (ER_OPTION_PREVENTS_STATEMENT, None),
     ];
     for (order, (code, expected)) in (1001..).zip(cases) {
         let order = id(&order.to_string());
         let (_, loaded) = shop.connector().load(std::slice::from_ref(&order)).await.unwrap();
-        let OrderLookup::Order(loaded) = &loaded[&order] else {
+        let Ok(loaded) = &loaded[&order] else {
             panic!("{loaded:?}")
         };
 
@@ -115,7 +115,7 @@ async fn session_statements_are_not_prepared_and_an_outdated_server_is_reported(
     mall::add_due_orders(&shop, 100).await;
 
     let ids: Vec<_> = (1001..=1100).map(|number| id(&number.to_string())).collect();
-    assert_eq!(close(&shop.connector(), &ids).await, vec![Outcome::Done(None); 100]);
+    assert_eq!(close(&shop.connector(), &ids).await, vec![Ok(Closed { at: None }); 100]);
     assert!(shop.prepared_executions("select %").await > 0);
     for pattern in ["set %", "show %", "do %"] {
         assert_eq!(shop.prepared_executions(pattern).await, 0, "{pattern}");

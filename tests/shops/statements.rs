@@ -1,6 +1,6 @@
 //! A shop file's SQL has the same effect in a batch of orders as for a single order.
 
-use connector::{MissedPayment, Outcome, Trade};
+use connector::{Closed, MissedPayment, Trade};
 use tests::{World, eventually};
 
 use crate::shop::Shop;
@@ -16,7 +16,7 @@ async fn check_and_close(shop: &Shop, url: &str) {
     let report = connector.check(&[], &[]).await.unwrap();
 
     assert!(!report.has_errors(), "{:?}", report.findings);
-    assert_eq!(close(&connector, &due_orders()).await, vec![Outcome::Done(None); 3]);
+    assert_eq!(close(&connector, &due_orders()).await, vec![Ok(Closed { at: None }); 3]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -185,7 +185,7 @@ async fn slow_statements_get_smaller_transactions() {
 
     assert_eq!(
         close(&shop.connector(), &due_orders()).await,
-        vec![Outcome::Done(None); 3]
+        vec![Ok(Closed { at: None }); 3]
     );
 
     assert_eq!(
@@ -217,7 +217,7 @@ async fn orders_of_one_trade_are_settled_although_the_first_changes_their_common
 
     assert_eq!(
         close(&shop.connector(), &due_orders()).await,
-        vec![Outcome::Done(None); 3]
+        vec![Ok(Closed { at: None }); 3]
     );
     assert_eq!(shop.query_column(STOCK).await, ["106"]);
 

@@ -2,52 +2,51 @@
 //!
 //! A row's `xmin` changes with every write, so the tests use it to detect unnecessary writes.
 
+use connector::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
 use database::Purpose;
-use order::{Deadline, Money, OrderStatus, Prepay};
-use store::{RemoteOrder, RemoteOrderTable, RemotePayment};
+use order::{Deadline, Money, Prepay};
+use store::RemoteOrderTable;
 use tests::World;
 use time::OffsetDateTime;
 
 use crate::rows::{HOUR, arrange, assert_rows, assert_table, cny, deadline_of, id, insert_orders, query_strings};
 
 /// Returns the shop's report of a pending order, with the same amount and deadline as Overdue's copy.
-async fn report(world: &World, order: &str, payments: &[RemotePayment]) -> RemoteOrder {
-    RemoteOrder {
-        id: id(order),
-        status: OrderStatus::Pending,
-        deadline: deadline_of(world, order).await,
-        previous_deadline: None,
-        amount: cny(1999),
-        created_at: None,
-        payments: payments.to_vec(),
+async fn report(world: &World, order: &str, attempts: &[PaymentAttempt]) -> ShopOrder {
+    let mut attempts = attempts.to_vec();
+    for attempt in attempts.iter_mut().filter(|attempt| attempt.trade.trade_no.is_empty()) {
+        attempt.trade.trade_no = order.into();
+    }
+
+    ShopOrder {
+        attempts,
+        ..ShopOrder::pending(id(order), deadline_of(world, order).await, cny(1999))
     }
 }
 
-/// Returns a payment that has the order's ID as its trade number.
-fn payment_at(gateway: &str) -> RemotePayment {
-    RemotePayment {
+/// Returns a payment to which `report` gives the order's ID as its trade number.
+fn payment_at(gateway: &str) -> PaymentAttempt {
+    PaymentAttempt::of(Trade {
         gateway: gateway.into(),
-        trade_no: None,
-        prepay: Prepay::Attempted,
-        begun_at: None,
-    }
+        trade_no: String::new(),
+    })
 }
 
-fn started_hours_ago(hours: u32) -> RemotePayment {
-    RemotePayment {
+fn started_hours_ago(hours: u32) -> PaymentAttempt {
+    PaymentAttempt {
         begun_at: Some(OffsetDateTime::now_utc() - hours * HOUR),
         ..payment_at("wechat")
     }
 }
 
-fn with_later_deadline(order: RemoteOrder) -> RemoteOrder {
-    RemoteOrder {
+fn with_later_deadline(order: ShopOrder) -> ShopOrder {
+    ShopOrder {
         deadline: Deadline::at(order.deadline.instant() + HOUR),
         ..order
     }
 }
 
-async fn upsert(world: &World, reports: &[RemoteOrder]) {
+async fn upsert(world: &World, reports: &[ShopOrder]) {
     RemoteOrderTable::new(world.client(1, Purpose::Settle))
         .upsert(reports)
         .await
@@ -64,11 +63,11 @@ async fn a_row_is_written_only_if_its_amount_currency_or_deadline_has_changed() 
         .remove(0);
     let reports = [
         report(&world, "same", &[]).await,
-        RemoteOrder {
+        ShopOrder {
             amount: cny(5),
             ..report(&world, "amount", &[]).await
         },
-        RemoteOrder {
+        ShopOrder {
             amount: Money {
                 minor: 1999,
                 currency: "USD".into(),
@@ -99,8 +98,8 @@ async fn a_payment_at_the_default_gateway_gets_a_row_only_if_it_cannot_be_assume
     let reports = [
         report(&world, "plain", &[]).await,
         report(&world, "begun", &[]).await,
-        RemoteOrder {
-            status: OrderStatus::Cancelled,
+        ShopOrder {
+            status: ShopStatus::Cancelled,
             ..report(&world, "ended", &[]).await
         },
         report(&world, "not.accepted", &[]).await,
@@ -150,7 +149,7 @@ async fn replaced_account_is_queried_for_payments_that_may_have_started_there() 
         "insert into gateways (name, replaced_at) values ('wechat', null), ('wechat@1', now() - interval '2 hours')";
     arrange(&world, gateways).await;
 
-    let not_started = RemotePayment {
+    let not_started = PaymentAttempt {
         prepay: Prepay::None,
         ..started_hours_ago(3)
     };
@@ -182,10 +181,8 @@ async fn payment_is_written_only_if_it_is_new_or_may_have_restarted() {
         .await
         .remove(0);
 
-    let second_trade = RemotePayment {
-        trade_no: Some("second".into()),
-        ..payment_at("wechat")
-    };
+    let mut second_trade = payment_at("wechat");
+    second_trade.trade.trade_no = "second".into();
     let reports = [
         report(&world, "same", &[started_hours_ago(3)]).await,
         report(&world, "other-gateway", &[payment_at("alipay")]).await,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    CloseComparison, CloseGuard, CompareRequest, Connector, ConnectorError, FoundOrders, MissedPayment, OrderFeed,
-    OrderLookup, Outcome, Profile, Report, Sample, SampleDetail, TablePart, Trade, Verdicts,
+    CloseComparison, CloseGuard, CloseResult, CompareRequest, Connector, ConnectorError, FoundOrders, Lookup,
+    MissedPayment, OrderFeed, Profile, Report, Revision, Sample, SampleDetail, TablePart, Trade,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
@@ -15,7 +15,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::database::Database;
 use crate::driver::Driver;
-use crate::orders::{Revision, ids_meeting, newest_ids, paid_with, read, sample, trades};
+use crate::orders::{GroupState, ids_meeting, newest_ids, paid_with, read, sample, trades};
 use crate::search::NewOrders;
 use crate::settle::{Closer, record_payment};
 
@@ -75,7 +75,7 @@ impl Connector for SqlConnector {
         Ok(self.database.ready().await?)
     }
 
-    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, OrderLookup>), ConnectorError> {
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, Lookup>), ConnectorError> {
         let snapshot = self
             .database
             .read_at_primary(async |connection, schema| read(connection, schema, ids).await)
@@ -102,15 +102,15 @@ impl Connector for SqlConnector {
             .await?)
     }
 
-    fn group(&self, revision: &str) -> Vec<OrderId> {
-        Revision::order_ids(revision)
+    fn group(&self, revision: &Revision) -> Vec<OrderId> {
+        GroupState::order_ids(revision)
     }
 
     async fn close(
         &self,
-        orders: &[(OrderId, String)],
+        orders: &[(OrderId, Revision)],
         guard: Option<&dyn CloseGuard>,
-    ) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError> {
+    ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), ConnectorError> {
         Ok(self.closer.close(orders, guard).await?)
     }
 

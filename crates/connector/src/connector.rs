@@ -9,11 +9,12 @@ use time::{Duration, OffsetDateTime};
 
 use crate::comparison::{CloseComparison, CompareRequest};
 use crate::error::ConnectorError;
-use crate::orders::{MissedPayment, OrderLookup, Trade};
-use crate::outcome::{Outcome, Verdicts};
+use crate::payments::{MissedPayment, Trade};
 use crate::report::Report;
+use crate::results::{CloseResult, Lookup};
 use crate::sample::{Sample, SampleDetail};
 use crate::search::{FoundOrders, OrderFeed, TablePart};
+use crate::shop_order::Revision;
 
 /// Access to the orders in a shop's database. Every returned time is from the clock of that database.
 #[async_trait]
@@ -25,7 +26,7 @@ pub trait Connector: Send + Sync + 'static {
     async fn ready(&self) -> Result<OffsetDateTime, ConnectorError>;
 
     /// Loads these orders and those that share a trade with them. Orders that do not exist are left out.
-    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, OrderLookup>), ConnectorError>;
+    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, Lookup>), ConnectorError>;
 
     /// Returns the trades of these orders, and of the orders that share them.
     async fn trades(&self, ids: &[OrderId]) -> Result<Vec<(OrderId, Trade)>, ConnectorError>;
@@ -34,15 +35,15 @@ pub trait Connector: Send + Sync + 'static {
     async fn paid_with(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError>;
 
     /// Returns the orders that must close together with an order of this revision, including itself.
-    fn group(&self, revision: &str) -> Vec<OrderId>;
+    fn group(&self, revision: &Revision) -> Vec<OrderId>;
 
     /// Closes the orders that still have the given revision and pass the guard, with the same result as closing them
-    /// one after another. All orders of a group must be given. An error means that none was closed.
+    /// one after another. All orders of a group must be given. The connector isolates failing orders itself, so an error means that it has found none that closes.
     async fn close(
         &self,
-        orders: &[(OrderId, String)],
+        orders: &[(OrderId, Revision)],
         guard: Option<&dyn CloseGuard>,
-    ) -> Result<(OffsetDateTime, Verdicts<Outcome>), ConnectorError>;
+    ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), ConnectorError>;
 
     /// Records a payment for the waiting orders of its trade, and returns them. After an error, the result is unknown.
     async fn record_payment(&self, payment: &MissedPayment) -> Result<Vec<OrderId>, ConnectorError>;

@@ -1,16 +1,18 @@
-//! Interface to the orders in an external shop's database. Workers, the search, the watch, `doctor` and the readiness
-//! probe use only [`Connector`], so they depend on neither a driver nor the shop file. `connector-sql` implements it.
+//! The vocabulary for an external shop's orders, and the interface to its database. Start with [`ShopOrder`] and the
+//! results [`Lookup`], [`CloseResult`] and [`PayResult`], which order services share. Callers reach the database only
+//! through [`Connector`], which `connector-sql` implements, so they depend on neither a driver nor the shop file.
 
 mod comparison;
 mod connector;
 mod error;
 mod gateway_name;
-mod orders;
-mod outcome;
+mod payments;
 mod report;
+mod results;
 mod row_change;
 mod sample;
 mod search;
+mod shop_order;
 mod shop_status;
 mod shop_view;
 
@@ -18,11 +20,12 @@ pub use self::comparison::{Agreement, CloseComparison, CloseDiff, CompareRequest
 pub use self::connector::{CloseGuard, Connector, Profile};
 pub use self::error::{ConnectorError, ErrorKind};
 pub use self::gateway_name::GatewayName;
-pub use self::orders::{MissedPayment, OrderLookup, OrderTimes, TableOrder, Trade};
-pub use self::outcome::{NoVerdict, Outcome, Verdicts};
+pub use self::payments::{MissedPayment, PaymentAttempt, Trade};
 pub use self::report::{PlannedStatement, Report, Severity, Trial};
+pub use self::results::{CloseResult, Closed, Lookup, OrderError, PayResult};
 pub use self::row_change::{ColumnChange, RowChange, RowChangeKind};
 pub use self::sample::{Sample, SampleDetail, SampledOrder, StatusColumn, is_unset};
 pub use self::search::{FoundOrder, FoundOrders, OrderFeed, OrderTerms, TablePart};
+pub use self::shop_order::{OrderTimes, Revision, RowFacts, Safeguards, ShopOrder};
 pub use self::shop_status::ShopStatus;
 pub use self::shop_view::{ShopRecord, ShopView};

@@ -6,8 +6,8 @@ use order::OrderId;
 use support::finding::{Code, Evidence, Finding};
 use time::OffsetDateTime;
 
-use crate::orders::TableOrder;
 use crate::row_change::RowChange;
+use crate::shop_order::ShopOrder;
 
 /// Result of testing a shop file against its database, as `overdue shop check` prints it.
 #[derive(Debug, Clone, Default)]
@@ -49,7 +49,7 @@ pub struct Trial {
     /// IDs of the orders. There are several if they share a trade, because such orders close together.
     pub ids: Vec<OrderId>,
     /// Order as it was loaded.
-    pub order: TableOrder,
+    pub order: ShopOrder,
     /// True if a payment was recorded.
     pub is_payment: bool,
     /// Rows that were changed.

@@ -3,7 +3,7 @@
 use order::OrderId;
 use time::OffsetDateTime;
 
-use crate::orders::Trade;
+use crate::payments::Trade;
 use crate::shop_status::ShopStatus;
 
 /// Extent of a sample.
@@ -48,7 +48,7 @@ pub struct SampledOrder {
     pub status: ShopStatus,
     /// Two classes whose conditions both match the row.
     pub overlap: Option<[ShopStatus; 2]>,
-    /// See [`TableOrder::may_be_closed`](crate::TableOrder::may_be_closed).
+    /// See [`RowFacts::may_be_closed`](crate::RowFacts::may_be_closed).
     pub may_be_closed: bool,
     /// Value of each status column. Times and other values that differ from order to order appear as `set`.
     pub values: Vec<String>,

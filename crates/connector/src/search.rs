@@ -5,7 +5,7 @@ use order::{Money, OrderId};
 use time::OffsetDateTime;
 
 use crate::error::ConnectorError;
-use crate::orders::OrderTimes;
+use crate::shop_order::OrderTimes;
 
 /// Cursor over the orders that are added to the shop's table.
 #[async_trait]

@@ -3,12 +3,13 @@
 
 use std::collections::HashMap;
 
+use connector::ShopOrder;
 use order::OrderId;
 use store::{CopiedOrder, ItemReply, LoadedOrder, ReusedIds, ShopStatus, StoreError};
 use time::{Duration, OffsetDateTime};
 
-use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
-use crate::replies::reply_to_load;
+use crate::backend::OrderBackend;
+use crate::replies::{reply_to, take_result};
 use crate::zone_shift::is_zone_shift;
 
 /// Relation of a reported order to the copy with its ID.
@@ -27,7 +28,7 @@ enum Identity {
 pub(crate) async fn separate_new_orders(
     shop: &dyn OrderBackend,
     table: &ReusedIds,
-    reported: &mut HashMap<OrderId, ReportedOrder>,
+    reported: &mut HashMap<OrderId, ShopOrder>,
 ) -> Result<HashMap<OrderId, ItemReply<LoadedOrder>>, StoreError> {
     let mut replies = HashMap::new();
     let creation_times: Vec<_> = reported
@@ -40,20 +41,20 @@ pub(crate) async fn separate_new_orders(
     }
 
     // The report may be older than the copy, so the orders are loaded again.
-    let (_, mut reloaded) = shop.load(&copies.keys().cloned().collect::<Vec<_>>()).await?;
+    let (_, mut reloaded) = shop.observe(&copies.keys().cloned().collect::<Vec<_>>()).await?;
     let mut corrected_times = Vec::new();
     for (id, copy) in copies {
         reported.remove(&id);
-        let order = match reloaded.remove(&id) {
-            Some(Ok(LoadResult::Order(order))) => order,
-            verdict => {
-                replies.insert(id, reply_to_load(verdict));
+        let order = match take_result(&mut reloaded, &id) {
+            Ok(order) => order,
+            Err(error) => {
+                replies.insert(id, reply_to(error));
                 continue;
             }
         };
 
         let created_at = order.created_at.unwrap_or(copy.created_at);
-        match identity(&id, &copy, &order, created_at) {
+        match identity(&copy, &order, created_at) {
             Identity::Same => corrected_times.push((id.clone(), created_at)),
             Identity::New => {
                 if let Some(kept_as) = table.replace(&id, &copy, order.deadline).await? {
@@ -76,7 +77,7 @@ pub(crate) async fn separate_new_orders(
 
 /// Compares a reported order with the copy that has its ID. A different creation time indicates a new order, unless
 /// the two share a trade, or the difference is a time zone offset.
-fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at: OffsetDateTime) -> Identity {
+fn identity(copy: &CopiedOrder, order: &ShopOrder, created_at: OffsetDateTime) -> Identity {
     // With an unchanged deadline, the copy's time is only a placeholder for one that the shop had not reported.
     if (created_at - copy.created_at).abs() < Duration::SECOND || order.stated_deadline == copy.deadline {
         return Identity::Same;
@@ -88,14 +89,14 @@ fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at:
     }
 
     let mut trade_nos: Vec<&str> = order
-        .payments
+        .attempts
         .iter()
-        .filter(|payment| payment.gateway != "none")
-        .map(|trade| trade.trade_no.as_deref().unwrap_or(id.as_str()))
+        .filter(|attempt| attempt.has_gateway())
+        .map(|attempt| attempt.trade.trade_no.as_str())
         .collect();
-    if order.payments.is_empty() {
+    if order.attempts.is_empty() {
         // Such an order is payable at the default gateway under its ID.
-        trade_nos.push(id.as_str());
+        trade_nos.push(order.id.as_str());
     }
     let shares_trade = copy.trade_nos.iter().any(|number| trade_nos.contains(&number.as_str()));
 
@@ -117,9 +118,9 @@ fn identity(id: &OrderId, copy: &CopiedOrder, order: &ReportedOrder, created_at:
 
 #[cfg(test)]
 mod tests {
-    use order::{Deadline, Money, Prepay};
+    use connector::{PaymentAttempt, Trade};
+    use order::{Deadline, Money};
     use store::ShopStatus::{Closed, Paid, Pending, Unclassified};
-    use store::{RemotePayment, Revision};
 
     use super::Identity::{New, Same, Unclear};
     use super::*;
@@ -179,32 +180,26 @@ mod tests {
                 trade_nos,
             };
 
-            let payment = RemotePayment {
-                gateway: if trade.is_some() { "wechat" } else { "none" }.to_owned(),
-                trade_no: trade.map(str::to_owned),
-                prepay: Prepay::Attempted,
-                begun_at: None,
+            let id = OrderId::new("1").unwrap();
+            let attempt = match trade {
+                Some(trade_no) => PaymentAttempt::of(Trade {
+                    gateway: "wechat".to_owned(),
+                    trade_no: trade_no.to_owned(),
+                }),
+                None => PaymentAttempt::without_gateway(&id),
             };
-            let order = ReportedOrder {
+            let amount = Money {
+                minor: 1999,
+                currency: "CNY".to_owned(),
+            };
+            let order = ShopOrder {
                 status,
-                deadline: Deadline::at(created_at + Duration::HOUR),
-                stated_deadline: Deadline::at(created_at + Duration::HOUR),
-                previous_deadline: None,
-                trades_open_until: None,
-                revision: Revision(String::new()),
-                amount: Money {
-                    minor: 1999,
-                    currency: "CNY".to_owned(),
-                },
                 created_at: Some(created_at),
-                payments: vec![payment],
+                attempts: vec![attempt],
+                ..ShopOrder::pending(id, Deadline::at(created_at + Duration::HOUR), amount)
             };
 
-            assert_eq!(
-                identity(&OrderId::new("1").unwrap(), &copy, &order, created_at),
-                expected,
-                "{case}"
-            );
+            assert_eq!(identity(&copy, &order, created_at), expected, "{case}");
         }
     }
 }

@@ -4,6 +4,7 @@
 //! through a connector, and `upcoming_orders` finds the orders of a service that need a reminder.
 
 mod backend;
+mod capabilities;
 mod identity;
 mod missed_orders;
 mod reconcile;
@@ -16,9 +17,10 @@ mod unclear_orders;
 mod upcoming_orders;
 mod zone_shift;
 
-pub use backend::{LoadResult, OrderBackend, ReportedOrder, Settled};
+pub use backend::{OrderBackend, ShopReply};
+pub use capabilities::Capabilities;
 pub use remote_store::RemoteStore;
-pub use replies::reply_to_load;
+pub use replies::{reply_to, take_result};
 pub use search::OrderSearch;
 pub use service::{Feature, ServiceError, ShopService, ShopServiceSettings, verify};
 pub use tables::{TableBackend, store_error};

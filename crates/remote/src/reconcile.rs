@@ -4,15 +4,16 @@
 
 use std::collections::HashMap;
 
-use connector::Outcome;
+use connector::{OrderError, ShopOrder};
 use order::OrderId;
 use store::{
-    Actor, BegunClose, BegunCloses, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, ShopRechecks, ShopStatus,
-    StatusChange, StoreError, unclassified_among,
+    Actor, BegunClose, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, ShopRechecks, ShopStatus, StatusChange,
+    StoreError, unclassified_among,
 };
 
-use crate::backend::{LoadResult, OrderBackend, ReportedOrder};
-use crate::replies::{NO_RESPONSE_DELAY, close_request, remote_order, reply_to_close, reply_to_load};
+use crate::backend::OrderBackend;
+use crate::capabilities::Capabilities;
+use crate::replies::{NO_RESPONSE_DELAY, close_request, reply_to, take_result};
 
 /// Replies for the orders that must be loaded again, or need an operator.
 type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
@@ -24,9 +25,7 @@ type Statuses = HashMap<OrderId, ShopStatus>;
 pub(crate) struct Reconciler<'a> {
     pub(crate) shop: &'a dyn OrderBackend,
     pub(crate) table: &'a RemoteOrderTable,
-    /// Overdue's notes of the closes that it has started in the shop's tables. `None` if the shop is a service, which
-    /// remembers Overdue's closes itself, by their idempotency keys.
-    pub(crate) begun: Option<&'a BegunCloses>,
+    pub(crate) capabilities: Capabilities,
 }
 
 impl Reconciler<'_> {
@@ -35,7 +34,7 @@ impl Reconciler<'_> {
     /// in `reported`.
     pub(crate) async fn reconcile(
         &self,
-        reported: &mut HashMap<OrderId, ReportedOrder>,
+        reported: &mut HashMap<OrderId, ShopOrder>,
         copies: &HashMap<OrderId, LoadedOrder>,
     ) -> Result<Replies, StoreError> {
         let statuses = self.local_statuses(copies).await?;
@@ -51,7 +50,7 @@ impl Reconciler<'_> {
             let Some(&local) = statuses.get(id) else { continue };
 
             match (local, order.status) {
-                (ShopStatus::Pending, ShopStatus::Pending) => pending_in_both.push(close_request(id, order)),
+                (ShopStatus::Pending, ShopStatus::Pending) => pending_in_both.push(close_request(order)),
                 (local, remote) if is_same_status(local, remote) => {}
                 (ShopStatus::Pending | ShopStatus::Cancelled, ShopStatus::Unclassified) => {
                     unclassified.push(StatusChange {
@@ -63,7 +62,9 @@ impl Reconciler<'_> {
                 // An unknown status does not undo a payment.
                 (ShopStatus::Paid, ShopStatus::Unclassified) => {}
                 // The stock has returned. The order stays closed here, so that an operator decides once it is paid.
-                (ShopStatus::Closed, ShopStatus::Paid | ShopStatus::Unclassified) if self.uses_shop_tables() => {
+                (ShopStatus::Closed, ShopStatus::Paid | ShopStatus::Unclassified)
+                    if !self.capabilities.guards_closed_orders =>
+                {
                     overwritten.push(id)
                 }
                 (ShopStatus::Pending, ShopStatus::Closed) => closed_at_shop.push(id.clone()),
@@ -76,13 +77,13 @@ impl Reconciler<'_> {
             }
         }
 
-        if let Some(begun) = self.begun {
+        if !self.capabilities.remembers_closes {
             let not_closed: Vec<_> = reported
                 .iter()
                 .filter(|(_, order)| order.status != ShopStatus::Closed)
                 .map(|(id, _)| id)
                 .collect();
-            begun.forget_failed(&not_closed).await?;
+            self.table.begun_closes().forget_failed(&not_closed).await?;
         }
 
         let mut replies = self.record_own_closes(&closed_at_shop, reported).await?;
@@ -121,7 +122,7 @@ impl Reconciler<'_> {
     async fn local_statuses(&self, copies: &HashMap<OrderId, LoadedOrder>) -> Result<Statuses, StoreError> {
         let cancelled: Vec<&str> = copies
             .iter()
-            .filter(|(_, copy)| self.uses_shop_tables() && copy.shop_status() == ShopStatus::Cancelled)
+            .filter(|(_, copy)| self.capabilities.reports_unclassified && copy.shop_status() == ShopStatus::Cancelled)
             .map(|(id, _)| id.as_str())
             .collect();
         let unclassified = unclassified_among(self.table.client(), &cancelled).await?;
@@ -136,11 +137,6 @@ impl Reconciler<'_> {
         Ok(copies.iter().map(|(id, copy)| (id.clone(), status(id, copy))).collect())
     }
 
-    /// Returns true if the orders are in the shop's tables, and false if they are in its service.
-    fn uses_shop_tables(&self) -> bool {
-        self.begun.is_some()
-    }
-
     /// Handles orders that do not wait in Overdue's table, and had another status at the shop. The shop's report may be
     /// older than Overdue's row, so the orders are loaded from the shop again. If the difference remains, Overdue's
     /// table takes the shop's status, with the exceptions below.
@@ -148,19 +144,19 @@ impl Reconciler<'_> {
         &self,
         ids: &[OrderId],
         statuses: &Statuses,
-        reported: &mut HashMap<OrderId, ReportedOrder>,
+        reported: &mut HashMap<OrderId, ShopOrder>,
     ) -> Result<Replies, StoreError> {
-        let (_, mut reloaded) = self.shop.load(ids).await?;
+        let (_, mut reloaded) = self.shop.observe(ids).await?;
 
         let mut status_changes = Vec::new();
         let mut pending = Vec::new();
         let mut pending_copies = Vec::new();
         let mut replies = HashMap::new();
         for id in ids {
-            let order = match reloaded.remove(id) {
-                Some(Ok(LoadResult::Order(order))) => order,
-                verdict => {
-                    replies.insert(id.clone(), reply_to_load(verdict));
+            let order = match take_result(&mut reloaded, id) {
+                Ok(order) => order,
+                Err(error) => {
+                    replies.insert(id.clone(), reply_to(error));
                     continue;
                 }
             };
@@ -172,11 +168,11 @@ impl Reconciler<'_> {
                 ShopStatus::Unclassified => {
                     replies.insert(id.clone(), ItemReply::Changed);
                 }
-                ShopStatus::Paid if self.uses_shop_tables() && local == ShopStatus::Closed => {}
+                ShopStatus::Paid if !self.capabilities.guards_closed_orders && local == ShopStatus::Closed => {}
                 ShopStatus::Pending => {
-                    pending.push(close_request(id, &order));
-                    pending_copies.push(remote_order(id, &order));
-                    if self.uses_shop_tables()
+                    pending.push(close_request(&order));
+                    pending_copies.push(order.clone());
+                    if self.capabilities.extends_reopened_orders
                         && let Some(first) = reported.get_mut(id)
                     {
                         first.deadline = first.deadline.max(order.deadline);
@@ -242,8 +238,8 @@ impl Reconciler<'_> {
     /// it just now; if it is still pending, the shop has reopened it, and an operator must act.
     async fn reject_reopened(&self, pending: &[CloseRequest]) -> Result<Replies, StoreError> {
         let mut replies = HashMap::new();
-        // A shop's tables have no idempotency keys, so a second close works there.
-        if self.uses_shop_tables() {
+        // Without idempotency keys, a second close works.
+        if !self.capabilities.remembers_closes {
             return Ok(replies);
         }
 
@@ -252,17 +248,16 @@ impl Reconciler<'_> {
             return Ok(replies);
         }
 
-        let (_, mut reloaded) = self.shop.load(&closed_before).await?;
+        let (_, mut reloaded) = self.shop.observe(&closed_before).await?;
         for request in pending.iter().filter(|request| closed_before.contains(&request.id)) {
-            let reply = match reloaded.remove(&request.id) {
-                Some(Ok(LoadResult::Order(order)))
-                    if order.status == ShopStatus::Pending && order.deadline == request.deadline =>
-                {
+            let reply = match take_result(&mut reloaded, &request.id) {
+                Ok(order) if order.status == ShopStatus::Pending && order.deadline == request.deadline => {
                     let reason =
                         "the order was opened again with the deadline at which it was closed: give it another deadline";
                     ItemReply::Rejected(reason.to_owned())
                 }
-                verdict => reply_to_load(verdict),
+                Ok(_) => ItemReply::Changed,
+                Err(error) => reply_to(error),
             };
             replies.insert(request.id.clone(), reply);
         }
@@ -276,7 +271,7 @@ impl Reconciler<'_> {
     async fn record_own_closes(
         &self,
         ids: &[OrderId],
-        reported: &HashMap<OrderId, ReportedOrder>,
+        reported: &HashMap<OrderId, ShopOrder>,
     ) -> Result<Replies, StoreError> {
         let mut replies = HashMap::new();
         if ids.is_empty() {
@@ -284,13 +279,13 @@ impl Reconciler<'_> {
         }
 
         let by = Actor::on_timeout("worker");
-        let requests: Vec<CloseRequest> = ids.iter().map(|id| close_request(id, &reported[id])).collect();
+        let requests: Vec<CloseRequest> = ids.iter().map(|id| close_request(&reported[id])).collect();
         let mut by_overdue = Vec::new();
         let mut by_shop = Vec::new();
         let mut partial_failure = None;
 
-        if let Some(begun) = self.begun {
-            let notes = begun.begun(ids).await?;
+        if !self.capabilities.remembers_closes {
+            let notes = self.table.begun_closes().begun(ids).await?;
             for request in requests {
                 match notes.get(&request.id) {
                     // Another process may still be closing the order, and will record the result itself.
@@ -305,19 +300,19 @@ impl Reconciler<'_> {
                 }
             }
         } else {
-            // The close is repeated with the same idempotency key: the service returns `Done` if the close was
-            // Overdue's, and `Changed` otherwise. Without a result, the order is handled again later.
-            let settled = self.shop.close(&requests, &by).await?;
+            // The close is repeated with the same idempotency key: it succeeds if the first one was
+            // Overdue's, and returns `Changed` otherwise. Without a result, the order is handled again later.
+            let mut reply = self.shop.close(&requests, &by).await?;
             for request in requests {
-                match settled.verdicts.get(&request.id) {
-                    Some(Ok(Outcome::Done(_))) => by_overdue.push(request),
-                    Some(Ok(Outcome::Changed)) => by_shop.push(request),
-                    verdict => {
-                        replies.insert(request.id.clone(), reply_to_close(verdict));
+                match take_result(&mut reply.results, &request.id) {
+                    Ok(_) => by_overdue.push(request),
+                    Err(OrderError::Changed) => by_shop.push(request),
+                    Err(error) => {
+                        replies.insert(request.id.clone(), reply_to(error));
                     }
                 }
             }
-            partial_failure = settled.partial_failure;
+            partial_failure = reply.partial_failure;
         }
 
         for (id, item) in self.table.record_closes(&by_overdue, &by, None).await?.items {
@@ -336,13 +331,13 @@ impl Reconciler<'_> {
             .collect();
         self.table.set_statuses(&by_shop, "closed by the shop").await?;
 
-        if let Some(begun) = self.begun {
+        if !self.capabilities.remembers_closes {
             let recorded = by_overdue
                 .iter()
                 .map(|request| &request.id)
                 .filter(|id| !replies.contains_key(id))
                 .collect::<Vec<_>>();
-            begun.finish(&recorded).await?;
+            self.table.begun_closes().finish(&recorded).await?;
         }
 
         match partial_failure {

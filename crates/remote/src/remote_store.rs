@@ -1,5 +1,5 @@
-//! The order store for a shop's orders. Orders are loaded here; `closes` and `payments` change them. A verdict is the
-//! shop's result for one order. `reported` are orders as the shop has them, and `copies` as Overdue's table has them.
+//! The order store for a shop's orders. Orders are loaded here; `closes` and `payments` change them.
+//! `reported` are orders as the shop has them, and `copies` as Overdue's table has them.
 
 mod closes;
 mod payments;
@@ -9,19 +9,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use connector::{OrderError, ShopOrder};
 use order::OrderId;
 use store::{
-    Actor, BegunCloses, CloseRequest, ClosedOrder, CurrentOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch,
-    OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome, ReceivedPayment, RemoteOrder, RemoteOrderTable,
-    Reply, ServerTime, ShopStatus, StoreError, StoreResult, TradeCloseLog, TradeNote, UnmatchedPayment,
+    Actor, CloseRequest, ClosedOrder, CurrentOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, OrderStore,
+    OverduePage, PageRequest, Payment, PaymentOutcome, ReceivedPayment, RemoteOrderTable, Reply, ServerTime,
+    ShopStatus, StoreError, StoreResult, TradeCloseLog, TradeNote, UnmatchedPayment,
 };
 use trace::TraceParent;
 
-use crate::backend::{LoadResult, OrderBackend, ReportedOrder, Settled};
+use crate::backend::{OrderBackend, ShopReply};
+use crate::capabilities::Capabilities;
 use crate::identity::separate_new_orders;
 use crate::missed_orders::MissedOrders;
 use crate::reconcile::Reconciler;
-use crate::replies::{close_request, remote_order, reply_to_load};
+use crate::replies::{close_request, reply_to, take_result};
 use crate::unclear_orders::UnclearOrders;
 
 /// Order store for orders that a shop owns. The shop reports the state of an order, and closes it together with its
@@ -29,8 +31,7 @@ use crate::unclear_orders::UnclearOrders;
 pub struct RemoteStore {
     shop: Arc<dyn OrderBackend>,
     table: RemoteOrderTable,
-    /// Record of the closes that Overdue has started. `None` if the shop remembers them itself, as a service does.
-    begun: Option<BegunCloses>,
+    capabilities: Capabilities,
     unclear: UnclearOrders,
     missed: MissedOrders,
 }
@@ -39,19 +40,13 @@ impl RemoteStore {
     /// Creates the order store from the shop and Overdue's table for its orders.
     #[must_use]
     pub fn new(shop: Arc<dyn OrderBackend>, table: RemoteOrderTable) -> Self {
-        let begun = (!shop.remembers_closes()).then(|| table.begun_closes());
         Self {
+            capabilities: shop.capabilities(),
             shop,
             table,
-            begun,
             unclear: UnclearOrders::default(),
             missed: MissedOrders::default(),
         }
-    }
-
-    /// Returns true if the orders are in the shop's tables, and false if they are in its service.
-    fn uses_shop_tables(&self) -> bool {
-        self.begun.is_some()
     }
 
     /// Writes the reported orders into Overdue's table, and returns its rows for them, with their payments. `time` is
@@ -59,7 +54,7 @@ impl RemoteStore {
     /// with that time.
     async fn update_copies(
         &self,
-        reported: &HashMap<OrderId, ReportedOrder>,
+        reported: &HashMap<OrderId, ShopOrder>,
         time: ServerTime,
         gateway: Option<&str>,
     ) -> Result<HashMap<OrderId, LoadedOrder>, StoreError> {
@@ -67,7 +62,7 @@ impl RemoteStore {
             return Ok(HashMap::new());
         }
 
-        let orders: Vec<RemoteOrder> = reported.iter().map(|(id, order)| remote_order(id, order)).collect();
+        let orders: Vec<ShopOrder> = reported.values().cloned().collect();
         self.table.upsert(&orders).await?;
 
         let ids: Vec<OrderId> = reported.keys().cloned().collect();
@@ -94,7 +89,7 @@ impl RemoteStore {
             .filter(|(_, reply)| **reply == ItemReply::Unknown)
             .map(|(id, _)| id.clone())
             .collect();
-        if unknown.is_empty() || !self.uses_shop_tables() {
+        if unknown.is_empty() || !self.capabilities.proves_deletion {
             return Ok(());
         }
 
@@ -114,7 +109,7 @@ impl RemoteStore {
     /// Keeps those orders open whose close would also close an order that needs an operator.
     fn block_groups_of_rejected(
         &self,
-        reported: &HashMap<OrderId, ReportedOrder>,
+        reported: &HashMap<OrderId, ShopOrder>,
         items: &mut HashMap<OrderId, ItemReply<LoadedOrder>>,
     ) {
         let rejected: HashSet<OrderId> = items
@@ -131,7 +126,7 @@ impl RemoteStore {
                 continue;
             }
 
-            let group = self.shop.with_groups(&[close_request(id, order)]);
+            let group = self.shop.with_groups(&[close_request(order)]);
             if let Some(other) = group.iter().find(|other| rejected.contains(&other.id)) {
                 let reason = format!("it shares a trade with order {}, which needs an operator", other.id);
                 items.insert(id.clone(), ItemReply::Locked(reason));
@@ -140,11 +135,15 @@ impl RemoteStore {
     }
 
     /// Remembers the orders whose result is unknown after an attempt to settle them.
-    fn note_unclear(&self, ids: &[OrderId], settled: &Result<Settled, StoreError>) {
-        match settled {
-            Ok(Settled { verdicts, .. }) => {
-                self.unclear
-                    .add(ids.iter().filter(|id| !matches!(verdicts.get(id), Some(Ok(_)))));
+    fn note_unclear<T>(&self, ids: &[OrderId], reply: &Result<ShopReply<Result<T, OrderError>>, StoreError>) {
+        match reply {
+            Ok(ShopReply { results, .. }) => {
+                let is_unclear = |id: &&OrderId| match results.get(id) {
+                    Some(Ok(_)) => false,
+                    Some(Err(error)) => error.is_uncertain(),
+                    None => true,
+                };
+                self.unclear.add(ids.iter().filter(is_unclear));
             }
             // A call that fails because of the settings has changed no order.
             Err(StoreError::Misconfigured(_)) => {}
@@ -154,42 +153,39 @@ impl RemoteStore {
 
     /// Returns `None` if the shop reports no usable state of the order.
     async fn status_at_shop(&self, id: &OrderId) -> Result<Option<ShopStatus>, StoreError> {
-        let (_, verdicts) = self.shop.load(std::slice::from_ref(id)).await?;
-        match verdicts.get(id) {
-            Some(Ok(LoadResult::Order(order))) => Ok(Some(order.status)),
-            _ => Ok(None),
-        }
+        let (_, mut lookups) = self.shop.observe(std::slice::from_ref(id)).await?;
+        Ok(take_result(&mut lookups, id).ok().map(|order| order.status))
     }
 }
 
 #[async_trait]
 impl OrderStore for RemoteStore {
     async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
-        let (now, mut verdicts) = self.shop.load(ids).await?;
+        let (now, mut lookups) = self.shop.observe(ids).await?;
         let time = ServerTime::from(now);
 
         let mut items = HashMap::with_capacity(ids.len());
         let mut reported = HashMap::with_capacity(ids.len());
         let mut deleted = Vec::new();
         for id in ids {
-            match verdicts.remove(id) {
-                Some(Ok(LoadResult::Order(order))) => {
+            match take_result(&mut lookups, id) {
+                Ok(order) => {
                     reported.insert(id.clone(), order);
                 }
-                verdict => {
-                    if verdict == Some(Ok(LoadResult::Unknown)) {
+                Err(error) => {
+                    if error == OrderError::NotFound {
                         deleted.push(id);
                     }
-                    items.insert(id.clone(), reply_to_load(verdict));
+                    items.insert(id.clone(), reply_to(error));
                 }
             }
         }
 
-        // The remaining verdicts are about orders that were not requested, but close together with a requested one.
+        // The remaining lookups are about orders that were not requested, but close together with a requested one.
         // They are written into Overdue's table, but not returned.
         let mut group_members = Vec::new();
-        for (id, verdict) in verdicts {
-            if let Ok(LoadResult::Order(order)) = verdict {
+        for (id, lookup) in lookups {
+            if let Ok(order) = lookup {
                 group_members.push(id.clone());
                 reported.insert(id, order);
             }
@@ -208,7 +204,7 @@ impl OrderStore for RemoteStore {
         let reconciler = Reconciler {
             shop: &*self.shop,
             table: &self.table,
-            begun: self.begun.as_ref(),
+            capabilities: self.capabilities,
         };
         let unresolved = reconciler.reconcile(&mut reported, &copies).await?;
 
@@ -216,14 +212,12 @@ impl OrderStore for RemoteStore {
         self.load_deleted(&mut items).await?;
 
         // The shop is authoritative for status and deadline; the copy contributes the payments.
-        for (id, mut loaded) in copies {
-            let order = &reported[&id];
-            loaded.facts.status = order.status.order_status();
-            loaded.is_unclassified = order.status == ShopStatus::Unclassified;
-            loaded.trades_open_until = order.trades_open_until;
-            loaded.facts.deadline = order.deadline;
-            loaded.creation = order.creation();
-            loaded.revision = Some(order.revision.clone());
+        for (id, copy) in copies {
+            let loaded = LoadedOrder {
+                hold: copy.hold,
+                trades: copy.trades,
+                ..LoadedOrder::of_shop(&reported[&id], copy.facts.payments)
+            };
             items.insert(id, ItemReply::Done(loaded));
         }
 
@@ -284,8 +278,8 @@ impl OrderStore for RemoteStore {
 
     async fn ready(&self) -> Result<ServerTime, StoreError> {
         self.table.ready().await?;
-        if let Some(begun) = &self.begun {
-            begun.ready().await?;
+        if !self.capabilities.remembers_closes {
+            self.table.begun_closes().ready().await?;
         }
         self.shop.ready().await.map(ServerTime::from)
     }
@@ -310,10 +304,8 @@ impl OrderStore for RemoteStore {
     }
 
     async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
-        if let Some(begun) = &self.begun
-            && page.after.is_none()
-        {
-            begun.finish_ended().await?;
+        if !self.capabilities.remembers_closes && page.after.is_none() {
+            self.table.begun_closes().finish_ended().await?;
         }
 
         let Some(OverduePage { ids, next }) = self.shop.overdue(page).await? else {

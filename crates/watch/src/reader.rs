@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use connector::{PaymentAttempt, ShopOrder, Trade};
 use database::Client;
-use order::{OrderFacts, OrderId, PaymentFacts, PaymentState, Prepay};
-use remote::{LoadResult, OrderBackend, ReportedOrder, reply_to_load};
+use order::{OrderId, PaymentFacts, PaymentState};
+use remote::{OrderBackend, reply_to, take_result};
 use store::{
     CurrentOrder, ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch,
-    ShopStatus, StoreError, StoreResult, WatchLog,
+    StoreError, StoreResult, WatchLog,
 };
 use time::OffsetDateTime;
 
@@ -63,7 +64,7 @@ impl OrderReader {
     pub(crate) fn records_payments(&self) -> bool {
         match &self.location {
             Location::Postgres(_) => true,
-            Location::Shop(shop) => shop.records_payments(),
+            Location::Shop(shop) => shop.capabilities().records_payments,
         }
     }
 
@@ -74,32 +75,26 @@ impl OrderReader {
             Location::Shop(shop) => shop,
         };
 
-        let (now, mut results) = shop.load(ids).await?;
+        let (now, lookups) = shop.observe(ids).await?;
         let time = ServerTime::from(now);
 
         // An order without a reported payment may be paid at the default gateway, with its ID as the trade number.
-        let lacks_payments =
-            |id: &&OrderId| matches!(results.get(*id), Some(Ok(LoadResult::Order(order))) if order.payments.is_empty());
+        let lacks_payments = |id: &&OrderId| matches!(lookups.get(*id), Some(Ok(order)) if order.attempts.is_empty());
         let without_payments: Vec<&OrderId> = ids.iter().filter(lacks_payments).collect();
         let defaults = WatchLog::new(self.client.clone())
             .default_gateways(&without_payments)
             .await?;
 
-        // The results include the orders that share a trade with a requested one.
-        let mut orders = HashMap::with_capacity(results.len());
-        for (id, result) in &results {
-            if let Ok(LoadResult::Order(order)) = result {
-                orders.insert(id.clone(), to_loaded_order(id, order.clone(), &defaults));
-            }
-        }
-        add_up_joint_trades(&mut orders);
+        // The lookups include the orders that share a trade with a requested one.
+        let mut orders: HashMap<_, _> = lookups
+            .into_iter()
+            .map(|(id, lookup)| (id, lookup.map(|order| to_loaded_order(order, &defaults))))
+            .collect();
+        add_up_joint_trades(orders.values_mut().flatten().collect());
 
         let mut items = HashMap::with_capacity(ids.len());
         for id in ids {
-            let item = match orders.remove(id) {
-                Some(order) => ItemReply::Done(order),
-                None => reply_to_load(results.remove(id)),
-            };
+            let item = take_result(&mut orders, id).map_or_else(reply_to, ItemReply::Done);
             items.insert(id.clone(), item);
         }
 
@@ -156,59 +151,37 @@ impl OrderReader {
 }
 
 /// Returns an order of the shop with its trades. `defaults` has the gateways of orders without a reported payment.
-fn to_loaded_order(id: &OrderId, order: ReportedOrder, defaults: &HashMap<String, String>) -> LoadedOrder {
-    let creation = order.creation();
-    let ReportedOrder {
-        status,
-        deadline,
-        revision,
-        amount,
-        created_at,
-        payments,
-        trades_open_until,
-        ..
-    } = order;
-    let trade = |gateway: String, trade_no: Option<String>, prepay, begun_at: Option<OffsetDateTime>| PaymentFacts {
-        gateway,
-        trade_no: trade_no.unwrap_or_else(|| id.to_string()),
-        amount: amount.clone(),
-        prepay,
-        created_at: begun_at.or(created_at).unwrap_or(UNKNOWN_START),
-        not_found_at: None,
-        payable_until: None,
-        state: PaymentState::Open,
-    };
+fn to_loaded_order(order: ShopOrder, defaults: &HashMap<String, String>) -> LoadedOrder {
+    let at_default_gateway = defaults.get(order.id.as_str()).map(|gateway| {
+        PaymentAttempt::of(Trade {
+            gateway: gateway.clone(),
+            trade_no: order.id.to_string(),
+        })
+    });
+    let reported = order.attempts.iter().filter(|attempt| attempt.has_gateway());
 
-    let mut trades: Vec<PaymentFacts> = Vec::new();
-    // The gateway `none` means that no gateway is queried.
-    for payment in payments.into_iter().filter(|payment| payment.gateway != "none") {
-        let payment = trade(payment.gateway, payment.trade_no, payment.prepay, payment.begun_at);
-        if !trades.iter().any(|known| known.is_of_trade(&payment)) {
-            trades.push(payment);
+    let mut payments: Vec<PaymentFacts> = Vec::new();
+    for attempt in reported.chain(&at_default_gateway) {
+        let payment = PaymentFacts {
+            gateway: attempt.trade.gateway.clone(),
+            trade_no: attempt.trade.trade_no.clone(),
+            amount: order.amount.clone(),
+            prepay: attempt.prepay,
+            created_at: attempt.begun_at.or(order.created_at).unwrap_or(UNKNOWN_START),
+            not_found_at: None,
+            payable_until: None,
+            state: PaymentState::Open,
+        };
+        if !payments.iter().any(|known| known.is_of_trade(&payment)) {
+            payments.push(payment);
         }
     }
-    if let Some(gateway) = defaults.get(id.as_str()) {
-        trades.push(trade(gateway.clone(), None, Prepay::Attempted, None));
-    }
 
-    let facts = OrderFacts {
-        status: status.order_status(),
-        deadline,
-        payments: trades,
-    };
-    LoadedOrder {
-        facts,
-        creation,
-        revision: Some(revision),
-        hold: None,
-        is_unclassified: status == ShopStatus::Unclassified,
-        trades_open_until,
-        trades: Vec::new(),
-    }
+    LoadedOrder::of_shop(&order, payments)
 }
 
 /// Sets the amount of a trade that several orders share to their sum, as in Overdue's copy of the orders.
-fn add_up_joint_trades(orders: &mut HashMap<OrderId, LoadedOrder>) {
+fn add_up_joint_trades(orders: Vec<&mut LoadedOrder>) {
     let key = |trade: &PaymentFacts| {
         (
             trade.gateway.clone(),
@@ -218,12 +191,12 @@ fn add_up_joint_trades(orders: &mut HashMap<OrderId, LoadedOrder>) {
     };
 
     let mut sums: HashMap<_, i64> = HashMap::new();
-    for trade in orders.values().flat_map(|order| &order.facts.payments) {
+    for trade in orders.iter().flat_map(|order| &order.facts.payments) {
         let sum = sums.entry(key(trade)).or_default();
         *sum = sum.saturating_add(trade.amount.minor);
     }
 
-    for trade in orders.values_mut().flat_map(|order| &mut order.facts.payments) {
+    for trade in orders.into_iter().flat_map(|order| &mut order.facts.payments) {
         trade.amount.minor = sums[&key(trade)];
     }
 }

@@ -153,7 +153,10 @@ async fn a_constant_that_cannot_be_compared_does_not_stop_closes() {
     shop.close(&["1"]).await;
 
     let closed = load(&*shop.connector(), "1").await;
-    assert_eq!((closed.status, closed.may_be_closed), (ShopStatus::Unclassified, true));
+    assert_eq!(
+        (closed.status, closed.row.may_be_closed),
+        (ShopStatus::Unclassified, true)
+    );
     shop.finish().await;
 }
 

@@ -4,7 +4,7 @@
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use connector::{Connector, ConnectorError, OrderLookup, Outcome};
+use connector::{CloseResult, Connector, ConnectorError};
 use order::OrderId;
 use store::{Actor, CloseRequest, ClosedOrder, ItemReply, OrderStore, Reply};
 
@@ -77,20 +77,23 @@ pub(crate) fn assert_locked<T: Debug>(reply: &Reply<T>, order: &str, fragment: &
 }
 
 /// Loads and closes orders, and returns their outcomes in the same order.
-pub(crate) async fn close(connector: &Arc<dyn Connector>, ids: &[OrderId]) -> Vec<Outcome> {
+pub(crate) async fn close(connector: &Arc<dyn Connector>, ids: &[OrderId]) -> Vec<CloseResult> {
     try_close(connector, ids).await.unwrap()
 }
 
-pub(crate) async fn try_close(connector: &Arc<dyn Connector>, ids: &[OrderId]) -> Result<Vec<Outcome>, ConnectorError> {
+pub(crate) async fn try_close(
+    connector: &Arc<dyn Connector>,
+    ids: &[OrderId],
+) -> Result<Vec<CloseResult>, ConnectorError> {
     let (_, loaded) = connector.load(ids).await.unwrap();
     let revisions: Vec<_> = ids
         .iter()
         .map(|id| match &loaded[id] {
-            OrderLookup::Order(order) => (id.clone(), order.revision.clone()),
+            Ok(order) => (id.clone(), order.revision.clone()),
             other => panic!("{id}: {other:?}"),
         })
         .collect();
 
     let (_, results) = connector.close(&revisions, None).await?;
-    Ok(ids.iter().map(|id| results[id].clone().unwrap()).collect())
+    Ok(ids.iter().map(|id| results[id].clone()).collect())
 }

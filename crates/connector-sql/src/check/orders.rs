@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use connector::{OrderLookup, ShopStatus, TableOrder};
+use connector::{Lookup, ShopOrder, ShopStatus};
 use order::OrderId;
 use support::finding::Code;
 use time::OffsetDateTime;
 
 use super::examination::Check;
 use crate::driver::{Cause, SqlError};
-use crate::orders::{Columns, Revision, newest_ids, read};
+use crate::orders::{Columns, GroupState, newest_ids, read};
 
 /// Maximum number of orders that are closed on trial, unless their IDs are given.
 const TRIALS_MAX: usize = 20;
@@ -26,17 +26,17 @@ const WAITING_MAX: usize = 500;
 /// Orders that are closed on trial.
 pub(super) struct ChosenOrders {
     /// Orders whose changes are reported: the given ones, or due ones, or others that wait.
-    pub(super) shown: Vec<(OrderId, TableOrder)>,
+    pub(super) shown: Vec<(OrderId, ShopOrder)>,
     /// Further orders, whose trial is reported only if it fails. They may need statements that the shown orders do not,
     /// for example to return a coupon.
-    pub(super) others: Vec<(OrderId, TableOrder)>,
+    pub(super) others: Vec<(OrderId, ShopOrder)>,
 }
 
 impl ChosenOrders {
     /// Picks the oldest orders, due ones first. Orders that are not due are shown only if none is due.
-    fn sample(mut orders: Vec<(OrderId, TableOrder)>, now: OffsetDateTime) -> Self {
-        let is_due = |order: &TableOrder| order.deadline.is_past(now);
-        orders.sort_by_key(|(_, order)| (!is_due(order), order.times.created_at));
+    fn sample(mut orders: Vec<(OrderId, ShopOrder)>, now: OffsetDateTime) -> Self {
+        let is_due = |order: &ShopOrder| order.deadline.is_past(now);
+        orders.sort_by_key(|(_, order)| (!is_due(order), order.times().created_at));
         orders.truncate(TRIALS_MAX);
 
         let due_count = orders.partition_point(|(_, order)| is_due(order));
@@ -71,7 +71,7 @@ impl Check<'_> {
 
             // Orders with a common trade have the same revision. They are closed in one trial, with their total amount.
             if seen_revisions.insert(order.revision.clone()) {
-                order.amount.minor = Revision::order_ids(&order.revision)
+                order.amount.minor = GroupState::order_ids(&order.revision)
                     .iter()
                     .filter_map(|id| snapshot.valid_row(id))
                     .map(|row| row.amount.minor)
@@ -122,16 +122,16 @@ impl Check<'_> {
 
     /// Returns the order if it can be closed, and otherwise reports the reason as an error. `is_named` is true if the
     /// user gave its ID. Other orders are reported only if they are unusable or blocked, and only up to `FINDINGS_MAX`.
-    fn closable(&mut self, id: &OrderId, loaded: Option<OrderLookup>, is_named: bool) -> Option<TableOrder> {
+    fn closable(&mut self, id: &OrderId, loaded: Option<Lookup>, is_named: bool) -> Option<ShopOrder> {
         let (problem, advice) = match loaded {
-            Some(OrderLookup::Order(order)) if order.status == ShopStatus::Pending => return Some(order),
-            Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => (
-                format!("order {id} cannot be closed: {reason}"),
+            Some(Ok(order)) if order.status == ShopStatus::Pending => return Some(order),
+            Some(Err(error)) => (
+                format!("order {id} cannot be closed: {error}"),
                 "correct the file or the order",
             ),
             // The check chose this order itself, and the order was paid or has ended since then.
             _ if !is_named => return None,
-            Some(OrderLookup::Order(order)) => {
+            Some(Ok(order)) => {
                 let class = order.status.class();
                 let advice = "name an order that is waiting for payment";
                 (format!("order {id} is not waiting for payment: it is {class}"), advice)

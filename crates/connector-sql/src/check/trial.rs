@@ -1,7 +1,7 @@
 //! Trials of `overdue shop check`: the worker's runner closes orders, or marks them as paid, in a transaction that is
 //! rolled back.
 
-use connector::{ErrorKind, MissedPayment, RowChange, TableOrder, Trade, Trial};
+use connector::{ErrorKind, MissedPayment, RowChange, ShopOrder, Trade, Trial};
 use order::OrderId;
 use shop_file::{PaymentRecord, Plan, Row, Settlement};
 use support::finding::{Code, Finding};
@@ -9,7 +9,7 @@ use support::finding::{Code, Finding};
 use super::examination::Check;
 use super::preview::Preview;
 use crate::driver::{Cause, Rollback, SqlError};
-use crate::orders::{Columns, Revision, Schema, ids_meeting, lock_orders};
+use crate::orders::{Columns, GroupState, Schema, ids_meeting, lock_orders};
 use crate::settle::{Job, LockedRows, Locking, Observer, TRANSACTION_ORDERS_MAX, payment_parameters, run};
 
 /// Orders and statements of a trial. A single group is previewed; several groups run with the batched plan.
@@ -27,10 +27,10 @@ impl Check<'_> {
         &mut self,
         columns: Columns,
         id: &OrderId,
-        order: &TableOrder,
+        order: &ShopOrder,
     ) -> Result<(), SqlError> {
         let file = self.file;
-        let groups = [Revision::order_ids(&order.revision)];
+        let groups = [GroupState::order_ids(&order.revision)];
         let close = TrialSpec {
             columns,
             groups: &groups,
@@ -61,12 +61,12 @@ impl Check<'_> {
     pub(super) async fn try_together(
         &mut self,
         columns: Columns,
-        orders: &[(OrderId, TableOrder)],
+        orders: &[(OrderId, ShopOrder)],
     ) -> Result<(), SqlError> {
         let groups: Vec<_> = orders
             .iter()
             .take(TRANSACTION_ORDERS_MAX)
-            .map(|(_, order)| Revision::order_ids(&order.revision))
+            .map(|(_, order)| GroupState::order_ids(&order.revision))
             .collect();
         if groups.len() < 2 {
             return Ok(());
@@ -103,7 +103,7 @@ impl Check<'_> {
     }
 
     /// Runs a trial, and adds its changed rows or its error to the report.
-    async fn preview(&mut self, id: &OrderId, order: &TableOrder, spec: TrialSpec<'_>) -> Result<(), SqlError> {
+    async fn preview(&mut self, id: &OrderId, order: &ShopOrder, spec: TrialSpec<'_>) -> Result<(), SqlError> {
         if self.report.has_incomplete_rollback {
             return Ok(());
         }
@@ -242,8 +242,8 @@ impl Check<'_> {
 }
 
 /// Returns a made-up payment of an order, with its first trade if it has one.
-fn sample_payment(id: &OrderId, order: &TableOrder) -> MissedPayment {
-    let trade = order.trades.first().cloned().unwrap_or_else(|| Trade {
+fn sample_payment(id: &OrderId, order: &ShopOrder) -> MissedPayment {
+    let trade = order.trades().next().cloned().unwrap_or_else(|| Trade {
         gateway: "test".to_owned(),
         trade_no: "TEST".to_owned(),
     });

@@ -1,13 +1,13 @@
 //! Chooses the unpaid orders on which `overdue shop compare` runs both the shop file's close and the shop's own.
 
-use connector::{OrderLookup, ShopStatus, TableOrder};
+use connector::{Lookup, ShopOrder, ShopStatus};
 use order::OrderId;
 use support::finding::{Code, Finding};
 use time::Duration;
 
 use super::stop::Stop;
 use crate::driver::Connection;
-use crate::orders::{Revision, Schema, newest_ids, read};
+use crate::orders::{GroupState, Schema, newest_ids, read};
 
 /// Maximum number of orders that are chosen by default.
 const ORDERS_MAX: usize = 100;
@@ -36,13 +36,13 @@ pub(super) async fn choose(
         .map(|id| require_waiting(id, found.get(id)))
         .collect::<Result<Vec<_>, _>>()?;
 
-    orders.sort_by_key(|order| order.times.created_at);
+    orders.sort_by_key(|order| order.times().created_at);
 
     if named.is_empty() {
         // A wrong time zone can date an order up to a day ahead.
-        orders.retain(|order| order.times.created_at < snapshot.now + Duration::DAY);
-        let newest = orders.last().map_or(snapshot.now, |order| order.times.created_at);
-        orders.retain(|order| newest - order.times.created_at <= SPREAD_MAX);
+        orders.retain(|order| order.times().created_at < snapshot.now + Duration::DAY);
+        let newest = orders.last().map_or(snapshot.now, |order| order.times().created_at);
+        orders.retain(|order| newest - order.times().created_at <= SPREAD_MAX);
     }
 
     if orders.is_empty() {
@@ -50,7 +50,7 @@ pub(super) async fn choose(
     }
 
     let mut groups = Vec::new();
-    for group in orders.iter().map(|order| Revision::order_ids(&order.revision)) {
+    for group in orders.iter().map(|order| GroupState::order_ids(&order.revision)) {
         if !groups.contains(&group) {
             groups.push(group);
         }
@@ -60,17 +60,17 @@ pub(super) async fn choose(
 }
 
 /// Returns the order if the file can close it.
-pub(super) fn require_waiting<'a>(id: &OrderId, lookup: Option<&'a OrderLookup>) -> Result<&'a TableOrder, Stop> {
+pub(super) fn require_waiting<'a>(id: &OrderId, lookup: Option<&'a Lookup>) -> Result<&'a ShopOrder, Stop> {
     match lookup {
-        Some(OrderLookup::Order(order)) if order.status == ShopStatus::Pending => Ok(order),
-        Some(OrderLookup::Order(_)) => Err(Stop::not_verified(
+        Some(Ok(order)) if order.status == ShopStatus::Pending => Ok(order),
+        Some(Ok(_)) => Err(Stop::not_verified(
             format!("order {id} does not meet `waiting`"),
             PLACE_ORDER,
         )),
-        Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => Err(Stop::Failed(vec![Finding::new(
+        Some(Err(error)) => Err(Stop::Failed(vec![Finding::new(
             Code::OrderUnusable,
             format!("order {id}"),
-            reason,
+            error.to_string(),
             "correct the file or the order",
         )])),
         None => Err(Stop::not_verified(

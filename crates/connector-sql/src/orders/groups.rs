@@ -7,22 +7,22 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connector::{OrderLookup, ShopStatus, TableOrder, Trade};
+use connector::{Lookup, OrderError, PaymentAttempt, RowFacts, Safeguards, ShopOrder, ShopStatus, Trade};
 use order::{Deadline, OrderId};
 
 use super::load::Snapshot;
-use super::revision::Revision;
+use super::revision::GroupState;
 use super::row::OrderRow;
 
 impl Snapshot {
     /// Returns the orders with their effective deadlines and the revisions of their groups.
-    pub(crate) fn orders(&self) -> HashMap<OrderId, OrderLookup> {
+    pub(crate) fn orders(&self) -> HashMap<OrderId, Lookup> {
         let graph = TradeGraph::new(&self.trades);
         let mut orders = HashMap::with_capacity(self.rows.len());
 
         for (id, row) in &self.rows {
             if let Err(problem) = row {
-                orders.insert(id.clone(), OrderLookup::Unusable(problem.clone()));
+                orders.insert(id.clone(), Err(OrderError::Invalid(problem.clone())));
             } else if !orders.contains_key(id) {
                 let linked = graph.linked_orders(id);
                 orders.extend(self.resolve_linked(&linked, &graph));
@@ -33,7 +33,7 @@ impl Snapshot {
     }
 
     /// Returns the result for each of these linked orders that has a valid row.
-    fn resolve_linked(&self, linked: &BTreeSet<&OrderId>, graph: &TradeGraph<'_>) -> Vec<(OrderId, OrderLookup)> {
+    fn resolve_linked(&self, linked: &BTreeSet<&OrderId>, graph: &TradeGraph<'_>) -> Vec<(OrderId, Lookup)> {
         let shared_deadline = self.latest_waiting_deadline(linked);
         let blocker = linked.iter().find_map(|id| self.describe_blocker(id, graph));
         let has_unclassified = linked
@@ -50,14 +50,14 @@ impl Snapshot {
 
         let mut orders = Vec::new();
         for (trades, members) in groups {
-            let revision = Revision::encode(&members, trades);
+            let revision = GroupState::encode(&members, trades);
 
             for (id, row) in members {
                 if row.is_waiting()
                     && let Some(blocker) = &blocker
                 {
                     let reason = format!("it shares a trade with {blocker}");
-                    orders.push((id.clone(), OrderLookup::Blocked(reason)));
+                    orders.push((id.clone(), Err(OrderError::Blocked(reason))));
                     continue;
                 }
 
@@ -65,18 +65,24 @@ impl Snapshot {
                     Some(deadline) if row.is_waiting() => deadline,
                     _ => row.times.deadline,
                 };
-                let order = TableOrder {
+                let order = ShopOrder {
+                    id: id.clone(),
                     status: row.status,
-                    may_be_closed: row.may_be_closed,
-                    is_linked_to_unclassified: has_unclassified && linked.len() > 1,
+                    stated_deadline: row.times.deadline,
                     deadline,
-                    times: row.times,
+                    created_at: row.times.creation(),
                     amount: row.amount.clone(),
-                    trades: trades.to_vec(),
+                    attempts: trades.iter().cloned().map(PaymentAttempt::of).collect(),
                     revision: revision.clone(),
+                    row: RowFacts {
+                        may_be_closed: row.may_be_closed,
+                        is_linked_to_unclassified: has_unclassified && linked.len() > 1,
+                        repeated_at: row.times.repeated_at,
+                    },
+                    safeguards: Safeguards::default(),
                 };
 
-                orders.push((id.clone(), OrderLookup::Order(order)));
+                orders.push((id.clone(), Ok(order)));
             }
         }
 
@@ -228,9 +234,9 @@ mod tests {
             self
         }
 
-        fn expect_order(&self, order_id: &str) -> TableOrder {
+        fn expect_order(&self, order_id: &str) -> ShopOrder {
             match self.orders().remove(&id(order_id)) {
-                Some(OrderLookup::Order(order)) => order,
+                Some(Ok(order)) => order,
                 other => panic!("{order_id}: {other:?}"),
             }
         }
@@ -243,8 +249,8 @@ mod tests {
             .with_order("waiting", Pending, due_at_minute(1), &["T"])
             .with_order("cancelled", Closed, due_at_minute(1), &["T"]);
 
-        assert!(matches!(snapshot.orders()[&id("waiting")], OrderLookup::Blocked(_)));
-        assert!(snapshot.expect_order("cancelled").is_linked_to_unclassified);
+        assert!(matches!(snapshot.orders()[&id("waiting")], Err(OrderError::Blocked(_))));
+        assert!(snapshot.expect_order("cancelled").row.is_linked_to_unclassified);
 
         snapshot.defines_cancelled = false;
         assert_eq!(snapshot.expect_order("waiting").status, Pending);
@@ -263,11 +269,11 @@ mod tests {
         assert_eq!(first.deadline, due_at_minute(9), "a closed order does not count");
         assert_eq!(first.deadline, second.deadline);
         assert_eq!(first.revision, second.revision);
-        assert_eq!(Revision::order_ids(&first.revision), [id("1"), id("2")]);
+        assert_eq!(GroupState::order_ids(&first.revision), [id("1"), id("2")]);
 
         let unrelated = snapshot.expect_order("4");
         assert_eq!(unrelated.deadline, due_at_minute(1));
-        assert_eq!(Revision::order_ids(&unrelated.revision), [id("4")]);
+        assert_eq!(GroupState::order_ids(&unrelated.revision), [id("4")]);
     }
 
     #[test]
@@ -277,7 +283,7 @@ mod tests {
             .with_order("2", Pending, due_at_minute(9), &["a", "b"]);
 
         let first = snapshot.expect_order("1");
-        assert_eq!(Revision::order_ids(&first.revision), [id("1")]);
+        assert_eq!(GroupState::order_ids(&first.revision), [id("1")]);
         assert_eq!(first.deadline, snapshot.expect_order("2").deadline);
     }
 
@@ -297,7 +303,7 @@ mod tests {
             .with_order("2", Paid, due_at_minute(5), &[WALLET]);
 
         let orders = snapshot.orders();
-        assert!(matches!(&orders[&id("1")], OrderLookup::Blocked(reason) if reason.contains("order 2")));
+        assert!(matches!(&orders[&id("1")], Err(OrderError::Blocked(reason)) if reason.contains("order 2")));
         assert_eq!(snapshot.expect_order("2").status, Paid);
     }
 }

@@ -6,7 +6,7 @@
 //! Callers treat a revision as an opaque string. It is JSON instead of a hash, so that the connector can also read from
 //! it which orders must close together, without a query.
 
-use connector::Trade;
+use connector::{Revision, Trade};
 use order::OrderId;
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,7 @@ use super::row::OrderRow;
 
 /// All facts on which the close of a group of orders depends. The orders of a group share one revision.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Revision {
+pub(crate) struct GroupState {
     orders: Vec<WaitingOrder>,
     trades: Vec<Trade>,
 }
@@ -23,30 +23,30 @@ pub(crate) struct Revision {
 #[derive(Serialize, Deserialize)]
 struct WaitingOrder(String, String, i64);
 
-impl Revision {
+impl GroupState {
     /// Returns the revision of the group with these orders and trades.
-    pub(super) fn encode(members: &[(&OrderId, &OrderRow)], trades: &[Trade]) -> String {
+    pub(super) fn encode(members: &[(&OrderId, &OrderRow)], trades: &[Trade]) -> Revision {
         let orders = members
             .iter()
             .filter(|(_, row)| row.is_waiting())
             .map(|(id, row)| WaitingOrder(id.to_string(), row.times.deadline.to_string(), row.amount.minor))
             .collect();
-        let revision = Self {
+        let state = Self {
             orders,
             trades: trades.to_vec(),
         };
 
         // Serializing cannot fail, because a revision has only strings and numbers.
-        serde_json::to_string(&revision).unwrap_or_default()
+        Revision(serde_json::to_string(&state).unwrap_or_default())
     }
 
     /// Returns the waiting orders of the group with this revision, or none if the revision is malformed.
-    pub(crate) fn order_ids(encoded: &str) -> Vec<OrderId> {
-        let Ok(revision) = serde_json::from_str::<Self>(encoded) else {
+    pub(crate) fn order_ids(revision: &Revision) -> Vec<OrderId> {
+        let Ok(state) = serde_json::from_str::<Self>(&revision.0) else {
             return Vec::new();
         };
 
-        revision
+        state
             .orders
             .iter()
             .filter_map(|WaitingOrder(id, ..)| OrderId::new(id).ok())

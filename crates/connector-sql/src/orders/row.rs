@@ -82,7 +82,7 @@ pub(super) fn is_free(row: &Row) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OrderRow {
     pub(crate) status: ShopStatus,
-    /// See [`connector::TableOrder::may_be_closed`].
+    /// See [`connector::RowFacts::may_be_closed`].
     pub(crate) may_be_closed: bool,
     pub(crate) times: OrderTimes,
     pub(crate) amount: Money,

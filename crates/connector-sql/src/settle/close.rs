@@ -7,10 +7,10 @@
 //! A failure counts against an order only if another order of the batch has closed. Until then, the shop file or the
 //! database may be the cause, so the call as a whole fails.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use connector::{CloseGuard, ErrorKind, NoVerdict, Outcome, Verdicts};
+use connector::{CloseGuard, CloseResult, Closed, ErrorKind, OrderError, Revision};
 use order::OrderId;
 use time::OffsetDateTime;
 
@@ -35,20 +35,20 @@ struct Batch {
     database_time_read_at: Instant,
     /// Parts that have yet to run.
     queue: VecDeque<Part>,
-    /// Groups that were set aside. `finish` decides their verdicts.
+    /// Groups that were set aside. `finish` decides their results.
     failed: Vec<(Part, SqlError)>,
     has_closed_any: bool,
-    verdicts: Verdicts<Outcome>,
+    results: HashMap<OrderId, CloseResult>,
 }
 
 impl Closer {
-    /// Closes orders, each given with the revision at which it was loaded. Returns the database's time, and a verdict
+    /// Closes orders, each given with the revision at which it was loaded. Returns the database's time, and a result
     /// per order.
     pub(crate) async fn close(
         &self,
-        orders: &[(OrderId, String)],
+        orders: &[(OrderId, Revision)],
         guard: Option<&dyn CloseGuard>,
-    ) -> Result<(OffsetDateTime, Verdicts<Outcome>), SqlError> {
+    ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), SqlError> {
         let mut batch = Batch::new(orders);
 
         while let Some(part) = batch.queue.pop_front() {
@@ -66,7 +66,7 @@ impl Closer {
             }
 
             if batch.started.elapsed() > CALL_MAX {
-                batch.skip_queued(&Outcome::RetryLater("the orders before it took too long".to_owned()));
+                batch.skip_queued(&OrderError::Later("the orders before it took too long".to_owned()));
             }
         }
 
@@ -75,7 +75,7 @@ impl Closer {
 }
 
 impl Batch {
-    fn new(orders: &[(OrderId, String)]) -> Self {
+    fn new(orders: &[(OrderId, Revision)]) -> Self {
         Self {
             started: Instant::now(),
             database_time: OffsetDateTime::now_utc(),
@@ -83,7 +83,7 @@ impl Batch {
             queue: divide_into_parts(orders).into(),
             failed: Vec::new(),
             has_closed_any: false,
-            verdicts: Verdicts::new(),
+            results: HashMap::new(),
         }
     }
 
@@ -91,8 +91,8 @@ impl Batch {
         self.database_time = committed.now;
         self.database_time_read_at = committed.read_at;
 
-        self.record(&committed.closed, &Ok(Outcome::Done(None)));
-        self.record(&committed.changed, &Ok(Outcome::Changed));
+        self.record(&committed.closed, &Ok(Closed { at: None }));
+        self.record(&committed.changed, &Err(OrderError::Changed));
         self.queue_first(committed.postponed);
 
         if !self.has_closed_any && !committed.closed.is_empty() {
@@ -149,35 +149,35 @@ impl Batch {
     /// as changed, which makes the caller load them again.
     fn abort(&mut self, part: &Part, error: SqlError) -> Result<(), SqlError> {
         let may_have_committed = error.blame.is_uncertain;
-        if self.verdicts.is_empty() && !may_have_committed {
+        if self.results.is_empty() && !may_have_committed {
             return Err(error);
         }
 
-        let verdict = if may_have_committed {
-            Err(NoVerdict::NoResponse)
+        let result = if may_have_committed {
+            Err(OrderError::NoResponse)
         } else {
-            Ok(Outcome::Changed)
+            Err(OrderError::Changed)
         };
 
-        self.record(part, &verdict);
-        self.skip_queued(&Outcome::Changed);
+        self.record(part, &result);
+        self.skip_queued(&OrderError::Changed);
         Ok(())
     }
 
-    /// Adds the verdicts of the failed groups. A rejection is final only for a single group, and only if another one
+    /// Adds the results of the failed groups. A rejection is final only for a single group, and only if another one
     /// has closed. All other failures are reported as locked, so that the caller retries them.
-    fn finish(mut self) -> (OffsetDateTime, Verdicts<Outcome>) {
+    fn finish(mut self) -> (OffsetDateTime, HashMap<OrderId, CloseResult>) {
         for (part, error) in std::mem::take(&mut self.failed) {
-            let outcome = match error.kind {
-                ErrorKind::Rejected if part.len() == 1 && self.has_closed_any => Outcome::Rejected(error.text),
-                _ => Outcome::Locked(error.text),
+            let error = match error.kind {
+                ErrorKind::Rejected if part.len() == 1 && self.has_closed_any => OrderError::Rejected(error.text),
+                _ => OrderError::Blocked(error.text),
             };
 
-            self.record(&part, &Ok(outcome));
+            self.record(&part, &Err(error));
         }
 
         let now = self.database_time + self.database_time_read_at.elapsed();
-        (now, self.verdicts)
+        (now, self.results)
     }
 
     fn queue_first(&mut self, part: Part) {
@@ -186,15 +186,15 @@ impl Batch {
         }
     }
 
-    fn skip_queued(&mut self, outcome: &Outcome) {
+    fn skip_queued(&mut self, error: &OrderError) {
         while let Some(part) = self.queue.pop_front() {
-            self.record(&part, &Ok(outcome.clone()));
+            self.record(&part, &Err(error.clone()));
         }
     }
 
-    fn record(&mut self, part: &Part, verdict: &Result<Outcome, NoVerdict>) {
+    fn record(&mut self, part: &Part, result: &CloseResult) {
         for id in part.iter().flat_map(|group| &group.ids) {
-            self.verdicts.insert(id.clone(), verdict.clone());
+            self.results.insert(id.clone(), result.clone());
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::HashMap;
 
+use connector::Revision;
 use order::OrderId;
 
 use super::transaction::{DueGroup, TRANSACTION_ORDERS_MAX};
@@ -11,7 +12,7 @@ pub(super) type Part = Vec<DueGroup>;
 
 /// Divides orders, each given with its revision, into parts by ascending ID. A group is never divided, even if it
 /// exceeds the size limit.
-pub(super) fn divide_into_parts(orders: &[(OrderId, String)]) -> Vec<Part> {
+pub(super) fn divide_into_parts(orders: &[(OrderId, Revision)]) -> Vec<Part> {
     let mut parts: Vec<Part> = Vec::new();
     let mut last_part_size = 0;
 
@@ -33,8 +34,8 @@ pub(super) fn divide_into_parts(orders: &[(OrderId, String)]) -> Vec<Part> {
 }
 
 /// Groups the orders that have the same revision, and therefore share their trades. Sorts the groups by lowest ID.
-fn sorted_groups(orders: &[(OrderId, String)]) -> Vec<DueGroup> {
-    let mut by_revision: HashMap<&String, Vec<OrderId>> = HashMap::new();
+fn sorted_groups(orders: &[(OrderId, Revision)]) -> Vec<DueGroup> {
+    let mut by_revision: HashMap<&Revision, Vec<OrderId>> = HashMap::new();
     for (id, revision) in orders {
         by_revision.entry(revision).or_default().push(id.clone());
     }
@@ -61,7 +62,7 @@ mod tests {
         let mut orders = Vec::new();
         for number in 0..order_count {
             let id = OrderId::new(&number.to_string()).unwrap();
-            let revision = format!("{:03}", number / group_size);
+            let revision = Revision(format!("{:03}", number / group_size));
             orders.push((id, revision));
         }
 

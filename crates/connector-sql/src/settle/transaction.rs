@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use connector::{CloseGuard, ErrorKind, OrderLookup, ShopStatus};
+use connector::{CloseGuard, ErrorKind, Lookup, Revision, ShopStatus};
 use order::OrderId;
 use time::OffsetDateTime;
 
@@ -16,7 +16,7 @@ use super::runner::run;
 use super::turns::Turns;
 use crate::database::Database;
 use crate::driver::{Connection, Rollback, SqlError};
-use crate::orders::{Revision, lock_orders, read};
+use crate::orders::{GroupState, lock_orders, read};
 
 /// Maximum number of orders per transaction. A larger one would keep customers waiting for its locks.
 pub(crate) const TRANSACTION_ORDERS_MAX: usize = 32;
@@ -36,7 +36,7 @@ pub(crate) struct Closer {
 /// Orders that close together or not at all, with the revision at which they were loaded.
 #[derive(Debug, Clone)]
 pub(super) struct DueGroup {
-    pub(super) revision: String,
+    pub(super) revision: Revision,
     pub(super) ids: Vec<OrderId>,
 }
 
@@ -54,13 +54,13 @@ pub(super) struct Committed {
 
 impl DueGroup {
     /// Returns true if the group is complete, and all of its orders still wait with the same revision.
-    fn is_unchanged(&self, current: &HashMap<OrderId, OrderLookup>) -> bool {
+    fn is_unchanged(&self, current: &HashMap<OrderId, Lookup>) -> bool {
         let all_match = self.ids.iter().all(|id| match current.get(id) {
-            Some(OrderLookup::Order(order)) => order.status == ShopStatus::Pending && order.revision == self.revision,
+            Some(Ok(order)) => order.status == ShopStatus::Pending && order.revision == self.revision,
             _ => false,
         });
 
-        all_match && Revision::order_ids(&self.revision).len() == self.ids.len()
+        all_match && GroupState::order_ids(&self.revision).len() == self.ids.len()
     }
 }
 

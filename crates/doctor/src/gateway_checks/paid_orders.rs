@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use connector::{Connector, ConnectorError, OrderLookup, Profile, TableOrder, Trade};
+use connector::{Connector, ConnectorError, Lookup, Profile, ShopOrder, Trade};
 use order::{Money, OrderId};
 use support::finding::{Code, Evidence, Finding};
 use watch::{PaymentLookup, PaymentTally};
@@ -116,7 +116,7 @@ struct Sample<'a> {
     profile: &'a Profile,
     accounts: &'a Accounts,
     /// The sampled orders, and those that share their trades.
-    orders: &'a HashMap<OrderId, OrderLookup>,
+    orders: &'a HashMap<OrderId, Lookup>,
     /// Number of payments with the expected amount.
     matches: usize,
     /// Descriptions of the other payments.
@@ -127,12 +127,12 @@ impl Sample<'_> {
     /// Finds the payment of an order, and records whether its amount matches.
     async fn look_up(&mut self, id: &OrderId) -> Result<PaymentLookup, String> {
         let order = match self.orders.get(id) {
-            Some(OrderLookup::Order(order)) => order,
-            Some(OrderLookup::Unusable(reason) | OrderLookup::Blocked(reason)) => return Err(reason.clone()),
+            Some(Ok(order)) => order,
+            Some(Err(error)) => return Err(error.to_string()),
             None => return Ok(PaymentLookup::Exempt),
         };
 
-        for trade in &order.trades {
+        for trade in order.trades() {
             if !self.profile.queries(trade) {
                 continue;
             }
@@ -161,9 +161,9 @@ impl Sample<'_> {
     }
 
     /// Returns the sum of all orders of a trade.
-    fn expected_amount(&self, order: &TableOrder, trade: &Trade) -> Money {
+    fn expected_amount(&self, order: &ShopOrder, trade: &Trade) -> Money {
         let shares = self.orders.values().filter_map(|other| match other {
-            OrderLookup::Order(other) if other.trades.contains(trade) => Some(other.amount.minor),
+            Ok(other) if other.trades().any(|other| other == trade) => Some(other.amount.minor),
             _ => None,
         });
 

@@ -1,18 +1,18 @@
 //! Closes orders at the shop, and records that in Overdue's table. These are two transactions, and a process may die
 //! between them. A service remembers Overdue's closes by their idempotency keys. A shop's tables do not, so Overdue
-//! notes each attempt beforehand in `RemoteStore::begun`, from which `reconcile.rs` completes the record.
+//! notes each attempt beforehand in `BegunCloses`, from which `reconcile.rs` completes the record.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use connector::Outcome;
+use connector::{CloseResult, Closed};
 use order::OrderId;
 use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, ShopStatus, StoreError, StoreResult};
 use trace::TraceParent;
 
 use super::RemoteStore;
-use crate::backend::{LoadResult, Settled};
-use crate::replies::reply_to_close;
+use crate::backend::ShopReply;
+use crate::replies::{reply_to, take_result};
 
 /// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
 const CLOSES_MAX: usize = 2048;
@@ -26,17 +26,17 @@ impl RemoteStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        let count = if self.uses_shop_tables() {
-            requests.len().min(CLOSES_MAX)
-        } else {
+        let count = if self.capabilities.remembers_closes {
             requests.len()
+        } else {
+            requests.len().min(CLOSES_MAX)
         };
         let (first, rest) = requests.split_at(count);
-        let mut replies = self.close(first, by, trace).await?;
+        let mut replies = self.close_and_record(first, by, trace).await?;
 
         let mut parts = rest.chunks(CLOSES_MAX);
         while let Some(part) = parts.next() {
-            match self.close(part, by, trace).await {
+            match self.close_and_record(part, by, trace).await {
                 Ok(reply) => replies.items.extend(reply.items),
                 Err(_) => {
                     // The error is dropped, so that the replies of the earlier parts are kept. `Changed` makes the
@@ -52,7 +52,7 @@ impl RemoteStore {
     }
 
     /// Closes orders at the shop, and records that.
-    async fn close(
+    async fn close_and_record(
         &self,
         requests: &[CloseRequest],
         by: &Actor,
@@ -66,9 +66,9 @@ impl RemoteStore {
             .collect();
 
         let with_groups = self.shop.with_groups(&unchanged);
-        let Settled {
+        let ShopReply {
             now,
-            verdicts,
+            mut results,
             partial_failure,
         } = self.close_at_shop(&with_groups, by).await?;
 
@@ -76,8 +76,8 @@ impl RemoteStore {
             changed.into_iter().map(|id| (id, ItemReply::Changed)).collect();
         let mut closed = Vec::new();
         for request in &with_groups {
-            let reply = match verdicts.get(&request.id) {
-                Some(Ok(Outcome::Done(at))) => {
+            let reply = match take_result(&mut results, &request.id) {
+                Ok(Closed { at }) => {
                     closed.push(request.clone());
                     let late = at.unwrap_or(now) - request.deadline.instant();
                     let lateness = Duration::try_from(late).unwrap_or_default();
@@ -86,7 +86,7 @@ impl RemoteStore {
                         without_stock: None,
                     })
                 }
-                verdict => reply_to_close(verdict),
+                Err(error) => reply_to(error),
             };
             replies.insert(request.id.clone(), reply);
         }
@@ -103,13 +103,13 @@ impl RemoteStore {
             .map(|(id, _)| id)
             .collect();
 
-        if let Some(begun) = &self.begun {
+        if !self.capabilities.remembers_closes {
             let recorded = closed
                 .iter()
                 .map(|request| &request.id)
                 .filter(|id| !unrecorded.contains(id))
                 .collect::<Vec<_>>();
-            begun.finish(&recorded).await?;
+            self.table.begun_closes().finish(&recorded).await?;
         }
         replies.extend(unrecorded.into_iter().map(|id| (id, ItemReply::Changed)));
 
@@ -138,10 +138,10 @@ impl RemoteStore {
         }
 
         let ids: Vec<OrderId> = unclear.iter().map(|request| request.id.clone()).collect();
-        let (_, reported) = self.shop.load(&ids).await?;
+        let (_, reported) = self.shop.observe(&ids).await?;
 
         let is_unchanged = |request: &&CloseRequest| match reported.get(&request.id) {
-            Some(Ok(LoadResult::Order(order))) => {
+            Some(Ok(order)) => {
                 order.status == ShopStatus::Pending && Some(&order.revision) == request.revision.as_ref()
             }
             _ => false,
@@ -156,30 +156,30 @@ impl RemoteStore {
         Ok(changed)
     }
 
-    /// Closes orders at the shop. If the shop does not remember closes, the attempt is noted in `begun` first.
+    /// Closes orders at the shop. If the shop does not remember closes, the attempt is noted first.
     /// Afterwards the note is deleted for orders that stayed open, and kept for those that are or may be closed.
-    async fn close_at_shop(&self, requests: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
-        let attempt = match &self.begun {
-            Some(begun) => Some((begun, begun.begin(requests).await?)),
-            None => None,
+    async fn close_at_shop(&self, requests: &[CloseRequest], by: &Actor) -> Result<ShopReply<CloseResult>, StoreError> {
+        let begun = self.table.begun_closes();
+        let attempt = if self.capabilities.remembers_closes {
+            None
+        } else {
+            Some(begun.begin(requests).await?)
         };
 
-        let settled = self.shop.close(requests, by).await;
+        let reply = self.shop.close(requests, by).await;
         let ids: Vec<OrderId> = requests.iter().map(|request| request.id.clone()).collect();
-        self.note_unclear(&ids, &settled);
+        self.note_unclear(&ids, &reply);
 
-        if let Some((begun, attempt)) = attempt {
-            let is_open = |id: &&OrderId| match &settled {
-                Ok(Settled { verdicts, .. }) => {
-                    matches!(verdicts.get(*id), Some(Ok(outcome)) if !matches!(outcome, Outcome::Done(_)))
-                }
-                // An error of the whole call means that no order in the shop's tables was closed.
+        if let Some(attempt) = attempt {
+            let is_open = |id: &&OrderId| match &reply {
+                Ok(reply) => matches!(reply.results.get(*id), Some(Err(error)) if !error.is_uncertain()),
+                // `OrderBackend::close` guarantees that such a shop has closed no order.
                 Err(_) => true,
             };
             let still_open: Vec<_> = ids.iter().filter(is_open).collect();
             begun.abandon(&attempt, &still_open).await?;
         }
 
-        settled
+        reply
     }
 }

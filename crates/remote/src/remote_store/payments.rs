@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{Outcome, Verdicts};
+use connector::PayResult;
 use order::{OrderId, PaymentFacts, PaymentState};
 use store::{
     Actor, ItemReply, OrderStore as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, ShopRecord,
@@ -12,8 +12,8 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::RemoteStore;
-use crate::backend::{LoadResult, Settled};
-use crate::replies::{missing_reply, reply_to, reply_to_load};
+use crate::backend::ShopReply;
+use crate::replies::{reply_to, take_result};
 
 type PaymentReplies = HashMap<OrderId, ItemReply<PaymentOutcome>>;
 
@@ -52,14 +52,14 @@ impl RemoteStore {
         if !to_report.is_empty() {
             // Reports have idempotency keys, so they can be repeated without loading the orders first.
             let revivable = self.table.accepting_late(&to_report).await?;
-            let Settled {
+            let ShopReply {
                 now,
-                verdicts,
+                results,
                 partial_failure,
             } = self.report_payments(&to_report, &revivable, by).await?;
             time = ServerTime::from(now);
 
-            let views = self.shop_views(&to_report, &verdicts, &mut replies).await?;
+            let views = self.shop_views(&to_report, results, &mut replies).await?;
             replies.extend(self.table.record_payments(&views, by, trace).await?.items);
             for (payment, view) in &views {
                 if let Some(reply) = replies.get_mut(&payment.id) {
@@ -101,8 +101,8 @@ impl RemoteStore {
         }];
 
         let by = Actor::on_timeout("worker");
-        let Settled { verdicts, .. } = self.report_payments(&payment, &HashSet::new(), &by).await?;
-        let Some((payment, view)) = self.shop_views(&payment, &verdicts, &mut HashMap::new()).await?.pop() else {
+        let ShopReply { results, .. } = self.report_payments(&payment, &HashSet::new(), &by).await?;
+        let Some((payment, view)) = self.shop_views(&payment, results, &mut HashMap::new()).await?.pop() else {
             return Ok(());
         };
 
@@ -153,33 +153,31 @@ impl RemoteStore {
         payments: &[Payment],
         revivable: &HashSet<OrderId>,
         by: &Actor,
-    ) -> Result<Settled, StoreError> {
-        let settled = self.shop.pay(payments, revivable, by).await;
+    ) -> Result<ShopReply<PayResult>, StoreError> {
+        let reply = self.shop.pay(payments, revivable, by).await;
 
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
-        self.note_unclear(&ids, &settled);
-        settled
+        self.note_unclear(&ids, &reply);
+        reply
     }
 
     /// Returns the shop's view of each payment. A payment that cannot be decided now gets a reply instead.
     async fn shop_views<'p>(
         &self,
         payments: &'p [Payment],
-        verdicts: &Verdicts<Outcome>,
+        mut results: HashMap<OrderId, PayResult>,
         replies: &mut PaymentReplies,
     ) -> Result<Views<'p>, StoreError> {
         let mut views = Vec::new();
         let mut accepted = Vec::new();
         for payment in payments {
-            let view = |status, record| (payment, ShopView { status, record });
-            match verdicts.get(&payment.id) {
-                Some(Ok(Outcome::Done(_))) => accepted.push(payment),
-                Some(Ok(Outcome::Late)) => views.push(view(ShopStatus::Cancelled, ShopRecord::None)),
-                Some(Ok(Outcome::AlreadyPaid)) => views.push(view(ShopStatus::Paid, ShopRecord::Other(None))),
-                Some(Ok(Outcome::Observed(view))) => views.push((payment, view.clone())),
-                verdict => {
-                    let reply = verdict.map_or_else(missing_reply, reply_to);
-                    replies.insert(payment.id.clone(), reply);
+            match take_result(&mut results, &payment.id) {
+                Ok(view) if view.record == ShopRecord::Accepted && self.capabilities.remembers_payments => {
+                    accepted.push(payment)
+                }
+                Ok(view) => views.push((payment, view)),
+                Err(error) => {
+                    replies.insert(payment.id.clone(), reply_to(error));
                 }
             }
         }
@@ -203,11 +201,11 @@ impl RemoteStore {
         }
 
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
-        let (_, mut reported) = self.shop.load(&ids).await?;
+        let (_, mut reported) = self.shop.observe(&ids).await?;
 
         for payment in payments {
-            match reported.remove(&payment.id) {
-                Some(Ok(LoadResult::Order(order))) => {
+            match take_result(&mut reported, &payment.id) {
+                Ok(order) => {
                     let status = if order.status == ShopStatus::Pending {
                         ShopStatus::Paid
                     } else {
@@ -216,8 +214,8 @@ impl RemoteStore {
                     let record = ShopRecord::Accepted;
                     views.push((*payment, ShopView { status, record }));
                 }
-                verdict => {
-                    replies.insert(payment.id.clone(), reply_to_load(verdict));
+                Err(error) => {
+                    replies.insert(payment.id.clone(), reply_to(error));
                 }
             }
         }
@@ -247,7 +245,7 @@ impl RemoteStore {
                 ItemReply::Later(wait) => ItemReply::Later(wait),
                 ItemReply::Locked(reason) => ItemReply::Locked(reason),
                 // The response of a service is final, whereas a shop's tables may have changed since they were read.
-                _ if !self.uses_shop_tables() => continue,
+                _ if self.capabilities.remembers_payments => continue,
                 ItemReply::Done(order) if order.shop_status() == ended[&id].status => continue,
                 _ => ItemReply::Changed,
             };

@@ -3,11 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use connector::{Connector, FoundOrder, FoundOrders};
+use connector::{Connector, FoundOrder, FoundOrders, PaymentAttempt, ShopOrder};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
-use store::{
-    ItemReply, OrderStore as _, RemoteOrder, RemotePayment, ShopRechecks, ShopSearch, StoreError, WatchLog, load_apart,
-};
+use store::{ItemReply, OrderStore as _, ShopRechecks, ShopSearch, StoreError, WatchLog, load_apart};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 
@@ -93,7 +91,7 @@ impl Intake {
             match known.get(id) {
                 // An old order waits for an operator, unless it only looks old because its row is backdated.
                 None if is_old && !checked[id].is_backdated => old_deadlines.extend(claimed),
-                None => new.push(remote_order(order, deadline)),
+                None => new.push(first_copy(order, deadline)),
                 // The copy is up to date.
                 Some((OrderStatus::Pending, stored)) if deadline.is_none_or(|deadline| deadline == *stored) => {}
                 Some((OrderStatus::Paid, _)) => unpaid_again.push(id.clone()),
@@ -140,7 +138,7 @@ impl Intake {
 }
 
 /// Returns Overdue's copy of a newly found order. `TradeNumbers` adds its trades.
-fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline>) -> RemoteOrder {
+fn first_copy(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline>) -> ShopOrder {
     // `terms` is `None` if the shop's row is invalid. The order then gets placeholder values and is due immediately, so
     // that the worker loads it and reports the mistake to an operator.
     let created_at = terms
@@ -154,21 +152,14 @@ fn remote_order(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline
         },
     };
 
-    // The gateway `none` means that no gateway is queried.
-    let payment = RemotePayment {
-        gateway: "none".to_owned(),
-        trade_no: None,
+    let attempt = PaymentAttempt {
         prepay: Prepay::None,
-        begun_at: None,
+        ..PaymentAttempt::without_gateway(id)
     };
 
-    RemoteOrder {
-        id: id.clone(),
-        status: OrderStatus::Pending,
-        deadline: deadline.unwrap_or(Deadline::at(created_at)),
-        previous_deadline: None,
-        amount,
+    ShopOrder {
         created_at: Some(created_at),
-        payments: vec![payment],
+        attempts: vec![attempt],
+        ..ShopOrder::pending(id.clone(), deadline.unwrap_or(Deadline::at(created_at)), amount)
     }
 }

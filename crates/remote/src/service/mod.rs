@@ -15,44 +15,35 @@ mod shop_service;
 mod signed_client;
 mod verify;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use connector::Verdicts;
+use connector::{CloseResult, Lookup, PayResult};
 use order::OrderId;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use store::{Actor, CloseRequest, OverduePage, PageCursor, PageRequest, Payment, PendingOrder, StoreError, TradeNote};
+use store::{
+    Actor, CloseRequest, OverduePage, PageCursor, PageRequest, PaidWith, Payment, PendingOrder, StoreError,
+    TradeCloseLog, TradeNote,
+};
 use time::OffsetDateTime;
 
 pub use self::contract::Feature;
 use self::contract::{Description, ITEMS_MAX, OverdueItem};
 pub use self::error::ServiceError;
 use self::requests::{Item, close_item, pay_item, rfc3339};
+use self::responses::id_of;
 pub use self::shop_service::{ShopService, ShopServiceSettings};
 pub use self::verify::verify;
-use crate::backend::{LoadResult, OrderBackend, Settled};
+use crate::backend::{OrderBackend, ShopReply};
+use crate::capabilities::Capabilities;
 
 /// Time within which all pending orders of a shop are due in practice.
 const ALL_DUE_WITHIN: Duration = Duration::from_hours(24 * 366);
 
 impl ShopService {
-    /// Sends items that close or pay orders. The service applies an item only if the order still matches the item's
-    /// field `if`. Orders without a result may or may not have been settled.
-    async fn settle(&self, items: Vec<Item>) -> Result<Settled, StoreError> {
-        let batch = self
-            .send_batch("/orders/settle", "items", items, responses::parse_settled)
-            .await?;
-
-        Ok(Settled {
-            now: batch.now,
-            verdicts: batch.verdicts,
-            partial_failure: batch.partial_failure.map(StoreError::from),
-        })
-    }
-
     /// Returns all pending orders that are due within this time, or `None` if the service cannot list them.
     pub(crate) async fn due_within(&self, time: Duration) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let before = self.description().await?.clock + time;
@@ -116,7 +107,20 @@ impl ShopService {
 
 #[async_trait]
 impl OrderBackend for ShopService {
-    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities {
+            remembers_closes: true,
+            remembers_payments: true,
+            records_payments: true,
+            guards_closed_orders: true,
+            // A service may report an order as unknown by mistake.
+            proves_deletion: false,
+            reports_unclassified: false,
+            extends_reopened_orders: false,
+        }
+    }
+
+    async fn observe(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, Lookup>), StoreError> {
         let items = ids
             .iter()
             .map(|id| Item {
@@ -131,17 +135,23 @@ impl OrderBackend for ShopService {
         // If one of several requests has failed, perhaps because of an order in it, the whole load fails, so that the
         // caller loads fewer orders at a time.
         match batch.partial_failure {
-            Some(error) => Err(error.into()),
-            None => Ok((batch.now, batch.verdicts)),
+            Some(error) => Err(error),
+            None => Ok((batch.now, batch.results)),
         }
     }
 
-    async fn close(&self, requests: &[CloseRequest], by: &Actor) -> Result<Settled, StoreError> {
-        self.settle(requests.iter().map(|request| close_item(request, by)).collect())
+    async fn close(&self, requests: &[CloseRequest], by: &Actor) -> Result<ShopReply<CloseResult>, StoreError> {
+        let items = requests.iter().map(|request| close_item(request, by)).collect();
+        self.send_batch("/orders/settle", "items", items, responses::parse_closed)
             .await
     }
 
-    async fn pay(&self, payments: &[Payment], revivable: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
+    async fn pay(
+        &self,
+        payments: &[Payment],
+        revivable: &HashSet<OrderId>,
+        by: &Actor,
+    ) -> Result<ShopReply<PayResult>, StoreError> {
         let can_revive = !revivable.is_empty() && self.description().await?.offers(Feature::Revive);
         let item = |payment: &Payment| {
             let mut item = pay_item(payment, by);
@@ -151,11 +161,23 @@ impl OrderBackend for ShopService {
             item
         };
 
-        self.settle(payments.iter().map(item).collect()).await
+        let items = payments.iter().map(item).collect();
+        self.send_batch("/orders/settle", "items", items, responses::parse_paid)
+            .await
     }
 
-    fn remembers_closes(&self) -> bool {
-        true
+    /// The contract does not report an order's payment, so Overdue's copy decides.
+    async fn paid_with(&self, _: &OrderId) -> Result<PaidWith, StoreError> {
+        Ok(PaidWith::Stored)
+    }
+
+    fn trade_close_log(&self) -> Option<&dyn TradeCloseLog> {
+        None
+    }
+
+    /// A service closes each order separately.
+    fn with_groups(&self, requests: &[CloseRequest]) -> Vec<CloseRequest> {
+        requests.to_vec()
     }
 
     /// Sends the notes in the background. A failure is only logged, because no decision depends on them.
@@ -199,9 +221,4 @@ impl OrderBackend for ShopService {
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         self.due_within(ALL_DUE_WITHIN).await
     }
-}
-
-/// Returns the order ID of an item, or `None` if the ID is invalid, because Overdue cannot settle such an order.
-fn id_of(item: &Value) -> Option<OrderId> {
-    OrderId::new(item["id"].as_str()?).ok()
 }

@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use super::contract::{ITEMS_MAX, OverdueItem};
 use super::{ALL_DUE_WITHIN, ShopService};
-use crate::backend::{LoadResult, OrderBackend as _};
+use crate::backend::OrderBackend as _;
 
 /// Maximum wait for the amounts. A list without them is better than none.
 const AMOUNTS_TIMEOUT: Duration = Duration::from_secs(2);
@@ -76,13 +76,13 @@ impl ShopService {
             return;
         }
 
-        let Ok(Ok((_, mut loaded))) = timeout(AMOUNTS_TIMEOUT, self.load(&ids)).await else {
+        let Ok(Ok((_, mut loaded))) = timeout(AMOUNTS_TIMEOUT, self.observe(&ids)).await else {
             return;
         };
 
         for order in orders {
             if let Ok(id) = OrderId::new(&order.id)
-                && let Some(Ok(LoadResult::Order(found))) = loaded.remove(&id)
+                && let Some(Ok(found)) = loaded.remove(&id)
             {
                 order.amount = Some(found.amount);
             }

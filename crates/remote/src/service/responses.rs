@@ -1,19 +1,23 @@
-//! Converts the items in a response of the shop's service into one result per order. `verdicts_by_id` divides the
-//! response, and calls `parse_loaded` for an item of `/orders/load` or `parse_settled` for an item of `/orders/settle`.
+//! Converts the items in a response of the shop's service into one result per order. `results_by_id` divides the
+//! response, and calls `parse_loaded`, `parse_closed` or `parse_paid` for each item.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
-use connector::{NoVerdict, Outcome, Verdicts};
+use connector::{
+    CloseResult, Closed, Lookup, OrderError, PayResult, PaymentAttempt, ShopOrder, ShopRecord, ShopStatus, ShopView,
+    Trade,
+};
 use order::{Money, OrderId, OrderStatus, Prepay, is_currency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use store::RemotePayment;
 
-use crate::backend::{LoadResult, ReportedOrder};
 use crate::service::contract::{LoadedItem, LoadedPayment, Revision, SettledItem};
 
+/// Result per order of a response.
+pub(super) type Results<T> = HashMap<OrderId, Result<T, OrderError>>;
+
 /// Values by which the service detects that an order has changed since it was loaded. They are kept as JSON in the
-/// order's `store::Revision`, and `close_item` in `requests.rs` sends them back unchanged.
+/// order's `connector::Revision`, and `close_item` in `requests.rs` sends them back unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub(crate) struct Guard {
     pub(crate) payment_deadline: String,
@@ -22,60 +26,67 @@ pub(crate) struct Guard {
 
 /// Converts each item of a response separately with `read`, so that an invalid or duplicate item affects no other.
 /// Items about orders that were not requested are ignored.
-pub(crate) fn verdicts_by_id<T>(
+pub(crate) fn results_by_id<T>(
     requested: &[OrderId],
     items: Vec<Value>,
-    read: fn(Value) -> Result<T, String>,
-) -> Verdicts<T> {
-    let mut verdicts: Verdicts<T> = HashMap::with_capacity(items.len());
-    let requested: std::collections::HashSet<&str> = requested.iter().map(OrderId::as_str).collect();
+    read: fn(Value) -> Result<T, OrderError>,
+) -> Results<T> {
+    let mut results: Results<T> = HashMap::with_capacity(items.len());
+    let requested: HashSet<&OrderId> = requested.iter().collect();
 
     for item in items {
-        let id = item
-            .get("id")
-            .and_then(Value::as_str)
-            .filter(|id| requested.contains(id));
-        let Some(id) = id.and_then(|id| OrderId::new(id).ok()) else {
+        let Some(id) = id_of(&item).filter(|id| requested.contains(id)) else {
             continue;
         };
 
-        let is_duplicate = verdicts.contains_key(&id);
-        let verdict = if is_duplicate {
-            Err("the response contains the order twice".to_owned())
+        let is_duplicate = results.contains_key(&id);
+        let result = if is_duplicate {
+            Err(OrderError::Malformed(
+                "the response contains the order twice".to_owned(),
+            ))
         } else {
             read(item)
         };
-        verdicts.insert(id, verdict.map_err(NoVerdict::Malformed));
+        results.insert(id, result);
     }
 
-    verdicts
+    results
 }
 
-fn parse<T: DeserializeOwned>(item: Value) -> Result<T, String> {
-    serde_json::from_value(item)
-        .map_err(|error| format!("the response about the order does not follow the contract: {error}"))
+/// Returns the order ID of an item, or `None` if the ID is invalid, because Overdue cannot settle such an order.
+pub(super) fn id_of(item: &Value) -> Option<OrderId> {
+    OrderId::new(item["id"].as_str()?).ok()
 }
 
-/// Reads an item of `/orders/load`. An error means that the item does not follow the contract. A well-formed item with
-/// a missing or invalid value is `LoadResult::Unusable` instead, because an operator must correct the order.
-pub(crate) fn parse_loaded(item: Value) -> Result<LoadResult, String> {
+fn parse<T: DeserializeOwned>(item: Value) -> Result<T, OrderError> {
+    serde_json::from_value(item).map_err(|error| {
+        let problem = format!("the response about the order does not follow the contract: {error}");
+        OrderError::Malformed(problem)
+    })
+}
+
+/// Reads an item of `/orders/load`. A well-formed item with a missing or invalid value is `Invalid` instead of
+/// `Malformed`, because an operator must correct the order.
+pub(crate) fn parse_loaded(item: Value) -> Lookup {
+    let id = id_of(&item);
     let item: LoadedItem = parse(item)?;
     let status = match item.status.as_str() {
-        "unknown" => return Ok(LoadResult::Unknown),
-        "error" => return Ok(LoadResult::Later(item.detail.unwrap_or_default())),
+        "unknown" => return Err(OrderError::NotFound),
+        "error" => return Err(OrderError::Later(item.detail.unwrap_or_default())),
         other => other
             .parse::<OrderStatus>()
-            .map_err(|_| format!("the contract has no status {other:?}"))?,
+            .map_err(|_| OrderError::Malformed(format!("the contract has no status {other:?}")))?,
     };
 
-    Ok(reported_order(status, item).map_or_else(LoadResult::Unusable, LoadResult::Order))
+    let id = id.ok_or_else(|| OrderError::Malformed("the order has no valid id".to_owned()))?;
+    parse_order(id, status, item).map_err(OrderError::Invalid)
 }
 
 /// Maximum length of an order's list `payments`. The single `payment` is not counted.
 const PAYMENTS_MAX: usize = 32;
 
 /// Reads an order. The error describes a mistake in the service's record of it.
-fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder, String> {
+fn parse_order(id: OrderId, status: OrderStatus, item: LoadedItem) -> Result<ShopOrder, String> {
     let payment_deadline = item.payment_deadline.ok_or("the order has no payment_deadline")?;
     let deadline = payment_deadline
         .parse()
@@ -98,11 +109,11 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
         ));
     }
     // A service may report one payment in `payment`, several in `payments`, or both.
-    let payments = item
+    let attempts = item
         .payment
         .into_iter()
         .chain(others)
-        .map(parse_payment)
+        .map(|payment| parse_attempt(&id, payment))
         .collect::<Result<_, _>>()?;
 
     let guard = Guard {
@@ -110,22 +121,18 @@ fn reported_order(status: OrderStatus, item: LoadedItem) -> Result<ReportedOrder
         revision: item.revision,
     };
     // Serialising cannot fail, because a guard has only strings and integers.
-    let revision = store::Revision(serde_json::to_string(&guard).unwrap_or_default());
+    let revision = connector::Revision(serde_json::to_string(&guard).unwrap_or_default());
 
-    Ok(ReportedOrder {
-        status: OrderStatus::into(status),
-        deadline,
-        stated_deadline: deadline,
-        previous_deadline: None,
-        trades_open_until: None,
-        revision,
-        amount: Money { minor, currency },
+    Ok(ShopOrder {
+        status: status.into(),
         created_at: item.created_at,
-        payments,
+        attempts,
+        revision,
+        ..ShopOrder::pending(id, deadline, Money { minor, currency })
     })
 }
 
-fn parse_payment(payment: LoadedPayment) -> Result<RemotePayment, String> {
+fn parse_attempt(id: &OrderId, payment: LoadedPayment) -> Result<PaymentAttempt, String> {
     let prepay = match payment.prepay.as_deref() {
         Some("none") => Prepay::None,
         Some("created") => Prepay::Created,
@@ -142,30 +149,54 @@ fn parse_payment(payment: LoadedPayment) -> Result<RemotePayment, String> {
         return Err("a payment has an empty gateway or trade_no".to_owned());
     }
 
-    Ok(RemotePayment {
-        gateway: payment.gateway,
-        trade_no: payment.trade_no,
+    Ok(PaymentAttempt {
+        trade: Trade {
+            gateway: payment.gateway,
+            trade_no: payment.trade_no.unwrap_or_else(|| id.to_string()),
+        },
         prepay,
         begun_at: payment.created_at,
     })
 }
 
-/// Reads an item of `/orders/settle`. An error means that the item does not follow the contract.
-pub(crate) fn parse_settled(item: Value) -> Result<Outcome, String> {
+/// Reads the item of `/orders/settle` for a close.
+pub(crate) fn parse_closed(item: Value) -> CloseResult {
     let item: SettledItem = parse(item)?;
+
+    match item.outcome.as_str() {
+        "done" => Ok(Closed { at: item.at }),
+        "late" | "twice" => Err(OrderError::Malformed(
+            "the shop returned the result of a payment for a close".to_owned(),
+        )),
+        _ => Err(settle_error(item)),
+    }
+}
+
+/// Reads the item of `/orders/settle` for a payment.
+pub(crate) fn parse_paid(item: Value) -> PayResult {
+    let item: SettledItem = parse(item)?;
+
+    let (status, record) = match item.outcome.as_str() {
+        "done" => (ShopStatus::Paid, ShopRecord::Accepted),
+        "late" => (ShopStatus::Cancelled, ShopRecord::None),
+        "twice" => (ShopStatus::Paid, ShopRecord::Other(None)),
+        _ => return Err(settle_error(item)),
+    };
+    Ok(ShopView { status, record })
+}
+
+/// Reads the outcomes that closes and payments have in common.
+fn settle_error(item: SettledItem) -> OrderError {
     let detail = item.detail.unwrap_or_default();
 
-    Ok(match item.outcome.as_str() {
-        "done" => Outcome::Done(item.at),
-        "changed" => Outcome::Changed,
-        "late" => Outcome::Late,
-        "twice" => Outcome::AlreadyPaid,
-        "locked" => Outcome::Locked(detail),
-        "refused" => Outcome::Rejected(detail),
-        "unknown" => Outcome::Unknown,
-        "later" => Outcome::RetryLater(detail),
-        other => return Err(format!("the contract has no outcome {other:?}")),
-    })
+    match item.outcome.as_str() {
+        "changed" => OrderError::Changed,
+        "locked" => OrderError::Blocked(detail),
+        "refused" => OrderError::Rejected(detail),
+        "unknown" => OrderError::NotFound,
+        "later" => OrderError::Later(detail),
+        other => OrderError::Malformed(format!("the contract has no outcome {other:?}")),
+    }
 }
 
 #[cfg(test)]
@@ -179,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_duplicate_and_invalid_items_get_no_verdict() {
+    fn missing_duplicate_and_invalid_items_are_no_closes() {
         let requested = ids(&["a", "b", "c", "d", "e"]);
         let items = vec![
             json!({ "id": "a", "outcome": "done", "at": "2026-11-22T08:30:00Z", "more": 1 }),
@@ -192,14 +223,24 @@ mod tests {
             json!("done"),
         ];
 
-        let verdicts = verdicts_by_id(&requested, items, parse_settled);
+        let results = results_by_id(&requested, items, parse_closed);
 
-        assert!(matches!(verdicts[&requested[0]], Ok(Outcome::Done(Some(_)))));
+        assert!(matches!(results[&requested[0]], Ok(Closed { at: Some(_) })));
         for id in &requested[1..4] {
-            assert!(verdicts[id].is_err(), "{id}");
+            assert!(matches!(results[id], Err(OrderError::Malformed(_))), "{id}");
         }
-        assert!(!verdicts.contains_key(&requested[4]));
-        assert_eq!(verdicts.len(), 4);
+        assert!(!results.contains_key(&requested[4]));
+        assert_eq!(results.len(), 4);
+    }
+
+    #[test]
+    fn the_outcomes_of_payments_are_malformed_for_a_close() {
+        for (outcome, status) in [("late", ShopStatus::Cancelled), ("twice", ShopStatus::Paid)] {
+            let item = json!({ "id": "a", "outcome": outcome });
+
+            assert!(matches!(parse_closed(item.clone()), Err(OrderError::Malformed(_))));
+            assert_eq!(parse_paid(item).unwrap().status, status);
+        }
     }
 
     fn valid_item() -> Value {
@@ -210,7 +251,7 @@ mod tests {
     }
 
     /// Parses a valid item in which one field is replaced.
-    fn parse_with(field: &str, value: Value) -> Result<LoadResult, String> {
+    fn parse_with(field: &str, value: Value) -> Lookup {
         let mut item = valid_item();
         item[field] = value;
         parse_loaded(item)
@@ -218,7 +259,7 @@ mod tests {
 
     #[test]
     fn valid_order_is_parsed() {
-        let Ok(LoadResult::Order(reported)) = parse_loaded(valid_item()) else {
+        let Ok(reported) = parse_loaded(valid_item()) else {
             panic!("expected an order")
         };
 
@@ -228,7 +269,8 @@ mod tests {
             guard.payment_deadline, "2026-11-22T16:30:00.123456789+08:00",
             "the guard keeps the service's exact format"
         );
-        assert_eq!(reported.payments[0].prepay, Prepay::Attempted);
+        assert_eq!(reported.attempts[0].prepay, Prepay::Attempted);
+        assert_eq!(reported.attempts[0].trade.trade_no, "a");
     }
 
     #[test]
@@ -242,7 +284,7 @@ mod tests {
             ("payment", json!({ "gateway": "wechat", "prepay": "maybe" })),
         ] {
             assert!(
-                matches!(parse_with(field, value.clone()), Ok(LoadResult::Unusable(_))),
+                matches!(parse_with(field, value.clone()), Err(OrderError::Invalid(_))),
                 "{field} {value}"
             );
         }
@@ -250,10 +292,10 @@ mod tests {
 
     #[test]
     fn unknown_and_error_are_valid_statuses() {
-        assert_eq!(parse_with("status", json!("unknown")), Ok(LoadResult::Unknown));
+        assert_eq!(parse_with("status", json!("unknown")), Err(OrderError::NotFound));
         assert_eq!(
             parse_with("status", json!("error")),
-            Ok(LoadResult::Later(String::new()))
+            Err(OrderError::Later(String::new()))
         );
     }
 
@@ -264,7 +306,10 @@ mod tests {
             ("status", json!(1)),
             ("amount_minor", json!("1999")),
         ] {
-            assert!(parse_with(field, value.clone()).is_err(), "{field} {value}");
+            assert!(
+                matches!(parse_with(field, value.clone()), Err(OrderError::Malformed(_))),
+                "{field} {value}"
+            );
         }
     }
 }

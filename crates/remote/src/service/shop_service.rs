@@ -2,27 +2,30 @@
 //! service's description. `signed_client` sends each request. Notes are optional reports to the service about unpaid
 //! trades.
 
+use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use connector::{NoVerdict, Verdicts};
+use connector::OrderError;
 use futures_util::future::BoxFuture;
 use order::OrderId;
 use secrecy::SecretString;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use signed::{Environment, SKEW_MAX};
+use store::StoreError;
 use time::OffsetDateTime;
 use tokio::sync::{Mutex, Semaphore};
 use trace::Throttle;
 use url::Url;
 
+use crate::backend::ShopReply;
 use crate::service::contract::{
     BODY_BYTES_MAX, BatchResponse, CONTRACT, Description, Feature, ITEMS_MAX, OverdueResponse,
 };
 use crate::service::error::ServiceError;
 use crate::service::pause::Pause;
 use crate::service::requests::{Item, body, split_batch};
-use crate::service::responses::verdicts_by_id;
+use crate::service::responses::{Results, results_by_id};
 use crate::service::signed_client::SignedClient;
 
 /// Settings of the shop's service.
@@ -58,16 +61,6 @@ pub struct ShopService {
     /// Pause that the service has requested in response to `/orders/note`. It stops only notes.
     note_pause: Pause,
     pub(super) warnings: Throttle,
-}
-
-/// Combined result of the requests for one batch.
-pub(super) struct BatchResult<T> {
-    /// Time of the service.
-    pub(super) now: OffsetDateTime,
-    /// Result per order. The orders of a failed request are `NoVerdict::NoResponse`.
-    pub(super) verdicts: Verdicts<T>,
-    /// First error of a failed request that may be due to its items.
-    pub(super) partial_failure: Option<ServiceError>,
 }
 
 /// Room in a request's body for the JSON around the items.
@@ -213,8 +206,8 @@ impl ShopService {
         path: &str,
         field: &str,
         items: Vec<Item>,
-        read: fn(Value) -> Result<T, String>,
-    ) -> Result<BatchResult<T>, ServiceError> {
+        read: fn(Value) -> Result<T, OrderError>,
+    ) -> Result<ShopReply<Result<T, OrderError>>, StoreError> {
         let items_max = self.description().await?.items_max.clamp(1, ITEMS_MAX);
         let parts = split_batch(items, items_max, BODY_BYTES_MAX - ENVELOPE_BYTES);
         let calls = parts.into_iter().map(async |part| {
@@ -225,16 +218,16 @@ impl ShopService {
         });
 
         let mut time = None;
-        let mut all_verdicts = Verdicts::new();
+        let mut all_results = HashMap::new();
         let mut errors = Vec::new();
         for part in futures_util::future::join_all(calls).await {
             match part {
-                Ok((now, verdicts)) => {
+                Ok((now, results)) => {
                     time = time.max(Some(now));
-                    all_verdicts.extend(verdicts);
+                    all_results.extend(results);
                 }
                 Err((ids, error)) => {
-                    all_verdicts.extend(ids.into_iter().map(|id| (id, Err(NoVerdict::NoResponse))));
+                    all_results.extend(ids.into_iter().map(|id| (id, Err(OrderError::NoResponse))));
                     errors.push(error);
                 }
             }
@@ -242,7 +235,7 @@ impl ShopService {
 
         // Without a time, no request has succeeded: either all have failed, or there were no items.
         if time.is_none() && !errors.is_empty() {
-            return Err(errors.remove(0));
+            return Err(errors.remove(0).into());
         }
 
         if let Some(error) = errors.first()
@@ -251,10 +244,13 @@ impl ShopService {
             tracing::warn!(fault = %error, more, "some calls to the shop's service failed, while others succeeded");
         }
 
-        Ok(BatchResult {
+        Ok(ShopReply {
             now: time.unwrap_or_else(|| self.client.now()),
-            verdicts: all_verdicts,
-            partial_failure: errors.into_iter().find(ServiceError::may_be_due_to_items),
+            results: all_results,
+            partial_failure: errors
+                .into_iter()
+                .find(ServiceError::may_be_due_to_items)
+                .map(StoreError::from),
         })
     }
 
@@ -264,8 +260,8 @@ impl ShopService {
         path: &'a str,
         field: &'a str,
         mut items: Vec<Item>,
-        read: fn(Value) -> Result<T, String>,
-    ) -> BoxFuture<'a, Result<(OffsetDateTime, Verdicts<T>), ServiceError>>
+        read: fn(Value) -> Result<T, OrderError>,
+    ) -> BoxFuture<'a, Result<(OffsetDateTime, Results<T>), ServiceError>>
     where
         T: Send + 'a,
     {
@@ -275,14 +271,14 @@ impl ShopService {
                 Ok(response) => {
                     self.check_clock(response.now)?;
                     let requested: Vec<OrderId> = items.into_iter().map(|item| item.id).collect();
-                    Ok((response.now, verdicts_by_id(&requested, response.items, read)))
+                    Ok((response.now, results_by_id(&requested, response.items, read)))
                 }
                 Err(ServiceError::TooLarge) if items.len() > 1 => {
                     let rest = items.split_off(items.len() / 2);
-                    let (_, mut verdicts) = self.send_part(path, field, items, read).await?;
+                    let (_, mut results) = self.send_part(path, field, items, read).await?;
                     let (now, more) = self.send_part(path, field, rest, read).await?;
-                    verdicts.extend(more);
-                    Ok((now, verdicts))
+                    results.extend(more);
+                    Ok((now, results))
                 }
                 Err(error) => Err(error),
             }

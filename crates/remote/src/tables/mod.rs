@@ -7,16 +7,19 @@ mod errors;
 mod payments;
 mod reading;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use connector::{Connector, FoundOrders, OrderLookup, TableOrder, TablePart, Verdicts};
+use connector::{
+    CloseResult, Connector, FoundOrders, Lookup, OrderError, PayResult, PaymentAttempt, Safeguards, ShopOrder,
+    TablePart,
+};
 use database::Client;
-use order::{Deadline, OrderId, Prepay};
+use order::{Deadline, OrderId};
 use store::{
     Actor, CloseRequest, KnownOrder, OrderStore as _, OverduePage, PageRequest, PaidWith, Payment, PendingOrder,
-    RemoteOrderTable, RemotePayment, Revision, ShopStatus, StoreError, TradeCloseLog, TradeCloses, registered_gateways,
+    RemoteOrderTable, Revision, ShopStatus, StoreError, TradeCloseLog, TradeCloses, TradeNote, registered_gateways,
 };
 use time::OffsetDateTime;
 
@@ -25,7 +28,8 @@ pub(crate) use self::deadlines::{CheckedDeadlines, Deadlines, Source};
 pub use self::errors::store_error;
 use self::reading::{Reading, trades_open_until};
 use crate::ShopService;
-use crate::backend::{LoadResult, OrderBackend, ReportedOrder, Settled};
+use crate::backend::{OrderBackend, ShopReply};
+use crate::capabilities::Capabilities;
 
 /// Orders in tables of the shop, as its file describes them.
 pub struct TableBackend {
@@ -67,7 +71,19 @@ impl TableBackend {
 
 #[async_trait]
 impl OrderBackend for TableBackend {
-    async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, Verdicts<LoadResult>), StoreError> {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities {
+            remembers_closes: false,
+            remembers_payments: false,
+            records_payments: self.payment_service.is_some() || self.connector.profile().records_payments,
+            guards_closed_orders: false,
+            proves_deletion: true,
+            reports_unclassified: true,
+            extends_reopened_orders: true,
+        }
+    }
+
+    async fn observe(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, Lookup>), StoreError> {
         let Reading { now, mut orders, known } = self.read(ids).await?;
         self.deadlines.correct(&mut orders, &known, now).await?;
 
@@ -76,32 +92,36 @@ impl OrderBackend for TableBackend {
 
         // A requested order is unknown unless the database has returned it. The database also returns orders that were
         // not requested but share a trade with a requested one, because they close together.
-        let mut verdicts: Verdicts<LoadResult> = ids.iter().map(|id| (id.clone(), Ok(LoadResult::Unknown))).collect();
+        let mut lookups: HashMap<OrderId, Lookup> =
+            ids.iter().map(|id| (id.clone(), Err(OrderError::NotFound))).collect();
         for (id, lookup) in orders {
-            let result = self.load_result(lookup, known.get(&id), &gateways, now);
-            verdicts.insert(id, Ok(result));
+            let lookup = lookup.and_then(|order| self.complete(order, known.get(&id), &gateways, now));
+            lookups.insert(id, lookup);
         }
-        Ok((now, verdicts))
+        Ok((now, lookups))
     }
 
-    async fn close(&self, requests: &[CloseRequest], _: &Actor) -> Result<Settled, StoreError> {
-        // A request without a revision gets an empty one, which matches no order, so that the result is `Changed`.
-        let revision = |request: &CloseRequest| request.revision.as_ref().map(|revision| revision.0.clone());
-        let orders: Vec<(OrderId, String)> = requests
+    async fn close(&self, requests: &[CloseRequest], _: &Actor) -> Result<ShopReply<CloseResult>, StoreError> {
+        let orders: Vec<(OrderId, Revision)> = requests
             .iter()
-            .map(|request| (request.id.clone(), revision(request).unwrap_or_default()))
+            .map(|request| (request.id.clone(), request.revision.clone().unwrap_or_default()))
             .collect();
 
         let guard = CopyGuard::new(&self.table, requests);
-        let (now, verdicts) = self.connector.close(&orders, Some(&guard)).await.map_err(store_error)?;
-        Ok(Settled {
+        let (now, results) = self.connector.close(&orders, Some(&guard)).await.map_err(store_error)?;
+        Ok(ShopReply {
             now,
-            verdicts,
+            results,
             partial_failure: None,
         })
     }
 
-    async fn pay(&self, payments: &[Payment], _: &HashSet<OrderId>, by: &Actor) -> Result<Settled, StoreError> {
+    async fn pay(
+        &self,
+        payments: &[Payment],
+        _: &HashSet<OrderId>,
+        by: &Actor,
+    ) -> Result<ShopReply<PayResult>, StoreError> {
         self.observe_payments(payments, by).await
     }
 
@@ -109,13 +129,8 @@ impl OrderBackend for TableBackend {
         self.read_paid_with(id).await
     }
 
-    fn records_payments(&self) -> bool {
-        self.payment_service.is_some() || self.connector.profile().records_payments
-    }
-
-    fn remembers_closes(&self) -> bool {
-        false
-    }
+    /// Tables have no place for notes.
+    fn forward_trade_notes(self: Arc<Self>, _: &[TradeNote]) {}
 
     fn trade_close_log(&self) -> Option<&dyn TradeCloseLog> {
         let may_lose_stock = !self.connector.profile().shop_returns_stock;
@@ -127,7 +142,7 @@ impl OrderBackend for TableBackend {
         let mut ids: HashSet<OrderId> = requests.iter().map(|request| request.id.clone()).collect();
 
         for request in requests {
-            let revision = request.revision.as_ref().map_or("", |revision| &revision.0);
+            let Some(revision) = &request.revision else { continue };
             for id in self.connector.group(revision) {
                 if ids.insert(id.clone()) {
                     all.push(CloseRequest { id, ..request.clone() });
@@ -171,80 +186,46 @@ impl TableBackend {
         Reading::of(&*self.connector, &self.client, ids).await
     }
 
-    /// Converts the connector's result. An overdue order is locked if one of its trades cannot be queried.
-    fn load_result(
+    /// Adds the safeguards to an order, and keeps the trades whose gateways are queried. An overdue order is blocked if
+    /// one of its trades cannot be queried.
+    fn complete(
         &self,
-        lookup: OrderLookup,
+        mut order: ShopOrder,
         known: Option<&KnownOrder>,
         gateways: &HashSet<String>,
         now: OffsetDateTime,
-    ) -> LoadResult {
-        let order = match lookup {
-            OrderLookup::Order(order) => order,
-            OrderLookup::Unusable(mistake) => return LoadResult::Unusable(mistake),
-            OrderLookup::Blocked(reason) => return LoadResult::Locked(reason),
-        };
-
+    ) -> Lookup {
         let is_overdue = order.status == ShopStatus::Pending && order.deadline.is_past(now);
         if is_overdue && let Some(gateway) = self.missing_gateway(&order, gateways) {
-            return LoadResult::Locked(format!(
+            return Err(OrderError::Blocked(format!(
                 "its trade at {gateway} cannot be queried: configure this gateway, \
                  or add it to `unqueried_gateways` in the shop file"
-            ));
+            )));
         }
 
-        let open_until = trades_open_until(&order, known, self.connector.profile());
-        LoadResult::Order(reported(order, known, open_until, gateways))
+        order.safeguards = Safeguards {
+            previous_deadline: known.and_then(|known| known.deadline),
+            trades_open_until: trades_open_until(&order, known, self.connector.profile()),
+        };
+
+        order
+            .attempts
+            .retain(|attempt| gateways.contains(&attempt.trade.gateway));
+        if order.attempts.is_empty() {
+            order.attempts.push(PaymentAttempt::without_gateway(&order.id));
+        }
+        Ok(order)
     }
 
     /// Returns the gateway of a trade that may be paid, but that Overdue cannot query because the gateway is not
     /// registered. Gateways that the shop file lists in `unqueried_gateways` do not count.
-    fn missing_gateway(&self, order: &TableOrder, gateways: &HashSet<String>) -> Option<String> {
+    fn missing_gateway(&self, order: &ShopOrder, gateways: &HashSet<String>) -> Option<String> {
         let unqueried = &self.connector.profile().unqueried_gateways;
         order
-            .trades
-            .iter()
+            .trades()
             .map(|trade| &trade.gateway)
             .find(|name| !gateways.contains(*name) && !unqueried.contains(name))
             .cloned()
-    }
-}
-
-/// Returns the order with those trades whose gateways are queried. Without such a trade, the status alone decides.
-fn reported(
-    order: TableOrder,
-    known: Option<&KnownOrder>,
-    trades_open_until: Option<Deadline>,
-    gateways: &HashSet<String>,
-) -> ReportedOrder {
-    let payment = |gateway: String, trade_no| RemotePayment {
-        gateway,
-        trade_no,
-        prepay: Prepay::Attempted,
-        begun_at: None,
-    };
-
-    let mut payments: Vec<RemotePayment> = order
-        .trades
-        .into_iter()
-        .filter(|trade| gateways.contains(&trade.gateway))
-        .map(|trade| payment(trade.gateway, Some(trade.trade_no)))
-        .collect();
-    if payments.is_empty() {
-        // The gateway `none` means that no gateway is queried.
-        payments.push(payment("none".to_owned(), None));
-    }
-
-    ReportedOrder {
-        status: order.status,
-        deadline: order.deadline,
-        stated_deadline: order.times.deadline,
-        previous_deadline: known.and_then(|known| known.deadline),
-        trades_open_until,
-        revision: Revision(order.revision),
-        amount: order.amount,
-        created_at: order.times.creation(),
-        payments,
     }
 }
 

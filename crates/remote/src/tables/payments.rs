@@ -10,21 +10,25 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{MissedPayment, NoVerdict, OrderLookup, Outcome, Trade};
+use connector::{Lookup, MissedPayment, OrderError, PayResult, Trade};
 use order::OrderId;
 use store::{Actor, PaidWith, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
 
 use super::reading::Reading;
 use super::{TableBackend, store_error};
 use crate::ShopService;
-use crate::backend::{OrderBackend as _, Settled};
+use crate::backend::{OrderBackend as _, ShopReply};
 
-type Orders = HashMap<OrderId, OrderLookup>;
+type Orders = HashMap<OrderId, Lookup>;
 
 impl TableBackend {
     /// Returns the shop's view of each payment. If an order is still pending, Overdue first tries to record its payment
     /// at the shop.
-    pub(super) async fn observe_payments(&self, payments: &[Payment], by: &Actor) -> Result<Settled, StoreError> {
+    pub(super) async fn observe_payments(
+        &self,
+        payments: &[Payment],
+        by: &Actor,
+    ) -> Result<ShopReply<PayResult>, StoreError> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
         let Reading {
             mut now, mut orders, ..
@@ -44,15 +48,15 @@ impl TableBackend {
             .collect();
         let paid_with = self.connector.paid_with(&paid).await.map_err(store_error)?;
 
-        let mut verdicts = HashMap::new();
+        let mut results = HashMap::new();
         for payment @ Payment { id, .. } in payments {
-            let outcome = self.observe(payment, orders.get(id), attempts.remove(id), paid_with.get(id));
-            verdicts.insert(id.clone(), Ok(outcome));
+            let result = self.shop_view(payment, orders.get(id), attempts.remove(id), paid_with.get(id));
+            results.insert(id.clone(), result);
         }
 
-        Ok(Settled {
+        Ok(ShopReply {
             now,
-            verdicts,
+            results,
             partial_failure: None,
         })
     }
@@ -76,18 +80,18 @@ impl TableBackend {
 
     /// Returns the shop's view of one payment. `attempt` is the result of `record_missed`, and `paid_with` the number
     /// that the shop has recorded.
-    fn observe(
+    fn shop_view(
         &self,
         payment: &Payment,
-        order: Option<&OrderLookup>,
+        order: Option<&Lookup>,
         attempt: Option<ShopRecord>,
         paid_with: Option<&String>,
-    ) -> Outcome {
+    ) -> PayResult {
         let order = match order {
-            Some(OrderLookup::Order(order)) => order,
-            Some(OrderLookup::Blocked(reason)) => return Outcome::Locked(reason.clone()),
-            Some(OrderLookup::Unusable(mistake)) => return Outcome::Rejected(mistake.clone()),
-            None => return Outcome::Unknown,
+            Some(Ok(order)) => order,
+            Some(Err(OrderError::Invalid(mistake))) => return Err(OrderError::Rejected(mistake.clone())),
+            Some(Err(error)) => return Err(error.clone()),
+            None => return Err(OrderError::NotFound),
         };
 
         let record = match (order.status, attempt) {
@@ -99,13 +103,13 @@ impl TableBackend {
             (ShopStatus::Paid, _) => identify_payment(
                 paid_with.map(String::as_str),
                 payment,
-                &order.trades,
+                &order.trades().cloned().collect::<Vec<_>>(),
                 &self.connector.profile().unqueried_gateways,
             ),
             _ => ShopRecord::Unknown,
         };
 
-        Outcome::Observed(ShopView {
+        Ok(ShopView {
             status: order.status,
             record,
         })
@@ -179,23 +183,25 @@ fn identify_payment(paid_with: Option<&str>, payment: &Payment, trades: &[Trade]
 
 async fn record_by_service(service: &ShopService, payments: &[&Payment], by: &Actor) -> HashMap<OrderId, ShopRecord> {
     let payments: Vec<Payment> = payments.iter().copied().cloned().collect();
-    let settled = service.pay(&payments, &HashSet::new(), by).await;
+    let reply = service.pay(&payments, &HashSet::new(), by).await;
 
     payments
         .iter()
-        .map(|payment| (payment.id.clone(), service_result(&settled, &payment.id)))
+        .map(|payment| (payment.id.clone(), service_result(&reply, &payment.id)))
         .collect()
 }
 
 /// Returns whether the service has recorded the payment of one order, or why it has not.
-fn service_result(settled: &Result<Settled, StoreError>, id: &OrderId) -> ShopRecord {
-    let reason = match settled {
-        Ok(settled) => match settled.verdicts.get(id) {
-            Some(Ok(Outcome::Done(_))) => return ShopRecord::Accepted,
-            Some(Ok(Outcome::Rejected(reason) | Outcome::RetryLater(reason) | Outcome::Locked(reason))) => {
-                reason.clone()
-            }
-            Some(Err(NoVerdict::Malformed(reason))) => reason.clone(),
+fn service_result(reply: &Result<ShopReply<PayResult>, StoreError>, id: &OrderId) -> ShopRecord {
+    let reason = match reply {
+        Ok(reply) => match reply.results.get(id) {
+            Some(Ok(view)) if view.record == ShopRecord::Accepted => return ShopRecord::Accepted,
+            Some(Err(
+                OrderError::Rejected(reason)
+                | OrderError::Later(reason)
+                | OrderError::Blocked(reason)
+                | OrderError::Malformed(reason),
+            )) => reason.clone(),
             _ => "it does not accept the payment".to_owned(),
         },
         Err(error) => error.to_string(),
@@ -205,7 +211,7 @@ fn service_result(settled: &Result<Settled, StoreError>, id: &OrderId) -> ShopRe
 }
 
 fn has_status(orders: &Orders, id: &OrderId, status: ShopStatus) -> bool {
-    matches!(orders.get(id), Some(OrderLookup::Order(order)) if order.status == status)
+    matches!(orders.get(id), Some(Ok(order)) if order.status == status)
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use connector::{Connector, OrderLookup, Profile, ShopStatus, TableOrder};
+use connector::{Connector, Lookup, Profile, ShopOrder, ShopStatus};
 use database::Client;
 use order::{Deadline, OrderId};
 use store::{KnownOrder, StoreError, known_orders};
@@ -14,7 +14,7 @@ use super::errors::store_error;
 pub(super) struct Reading {
     /// Time of the shop's database.
     pub(super) now: OffsetDateTime,
-    pub(super) orders: HashMap<OrderId, OrderLookup>,
+    pub(super) orders: HashMap<OrderId, Lookup>,
     pub(super) known: HashMap<OrderId, KnownOrder>,
 }
 
@@ -27,16 +27,16 @@ impl Reading {
         // If a row and its record disagree, the record may be the newer one: another task may have closed the order, or
         // seen it reopened, between the two queries.
         let may_be_outdated = known.iter().any(|(id, known)| match &orders[id] {
-            OrderLookup::Order(order) if known.is_inactive => order.status == ShopStatus::Pending,
-            OrderLookup::Order(order) => order.status.is_inactive(),
-            OrderLookup::Unusable(_) | OrderLookup::Blocked(_) => false,
+            Ok(order) if known.is_inactive => order.status == ShopStatus::Pending,
+            Ok(order) => order.status.is_inactive(),
+            Err(_) => false,
         });
         if may_be_outdated {
             (now, orders) = connector.load(ids).await.map_err(store_error)?;
         }
 
         for (id, known) in &known {
-            if let Some(OrderLookup::Order(order)) = orders.get_mut(id)
+            if let Some(Ok(order)) = orders.get_mut(id)
                 && order.status == ShopStatus::Unclassified
                 && is_own_close(order, known, connector.profile())
             {
@@ -49,8 +49,8 @@ impl Reading {
 }
 
 /// Returns true if a row that meets no condition counts as closed by Overdue.
-fn is_own_close(order: &TableOrder, known: &KnownOrder, profile: &Profile) -> bool {
-    if order.may_be_closed {
+fn is_own_close(order: &ShopOrder, known: &KnownOrder, profile: &Profile) -> bool {
+    if order.row.may_be_closed {
         known.is_closed || known.is_closing
     } else {
         known.is_closed && !profile.defines_cancelled
@@ -58,8 +58,8 @@ fn is_own_close(order: &TableOrder, known: &KnownOrder, profile: &Profile) -> bo
 }
 
 /// Returns the time before which the trades of an order stay open although it does not wait.
-pub(super) fn trades_open_until(order: &TableOrder, known: Option<&KnownOrder>, profile: &Profile) -> Option<Deadline> {
-    let is_affected = order.status == ShopStatus::Unclassified || order.is_linked_to_unclassified;
+pub(super) fn trades_open_until(order: &ShopOrder, known: Option<&KnownOrder>, profile: &Profile) -> Option<Deadline> {
+    let is_affected = order.status == ShopStatus::Unclassified || order.row.is_linked_to_unclassified;
     if !is_affected || order.status == ShopStatus::Pending {
         return None;
     }

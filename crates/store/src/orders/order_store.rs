@@ -16,13 +16,13 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use async_trait::async_trait;
-pub use connector::{ShopRecord, ShopStatus, ShopView};
+pub use connector::{Revision, ShopRecord, ShopStatus, ShopView};
 use database::ServerTime;
 use order::OrderId;
 use trace::TraceParent;
 
 pub use self::blocker::{Blocker, BlockerKind};
-pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade, Revision};
+pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade};
 pub use self::creation::Creation;
 pub use self::current_order::{CurrentOrder, PaidWith};
 pub use self::early_timeout::EarlyTimeout;

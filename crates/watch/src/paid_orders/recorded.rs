@@ -1,6 +1,6 @@
 //! Counts recent paid orders by the gateway responses that workers have stored. It calls no gateway.
 
-use connector::{Connector, OrderLookup, Profile, ShopStatus, TableOrder};
+use connector::{Connector, Lookup, Profile, ShopOrder, ShopStatus};
 use database::Client;
 use order::OrderId;
 use store::{Mode, PaidOrder, StoreError};
@@ -65,7 +65,7 @@ async fn add_unconfirmed(
         .map_err(|error| StoreError::Unavailable(error.text))?;
 
     for (id, recorded) in unconfirmed {
-        if let Some(OrderLookup::Order(order)) = current.get(id)
+        if let Some(Ok(order)) = current.get(id)
             && order.status == ShopStatus::Paid
         {
             tally.add(id.as_str(), reassess(recorded, order, tables.profile()));
@@ -76,10 +76,9 @@ async fn add_unconfirmed(
 }
 
 /// Classifies an order without a recorded payment by its current trades.
-fn reassess(recorded: &PaidOrder, order: &TableOrder, profile: &Profile) -> PaymentLookup {
+fn reassess(recorded: &PaidOrder, order: &ShopOrder, profile: &Profile) -> PaymentLookup {
     let was_queried = order
-        .trades
-        .iter()
+        .trades()
         .all(|trade| recorded.denied_trades.contains(&trade.trade_no));
 
     match PaymentLookup::without_payment(order, profile) {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connector::{Profile, TableOrder};
+use connector::{Profile, ShopOrder};
 use serde::Serialize;
 use support::finding::{Code, Evidence, Finding};
 
@@ -60,21 +60,19 @@ pub struct Share {
 impl PaymentLookup {
     /// Classifies an order of a shop file for which no gateway has a payment.
     #[must_use]
-    pub fn without_payment(order: &TableOrder, profile: &Profile) -> Self {
+    pub fn without_payment(order: &ShopOrder, profile: &Profile) -> Self {
         let is_internal = order
-            .trades
-            .iter()
+            .trades()
             .any(|trade| profile.unqueried_gateways.contains(&trade.gateway));
 
         if is_internal || order.amount.minor == 0 {
             Self::Exempt
-        } else if order.trades.is_empty() {
+        } else if order.attempts.is_empty() {
             Self::NoTrade
         } else {
             Self::Missing(
                 order
-                    .trades
-                    .iter()
+                    .trades()
                     .map(|trade| (trade.gateway.clone(), trade.trade_no.clone()))
                     .collect(),
             )

@@ -80,7 +80,7 @@ fn print_trial(report: &Report, trial: &Trial, unqueried: &[String]) {
     let ids: Vec<String> = trial.ids.iter().map(|id| escape(id.as_str())).collect();
     let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));
     let due = if is_due { "due since" } else { "not due before" };
-    let created = Deadline::at(order.times.created_at);
+    let created = Deadline::at(order.times().created_at);
     let amount = order.amount.readable();
 
     print(format_args!(
@@ -95,7 +95,7 @@ fn print_trial(report: &Report, trial: &Trial, unqueried: &[String]) {
     ));
 
     if !trial.is_payment {
-        for trade in order.trades.iter().filter(|trade| !unqueried.contains(&trade.gateway)) {
+        for trade in order.trades().filter(|trade| !unqueried.contains(&trade.gateway)) {
             let trade_no = escape(&trade.trade_no);
             let gateway = escape(&trade.gateway);
             print(format_args!(

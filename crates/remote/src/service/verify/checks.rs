@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use connector::OrderError;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use http::Method;
@@ -16,7 +17,6 @@ use super::batch_checks::{
 use super::probes::{
     AMOUNT_MINOR, CURRENCY, Probe, Probes, Stock, close, expect_released, expect_unchanged, pay, with_other_key,
 };
-use crate::backend::LoadResult;
 
 /// A check that has not run yet.
 pub(super) struct Entry<'a> {
@@ -169,9 +169,9 @@ async fn load(probes: &Probes) -> Result<(), String> {
 
     let response = probes.post("/orders/load", &json!({ "ids": [probe.id] })).await?;
     let item = &response["items"][0];
-    let reported = match crate::service::responses::parse_loaded(item.clone())? {
-        LoadResult::Order(reported) if !item["revision"].is_null() => reported,
-        LoadResult::Unusable(reason) => return Err(reason),
+    let reported = match crate::service::responses::parse_loaded(item.clone()) {
+        Ok(reported) if !item["revision"].is_null() => reported,
+        Err(OrderError::Invalid(reason) | OrderError::Malformed(reason)) => return Err(reason),
         _ => return Err("the order has no revision".to_owned()),
     };
 

@@ -1,13 +1,13 @@
 //! Reads the body of a response with the worker's parsers, so that no check passes on one that the worker would reject.
 
+use connector::OrderError;
 use serde::Deserialize;
 use serde_json::Value;
 use signed::SKEW_MAX;
 use time::OffsetDateTime;
 
-use crate::backend::LoadResult;
 use crate::service::contract::{BatchResponse, OverdueItem};
-use crate::service::responses::{parse_loaded, parse_settled};
+use crate::service::responses::{parse_loaded, parse_paid};
 
 /// Checks the response to a request. `now` is this machine's time.
 pub(super) fn check(path: &str, request: &Value, response: &Value, now: OffsetDateTime) -> Result<(), String> {
@@ -38,7 +38,7 @@ fn batch_items(response: &Value, now: OffsetDateTime) -> Result<Vec<Value>, Stri
 
 fn check_loaded(items: Vec<Value>) -> Result<(), String> {
     for item in items {
-        if let LoadResult::Unusable(reason) = parse_loaded(item)? {
+        if let Err(OrderError::Invalid(reason) | OrderError::Malformed(reason)) = parse_loaded(item) {
             return Err(reason);
         }
     }
@@ -49,7 +49,10 @@ fn check_settled(request: &Value, items: &[Value]) -> Result<(), String> {
     let requested = request["items"].as_array().map_or(&[][..], Vec::as_slice);
 
     for item in items {
-        parse_settled(item.clone())?;
+        // Payments allow every outcome of the contract. The check of each request verifies the one that it expects.
+        if let Err(OrderError::Malformed(reason)) = parse_paid(item.clone()) {
+            return Err(reason);
+        }
 
         // An order that the request names twice may occur twice.
         let count_in = |list: &[Value]| list.iter().filter(|other| other["id"] == item["id"]).count();

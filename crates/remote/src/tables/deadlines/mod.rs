@@ -9,7 +9,7 @@ mod rules;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use connector::{Connector, FoundOrders, OrderLookup, OrderTimes};
+use connector::{Connector, FoundOrders, Lookup, OrderTimes, Revision};
 use database::Client;
 use order::{Deadline, OrderId};
 use store::{KnownOrder, ShopClock, ShopStatus, SightingContext, Sightings, StoreError, known_orders};
@@ -98,20 +98,17 @@ impl Deadlines {
     /// Corrects the deadlines of loaded orders. Waiting orders that close together get the latest one among them.
     pub(crate) async fn correct(
         &self,
-        orders: &mut HashMap<OrderId, OrderLookup>,
+        orders: &mut HashMap<OrderId, Lookup>,
         known: &HashMap<OrderId, KnownOrder>,
         now: OffsetDateTime,
     ) -> Result<(), StoreError> {
         let mut orders: Vec<_> = orders
             .iter_mut()
-            .filter_map(|(id, loaded)| match loaded {
-                OrderLookup::Order(order) => Some((id, order)),
-                OrderLookup::Unusable(_) | OrderLookup::Blocked(_) => None,
-            })
+            .filter_map(|(id, lookup)| Some((id, lookup.as_mut().ok()?)))
             .collect();
         let claims = orders.iter().map(|(id, order)| Claim {
             id,
-            times: order.times,
+            times: order.times(),
             should_record: order.status == ShopStatus::Pending,
         });
         let checked = self.check(claims.collect(), Source::Other, now).await?;
@@ -121,14 +118,14 @@ impl Deadlines {
             let stated = checked[*id].deadline.max(order.deadline);
             order.deadline = match known.get(id) {
                 Some(known) if order.status != ShopStatus::Pending => changes::after_waiting(stated, known),
-                Some(known) if !backdates => changes::while_waiting(stated, order.times, known, now),
+                Some(known) if !backdates => changes::while_waiting(stated, order.times(), known, now),
                 _ => stated,
             };
         }
 
         // Orders that close together have the same revision.
         orders.retain(|(_, order)| order.status == ShopStatus::Pending);
-        let mut latest: HashMap<String, Deadline> = HashMap::new();
+        let mut latest: HashMap<Revision, Deadline> = HashMap::new();
         for (_, order) in &orders {
             let deadline = latest.entry(order.revision.clone()).or_insert(order.deadline);
             *deadline = order.deadline.max(*deadline);

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use connector::ShopStatus;
+use connector::{Revision, ShopOrder, ShopStatus};
 use order::{Deadline, Operator, OrderFacts, OrderId, PaymentFacts};
 use time::OffsetDateTime;
 
@@ -16,7 +16,7 @@ pub struct LoadedOrder {
     pub facts: OrderFacts,
     /// Creation of the order, if its time is known.
     pub creation: Option<Creation>,
-    /// Version of the order, which a [`CloseRequest`] must repeat.
+    /// Version of the order, which a [`CloseRequest`] must repeat. Stores that compare deadline and payments instead use `None`.
     pub revision: Option<Revision>,
     /// Reason why the order is on hold, if it is. It then stays open until an operator runs `overdue order close-old`.
     pub hold: Option<Hold>,
@@ -30,6 +30,26 @@ pub struct LoadedOrder {
 }
 
 impl LoadedOrder {
+    /// Returns a shop's order with these payments, without a hold or recorded trades.
+    #[must_use]
+    pub fn of_shop(order: &ShopOrder, payments: Vec<PaymentFacts>) -> Self {
+        Self {
+            facts: OrderFacts {
+                status: order.status.order_status(),
+                deadline: order.deadline,
+                payments,
+            },
+            creation: order
+                .created_at
+                .map(|at| Creation::with_converted_deadline(at, order.deadline)),
+            revision: Some(order.revision.clone()),
+            hold: None,
+            is_unclassified: order.status == ShopStatus::Unclassified,
+            trades_open_until: order.safeguards.trades_open_until,
+            trades: Vec::new(),
+        }
+    }
+
     /// Returns the status of the order, which may be unclassified.
     #[must_use]
     pub fn shop_status(&self) -> ShopStatus {
@@ -79,11 +99,6 @@ pub struct RecordedTrade {
     /// True if the trade is open, and all its orders have certainly ended without being paid.
     pub is_abandoned: bool,
 }
-
-/// Version of an order, in the store's own format. It is copied from [`LoadedOrder`] to [`CloseRequest`], so that the
-/// store can detect a change in between. Stores that compare deadline and payments instead use `None`.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub struct Revision(pub String);
 
 /// Request to close an order.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -31,9 +31,9 @@ use self::locks::{LOCK_ORDERS, LOCK_VIEW_STOCK, OrderLocks};
 use self::payments::{cancelled_authorizations, open_payments, received_payments, trade_notes, unmatched_payments};
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
-    Attempt, BegunClose, BegunCloses, CopiedOrder, KnownOrder, PendingOrder, RemoteOrder, RemoteOrderTable,
-    RemotePayment, RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopRecheck, ShopRechecks, ShopSearch,
-    Sighting, SightingContext, Sightings, StatusChange, TradeCloses, known_orders, unclassified_among,
+    Attempt, BegunClose, BegunCloses, CopiedOrder, KnownOrder, PendingOrder, RemoteOrderTable, RemoteTrade, ReusedIds,
+    SearchState, ShopClock, ShopOutage, ShopRecheck, ShopRechecks, ShopSearch, Sighting, SightingContext, Sightings,
+    StatusChange, TradeCloses, known_orders, unclassified_among,
 };
 use self::settle::close::ClosedBy;
 use self::settle::{REFUNDED_OR_SHARED, close, pay};

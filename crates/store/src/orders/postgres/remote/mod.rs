@@ -4,7 +4,6 @@
 
 mod begun_closes;
 mod known_orders;
-mod remote_order;
 mod reused_ids;
 mod shop_clock;
 mod shop_rechecks;
@@ -15,6 +14,7 @@ mod upsert_columns;
 
 use std::collections::{HashMap, HashSet};
 
+use connector::ShopOrder;
 use database::{Arguments, Client, ServerTime};
 use order::OrderId;
 use time::OffsetDateTime;
@@ -22,7 +22,6 @@ use trace::TraceParent;
 
 pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
 pub use self::known_orders::{KnownOrder, known_orders, unclassified_among};
-pub use self::remote_order::{RemoteOrder, RemotePayment};
 pub use self::reused_ids::{CopiedOrder, ReusedIds};
 pub use self::shop_clock::ShopClock;
 pub use self::shop_rechecks::{ShopRecheck, ShopRechecks};
@@ -115,9 +114,9 @@ impl RemoteOrderTable {
         Ok(accepting.iter().filter_map(|id| OrderId::new(id).ok()).collect())
     }
 
-    /// Inserts and updates rows as the shop's service reports the orders. Without orders, the statement still runs, so
+    /// Inserts and updates rows as the shop reports the orders. Without orders, the statement still runs, so
     /// that `ready` can test it. Existing rows keep their status, which [`RemoteOrderTable::set_statuses`] changes.
-    pub async fn upsert(&self, orders: &[RemoteOrder]) -> Result<(), StoreError> {
+    pub async fn upsert(&self, orders: &[ShopOrder]) -> Result<(), StoreError> {
         if orders.is_empty() {
             return self.execute(UPSERT, &UpsertColumns::of(orders).parameters()).await;
         }
@@ -128,7 +127,7 @@ impl RemoteOrderTable {
         Ok(())
     }
 
-    /// Changes the status of rows as the shop's service reports it. Rows that do not have the expected status stay as
+    /// Changes the status of rows as the shop reports it. Rows that do not have the expected status stay as
     /// they are. The log stores the reason.
     pub async fn set_statuses(&self, changes: &[StatusChange], reason: &str) -> Result<(), StoreError> {
         if changes.is_empty() {
@@ -286,7 +285,7 @@ impl RemoteOrderTable {
         Ok(time)
     }
 
-    /// Records that the shop's service has closed these orders, with log, event and the next query of their trades.
+    /// Records that the shop has closed these orders, with log, event and the next query of their trades.
     /// Each close is recorded once.
     pub async fn record_closes(
         &self,

@@ -3,12 +3,13 @@
 
 use std::collections::HashMap;
 
+use connector::ShopOrder;
 use database::Client;
 use order::{Deadline, OrderId, OrderStatus};
 use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 
-use super::{ORDERS_MAX, RemoteOrder, UPSERT, UpsertColumns};
+use super::{ORDERS_MAX, UPSERT, UpsertColumns};
 use crate::sql::bigint;
 use crate::{PageCursor, StoreError};
 
@@ -92,7 +93,7 @@ impl ShopSearch {
 
     /// Records orders that Overdue did not know, their timeouts, and the position of the search, all in one
     /// transaction.
-    pub async fn record(&self, orders: &[RemoteOrder], position: Option<&str>) -> Result<(), StoreError> {
+    pub async fn record(&self, orders: &[ShopOrder], position: Option<&str>) -> Result<(), StoreError> {
         let recorded = self.client.transaction(async |transaction| {
             for part in orders.chunks(ORDERS_MAX) {
                 let columns = UpsertColumns::of(part);

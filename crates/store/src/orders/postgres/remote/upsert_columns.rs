@@ -1,10 +1,10 @@
 //! Converts remote orders to the arrays that `upsert_orders.sql` takes.
 
+use connector::ShopOrder;
 use order::Deadline;
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
-use super::RemoteOrder;
 use crate::orders::postgres::settle::close;
 
 /// Inserts and updates rows as the shop reports the orders.
@@ -26,31 +26,31 @@ pub(super) struct UpsertColumns<'a> {
     previous_deadlines: Vec<Option<OffsetDateTime>>,
     payment_ids: Vec<&'a str>,
     gateways: Vec<&'a str>,
-    trade_nos: Vec<Option<&'a str>>,
+    trade_nos: Vec<&'a str>,
     prepays: Vec<&'static str>,
     begun_at: Vec<Option<OffsetDateTime>>,
 }
 
 impl<'a> UpsertColumns<'a> {
-    pub(super) fn of(orders: &'a [RemoteOrder]) -> Self {
+    pub(super) fn of(orders: &'a [ShopOrder]) -> Self {
         let mut columns = Self::default();
         for order in orders {
             columns.ids.push(order.id.as_str());
-            columns.statuses.push(order.status.as_str());
+            columns.statuses.push(order.status.order_status().as_str());
             columns.deadlines.push(order.deadline.instant());
             columns.amounts.push(order.amount.minor);
             columns.currencies.push(order.amount.currency.as_str());
             columns.created_at.push(order.created_at);
             columns
                 .previous_deadlines
-                .push(order.previous_deadline.map(Deadline::instant));
+                .push(order.safeguards.previous_deadline.map(Deadline::instant));
 
-            for payment in &order.payments {
+            for attempt in &order.attempts {
                 columns.payment_ids.push(order.id.as_str());
-                columns.gateways.push(payment.gateway.as_str());
-                columns.trade_nos.push(payment.trade_no.as_deref());
-                columns.prepays.push(close::prepay_name(payment.prepay));
-                columns.begun_at.push(payment.begun_at);
+                columns.gateways.push(attempt.trade.gateway.as_str());
+                columns.trade_nos.push(attempt.trade.trade_no.as_str());
+                columns.prepays.push(close::prepay_name(attempt.prepay));
+                columns.begun_at.push(attempt.begun_at);
             }
         }
 

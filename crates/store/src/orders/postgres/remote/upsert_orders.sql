@@ -16,7 +16,7 @@
 -- $7: stored deadlines from which $3 was derived, or null.
 -- $8: order ID of each payment.
 -- $9: gateway of each payment.
--- $10: trade number of each payment; null means the order ID.
+-- $10: trade number of each payment.
 -- $11: prepay of each payment, which is the shop's progress in creating the trade: none, attempted or created.
 -- $12: start of each payment, or null.
 
@@ -84,7 +84,7 @@ mistaken as (
 
 -- One row per payment: those that the shop has reported, and the assumed ones at the default gateway.
 reported as (
-    select id, gateway, coalesce(trade_no, id) as number, prepay, begun_at
+    select id, gateway, trade_no as number, prepay, begun_at
     from unnest($8::text[], $9::text[], $10::text[], $11::text[], $12::timestamptz[])
         as paid (id, gateway, trade_no, prepay, begun_at)
     union all

@@ -1,0 +1,69 @@
+//! Trades and payments of a shop's orders.
+
+use order::{OrderId, Prepay};
+use time::OffsetDateTime;
+
+/// Gateway name that stands for no gateway.
+const NO_GATEWAY: &str = "none";
+
+/// Trade at a payment gateway, by which a customer may pay an order.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
+pub struct Trade {
+    /// Name of the gateway.
+    pub gateway: String,
+    /// Number that the shop has given the gateway.
+    pub trade_no: String,
+}
+
+/// Payment that a customer has started.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PaymentAttempt {
+    /// Trade by which the customer pays.
+    pub trade: Trade,
+    /// Progress of the shop's call that creates the trade.
+    pub prepay: Prepay,
+    /// Start of the payment, if the shop reports it.
+    pub begun_at: Option<OffsetDateTime>,
+}
+
+impl PaymentAttempt {
+    /// Returns an attempt of which only the trade is known. The gateway may or may not have that trade.
+    #[must_use]
+    pub fn of(trade: Trade) -> Self {
+        Self {
+            trade,
+            prepay: Prepay::Attempted,
+            begun_at: None,
+        }
+    }
+
+    /// Returns the placeholder for an order that needs no query, not even at the default gateway.
+    #[must_use]
+    pub fn without_gateway(id: &OrderId) -> Self {
+        Self::of(Trade {
+            gateway: NO_GATEWAY.to_owned(),
+            trade_no: id.to_string(),
+        })
+    }
+
+    /// Returns false for the [placeholder](Self::without_gateway).
+    #[must_use]
+    pub fn has_gateway(&self) -> bool {
+        self.trade.gateway != NO_GATEWAY
+    }
+}
+
+/// Payment that a gateway has received.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MissedPayment {
+    /// Order that was paid.
+    pub id: OrderId,
+    /// Trade that was paid. All waiting orders of the trade are paid by it.
+    pub trade: Trade,
+    /// Gateway's own number of the payment.
+    pub transaction_id: String,
+    /// Time of the payment. `None` means now.
+    pub paid_at: Option<OffsetDateTime>,
+    /// Amount in the smallest unit of the currency.
+    pub amount_minor: i64,
+}
