@@ -27,7 +27,7 @@ pub(crate) const BATCH: u32 = 4096;
 /// Closes all orders with Overdue's settle statement. Returns orders per second.
 pub(crate) async fn settle(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
     let next = AtomicU32::new(0);
-    let store = stage.world.store();
+    let store = stage.world.direct_close();
     let actor = Actor::on_timeout("worker");
 
     let started = Instant::now();
@@ -63,7 +63,7 @@ pub(crate) async fn load(stage: &Stage, orders: Orders<'_>) -> Result<f64> {
                 .map(|number| OrderId::new(&orders.id(number)))
                 .collect::<Result<Vec<_>, _>>()?;
             ensure!(
-                store.load(&ids, None).await?.items.len() == ids.len(),
+                store.sync(&ids, None).await?.items.len() == ids.len(),
                 "orders are missing"
             );
         }

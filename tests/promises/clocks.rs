@@ -65,12 +65,13 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
     arm_after(&world, "receipt:1", Duration::ZERO).await;
 
     let store = world.store();
+    let direct = store.capabilities().direct_close.unwrap();
     let client = world.client(2, Purpose::Settle);
     let mut shop = PgConnection::connect(&world.database_url).await.unwrap();
     let timers = Timers::new(client.clone());
     let actor = Actor::on_timeout("test");
     let ids: [OrderId; 2] = [due.id.clone(), later.id.clone()];
-    let loaded = store.load(&ids, None).await.unwrap();
+    let loaded = store.sync(&ids, None).await.unwrap();
     assert_eq!(loaded.items.len(), 2);
 
     let close = [close_request(&due)];
@@ -91,11 +92,11 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
 
     for ahead_s in [TWO_HOURS_S, -TWO_HOURS_S, SKEW_MAX_S + 1, -SKEW_MAX_S - 1] {
         set_clock_offset(&world, ahead_s).await;
-        assert_clock_error(store.settle(&close, &actor, None).await);
-        assert_clock_error(store.close_due(&ids, &actor, None).await);
+        assert_clock_error(store.close(&close, &actor, None).await);
+        assert_clock_error(direct.close_due(&ids, &actor, None).await);
         assert_clock_error(timers.fire(&fire, None).await);
         assert_clock_error(store.return_to_outbox(&early).await);
-        assert_clock_error(store.load(&ids, None).await);
+        assert_clock_error(store.sync(&ids, None).await);
         assert_clock_error(timers.load(&[timer_id("receipt:1")]).await);
         assert_clock_error(store.ready().await);
         assert_clock_error(SweepLock::acquire(&client).await);
@@ -116,7 +117,7 @@ async fn no_statement_settles_anything_while_the_clocks_differ() {
 
     // A skew within the limit is tolerated.
     set_clock_offset(&world, SKEW_MAX_S - 10).await;
-    let closed = store.settle(&close, &actor, None).await.unwrap();
+    let closed = store.close(&close, &actor, None).await.unwrap();
     assert!(matches!(closed.items[&due.id], ItemReply::Done(_)), "{closed:?}");
     let fired = timers.fire(&fire, None).await.unwrap();
     assert!(matches!(fired.items[&timer_id("receipt:1")], ItemReply::Done(_)));
@@ -200,16 +201,17 @@ async fn a_reply_without_rows_has_the_latest_known_time() {
     let order = world.overdue_order("tea").await;
     let ids = [order.id.clone()];
     let store = world.store();
+    let direct = store.capabilities().direct_close.unwrap();
     let timers = Timers::new(world.client(1, Purpose::Settle));
     let lock = world.lock_order(&order.id).await;
     let close = [close_request(&order)];
     let actor = Actor::on_timeout("test");
 
     let times = [
-        store.close_due(&ids, &actor, None).await.unwrap().time,
-        store.settle(&close, &actor, None).await.unwrap().time,
+        direct.close_due(&ids, &actor, None).await.unwrap().time,
+        store.close(&close, &actor, None).await.unwrap().time,
         store.pay(&[], &actor, None).await.unwrap().time,
-        store.load(&[], None).await.unwrap().time,
+        store.sync(&[], None).await.unwrap().time,
         timers.load(&[]).await.unwrap().time,
         timers.fire(&[], None).await.unwrap().time,
         timers.command(&[], None).await.unwrap().time,

@@ -33,7 +33,7 @@ pub(crate) fn close_request(order: &Order) -> CloseRequest {
 /// Closes orders on the store's fast path, which does not load them first. Returns the IDs that it handled.
 async fn close_without_loading(world: &World, ids: &[OrderId]) -> Vec<OrderId> {
     let actor = Actor::on_timeout("worker");
-    let reply = world.store().close_due(ids, &actor, None).await.unwrap();
+    let reply = world.direct_close().close_due(ids, &actor, None).await.unwrap();
 
     reply.items.into_keys().collect()
 }
@@ -103,7 +103,7 @@ async fn only_due_orders_without_payments_close_without_being_loaded() {
     assert_eq!(closed, std::slice::from_ref(&due.id));
 
     // The idempotency key is the same as for a loaded order, so only one of the two paths can close it.
-    let loaded = world.store().load(&closed, None).await.unwrap();
+    let loaded = world.store().sync(&closed, None).await.unwrap();
     let ItemReply::Done(LoadedOrder { facts, .. }) = &loaded.items[&due.id] else {
         panic!("{loaded:?}")
     };

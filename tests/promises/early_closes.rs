@@ -84,7 +84,7 @@ async fn an_order_behind_a_view_is_parked_if_it_is_due_before_its_creation() {
 
     let actor = Actor::on_timeout("test");
     let closed = world
-        .store()
+        .direct_close()
         .close_due(&[shifted.clone(), due.clone()], &actor, None)
         .await
         .unwrap();

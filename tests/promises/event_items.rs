@@ -44,7 +44,7 @@ async fn closed_and_paid_events_list_their_items_as_documented() {
     // Overdue closes one order and marks another as paid.
     let closed = world.create_overdue(&world.new_order(&items, hour)).await;
     world
-        .store()
+        .direct_close()
         .close_due(&[closed.id], &Actor::on_timeout("test"), None)
         .await
         .unwrap();
@@ -119,7 +119,7 @@ async fn oversized_item_lists_are_null_and_outbox_rows_stay_below_one_mebibyte()
         )
         .await;
 
-    let store = world.store();
+    let store = world.direct_close();
     let mut batch_size = 100_i64;
     // On a busy machine, the batch may exceed the time limit of a call. A worker then splits it, too.
     tests::eventually("the orders are closed", async || {
@@ -168,7 +168,7 @@ async fn items_behind_views_are_found_by_their_index() {
     let client = world.client(1, database::Purpose::Settle);
     let store = store::PostgresStore::with_time_limit(client.clone(), world.statement_timeout);
     let close = async {
-        store::OrderStore::close_due(&store, &[closed], &Actor::on_timeout("test"), None)
+        store::DirectClose::close_due(&store, &[closed], &Actor::on_timeout("test"), None)
             .await
             .unwrap()
     };

@@ -86,7 +86,7 @@ async fn events_are_stored_256_per_row_and_published_individually() {
     }
     world
         .store()
-        .settle(&requests, &Actor::on_timeout("test"), None)
+        .close(&requests, &Actor::on_timeout("test"), None)
         .await
         .unwrap();
 
@@ -228,7 +228,7 @@ async fn an_event_that_is_sent_again_has_the_same_id() {
     let request = close_request(&order);
     world
         .store()
-        .settle(&[request], &Actor::on_timeout("test"), None)
+        .close(&[request], &Actor::on_timeout("test"), None)
         .await
         .unwrap();
 

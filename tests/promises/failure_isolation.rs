@@ -62,7 +62,7 @@ async fn one_call_closes_unlocked_orders_and_reports_locked_ones() {
         recheck: None,
     });
     let actor = Actor::on_timeout("test");
-    let replies = world.store().settle(&requests, &actor, None).await.unwrap().items;
+    let replies = world.store().close(&requests, &actor, None).await.unwrap().items;
 
     for order in [&first_free, &second_free] {
         assert!(matches!(replies[&order.id], ItemReply::Done(_)), "{replies:?}");

@@ -8,7 +8,7 @@ use order::{LatePayments, Money, Operator, OrderId, Receipt};
 use reqwest::StatusCode;
 use serde_json::json;
 use shop::OrderOptions;
-use store::{Actor, ItemReply, OrderStore, Payment, PaymentOutcome};
+use store::{Actor, ItemReply, Orders, Payment, PaymentOutcome};
 use tests::{ShopService, Stock, World, eventually, fast_gateway_command, simulator};
 use time::OffsetDateTime;
 
@@ -27,7 +27,7 @@ async fn accept_late_payments(world: &World) {
 
 async fn close(world: &World, id: &OrderId) {
     world
-        .store()
+        .direct_close()
         .close_due(std::slice::from_ref(id), &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
@@ -67,7 +67,7 @@ pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
 }
 
 /// Records payments in one batch, and retries those whose rows are locked.
-pub(crate) async fn record_payments(store: &dyn OrderStore, payments: &[Payment]) -> Vec<PaymentOutcome> {
+pub(crate) async fn record_payments(store: &dyn Orders, payments: &[Payment]) -> Vec<PaymentOutcome> {
     let mut outcomes = vec![None; payments.len()];
     eventually("the payments are recorded", async || {
         let remaining: Vec<Payment> = payments
@@ -365,7 +365,7 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     for name in ["default", "revived", "too-late"] {
         shop.add_order(name, -1);
         store
-            .settle(
+            .close(
                 &load_close_requests(&*store, &[name]).await,
                 &Actor::on_timeout("worker"),
                 None,
@@ -413,7 +413,7 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
 
     shop.add_order("raced", -1);
     store
-        .settle(
+        .close(
             &load_close_requests(&*store, &["raced"]).await,
             &Actor::on_timeout("worker"),
             None,

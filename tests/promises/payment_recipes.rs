@@ -17,7 +17,7 @@ async fn run_recipe(world: &World, heading: &str) {
 async fn time_out(world: &World, order: &str) {
     world.set_deadline(&id(order), -1.0).await;
     world
-        .store()
+        .direct_close()
         .close_due(&[id(order)], &Actor::on_timeout("worker"), None)
         .await
         .unwrap();

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use database::{Client, DatabaseUrl, PoolSettings, Purpose};
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
-use store::{OrderStore as _, StoreError};
+use store::{Orders as _, StoreError};
 use tests::{Process, ShopService, World, eventually, fast_gateway_settings, gateways, simulator};
 use url::Url;
 use worker::PipelineSettings;

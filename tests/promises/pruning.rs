@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ::store::{OrderStore as _, PaymentOutcome};
+use ::store::{Orders as _, PaymentOutcome};
 use serde_json::{Value, json};
 use tests::{ShopService, Stock, World};
 
@@ -285,7 +285,7 @@ async fn a_pruned_remote_order_is_not_announced_as_paid_again() {
         .execute("insert into order_policy (pruned_before) values (now() - interval '90 days')")
         .await;
 
-    store.load(&[id("old")], None).await.unwrap();
+    store.sync(&[id("old")], None).await.unwrap();
     assert_eq!(
         record_payments(&*store, &[old]).await,
         [PaymentOutcome::AlreadyRecorded]

@@ -208,7 +208,7 @@ async fn rows_are_locked_in_the_order_of_their_keys() {
 
         let store = world.patient_store().await;
         let actor = Actor::on_timeout("test");
-        let settling = tokio::spawn(async move { store.settle(&requests, &actor, None).await.unwrap().items });
+        let settling = tokio::spawn(async move { store.close(&requests, &actor, None).await.unwrap().items });
         eventually("the store waits for the first row", async || {
             world.lock_waiter_count().await == 1
         })

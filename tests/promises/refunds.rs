@@ -24,7 +24,7 @@ pub(crate) async fn create_order_paid_late(
     let actor = Actor::on_timeout("test");
 
     loop {
-        match store.settle(&requests, &actor, None).await {
+        match store.close(&requests, &actor, None).await {
             // A concurrent close has locked the same stock.
             Ok(settled) if settled.items.values().any(|item| matches!(item, ItemReply::Locked(_))) => {}
             Ok(_) => break,

@@ -169,7 +169,7 @@ pub(crate) fn id(text: &str) -> OrderId {
 /// Loads the orders, and returns the requests that would close them in their current state.
 pub(crate) async fn load_close_requests(store: &dyn OrderStore, ids: &[&str]) -> Vec<CloseRequest> {
     let ids: Vec<OrderId> = ids.iter().map(|text| id(text)).collect();
-    let loaded = store.load(&ids, None).await.unwrap();
+    let loaded = store.sync(&ids, None).await.unwrap();
 
     let close_request = |id: &OrderId| {
         let ItemReply::Done(loaded) = &loaded.items[id] else {

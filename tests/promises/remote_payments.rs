@@ -7,7 +7,7 @@ use std::time::Duration;
 use database::Purpose;
 use gateway_sim::{Simulator, State};
 use serde_json::json;
-use store::{ItemReply, OrderStore as _, TradeFinding, TradeNote};
+use store::{ItemReply, Orders as _, PaymentRecords as _, TimeoutRecords as _, TradeFinding, TradeNote};
 use tests::{Fault, ShopService, Stock, World, eventually, fast_gateway_settings, gateways, simulator};
 use time::OffsetDateTime;
 use worker::{NotificationError, NotificationOutcome, Notifications, SharedStore};
@@ -294,7 +294,7 @@ async fn the_age_of_a_missing_trade_is_measured_with_one_clock() {
     };
     store.record_trade_notes(&[note]).await.unwrap();
 
-    let mut loaded = store.load(&[id("a")], None).await.unwrap();
+    let mut loaded = store.sync(&[id("a")], None).await.unwrap();
     let Some(ItemReply::Done(order)) = loaded.items.remove(&id("a")) else {
         panic!("{loaded:?}")
     };

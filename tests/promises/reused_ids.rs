@@ -3,7 +3,7 @@
 use gateway_sim::{Simulator, State};
 use order::OrderId;
 use serde_json::json;
-use store::{ItemReply, OrderStore as _, Refunds, Trades};
+use store::{ItemReply, Orders as _, Refunds, Trades};
 use tests::{ShopService, World, eventually, fast_gateway_command, fast_gateway_settings, gateways, simulator};
 use time::{Duration, OffsetDateTime};
 use worker::{NotificationOutcome, Notifications, SharedStore};
@@ -67,7 +67,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     let ids = ["1", "2"].map(|id| OrderId::new(id).unwrap());
     place_order(&shop, &simulator, "1", "old-unpaid", 100);
     place_order(&shop, &simulator, "2", "old-paid", 100);
-    orders.load(&ids, None).await.unwrap();
+    orders.sync(&ids, None).await.unwrap();
 
     // The shop reuses both IDs for new orders.
     place_order(&shop, &simulator, "1", "new-first", 0);
@@ -81,7 +81,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     let notifications = Notifications::new(gateways.clone(), SharedStore::new(orders.clone()), trades, refunds);
     let (headers, body) = simulator.notification("old-paid");
     assert!(notifications.handle("wechat", &headers, &body).await.is_err());
-    orders.load(&ids, None).await.unwrap();
+    orders.sync(&ids, None).await.unwrap();
 
     let sweep = start_remote_sweep(&world, &shop, &gateways);
     let state = |trade_no| simulator.ledger().trade(trade_no).unwrap().state;
@@ -113,10 +113,10 @@ async fn a_paid_order_without_a_known_transaction_is_not_reopened() {
 
     shop.add_order("1", -1);
     shop.change("1", |order| order.status = "paid".to_owned());
-    orders.load(&ids, None).await.unwrap();
+    orders.sync(&ids, None).await.unwrap();
 
     shop.change("1", |order| order.status = "pending".to_owned());
-    let reply = orders.load(&ids, None).await.unwrap();
+    let reply = orders.sync(&ids, None).await.unwrap();
     assert!(matches!(reply.items[&ids[0]], ItemReply::Rejected(_)), "{reply:?}");
     assert_eq!(world.status(&ids[0]).await, "paid");
     world.close().await;

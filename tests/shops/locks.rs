@@ -28,7 +28,7 @@ async fn a_locked_row_delays_only_the_orders_that_need_it() {
 
     eventually("the order closes once the lock is released", async || {
         let requests = load_for_close(&*store, &["101"]).await;
-        let reply = store.settle(&requests, &actor(), None).await;
+        let reply = store.close(&requests, &actor(), None).await;
         reply.is_ok_and(|reply| matches!(reply_of(&reply, "101"), ItemReply::Done(_)))
     })
     .await;
@@ -62,7 +62,7 @@ async fn a_waiting_close_does_not_deadlock_with_a_customer() {
         .await;
     let closing = tokio::spawn({
         let store = store.clone();
-        async move { store.settle(&requests, &actor(), None).await }
+        async move { store.close(&requests, &actor(), None).await }
     });
 
     shop.wait_for_lock_waiter().await;

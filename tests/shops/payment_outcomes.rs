@@ -120,7 +120,7 @@ async fn an_overwritten_trade_number_is_closed() {
 
     let update = "update litemall_order set order_sn = 'replaced', order_status = 102 where id = 501";
     shop.execute(update).await;
-    shop.store(&world).load(&[id("501")], None).await.unwrap();
+    shop.store(&world).sync(&[id("501")], None).await.unwrap();
 
     let is_closed = async || simulator.ledger().trade("trade-501").unwrap().state == State::Closed;
     eventually("the first trade is closed", is_closed).await;
@@ -138,11 +138,11 @@ async fn the_payment_of_a_deleted_order_goes_to_an_operator() {
     let process = start_with_wechat(&shop, &world, &simulator).await;
     let store = shop.store(&world);
     place_order(&shop, 501).await;
-    store.load(&[id("501")], None).await.unwrap();
+    store.sync(&[id("501")], None).await.unwrap();
 
     pay(&simulator, "trade-501", 1990);
     shop.execute("delete from litemall_order where id = 501").await;
-    store.load(&[id("501")], None).await.unwrap();
+    store.sync(&[id("501")], None).await.unwrap();
 
     let rows = "refunds where cause = 'unknown_order' and state = 'needs_person'";
     wait_for_rows(&world, 1, rows).await;

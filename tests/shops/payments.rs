@@ -194,7 +194,7 @@ async fn a_late_payment_that_the_shop_has_accepted_is_not_refunded() {
     // The shop accepts one of them before its refund is requested.
     let update = "update litemall_order set order_status = 201, pay_time = now() where id = 401";
     shop.execute(update).await;
-    let loaded = store.load(&[id("401")], None).await.unwrap();
+    let loaded = store.sync(&[id("401")], None).await.unwrap();
     assert!(matches!(reply_of(&loaded, "401"), ItemReply::Done(order) if order.facts.status == OrderStatus::Paid));
 
     let process = start_with_wechat(&shop, &world, &simulator).await;

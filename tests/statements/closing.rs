@@ -15,7 +15,7 @@ use crate::rows::{
 async fn close_due(world: &World, ids: &str) -> Vec<String> {
     let ids: Vec<_> = ids.split(' ').map(id).collect();
     world
-        .store()
+        .direct_close()
         .close_due(&ids, &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
@@ -71,7 +71,7 @@ async fn orders_due_before_the_first_start_do_not_count_as_late() {
     let world = world_after_first_start().await;
 
     let closed = world
-        .store()
+        .direct_close()
         .close_due(&[id("old"), id("recent")], &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
@@ -145,7 +145,7 @@ async fn an_order_that_may_have_a_trade_closes_only_if_that_trade_was_queried() 
 
     world
         .store()
-        .settle(&requests, &Actor::on_timeout("worker"), None)
+        .close(&requests, &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
 

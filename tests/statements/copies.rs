@@ -33,7 +33,8 @@ async fn assert_close_and_payment_are_rejected(world: &World) {
         refund_no: "overdue-1".to_owned(),
     };
 
-    let close_error = store
+    let direct = store.capabilities().direct_close.unwrap();
+    let close_error = direct
         .close_due(&[id("o-1")], &actor, None)
         .await
         .unwrap_err()

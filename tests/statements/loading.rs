@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use order::PaymentState;
-use store::{Hold, ItemReply, LoadedOrder, OrderStore, PostgresStore};
+use store::{Hold, ItemReply, LoadedOrder, PostgresStore};
 use tests::{World, read_by};
 
 use crate::rows::{arrange, id, insert_orders, insert_paid_trades_with_refunds};
@@ -10,7 +10,7 @@ use crate::rows::{arrange, id, insert_orders, insert_paid_trades_with_refunds};
 /// Loads these orders, and returns the IDs of those that exist and match the predicate.
 async fn load_matching<'a>(world: &World, ids: &'a str, predicate: fn(&LoadedOrder) -> bool) -> Vec<&'a str> {
     let wanted: Vec<_> = ids.split(' ').map(id).collect();
-    let reply = world.store().load(&wanted, None).await.unwrap();
+    let reply = world.store().sync(&wanted, None).await.unwrap();
 
     let matches = |order_id: &&str| match &reply.items[&id(order_id)] {
         ItemReply::Done(order) => predicate(order),

@@ -50,7 +50,7 @@ async fn payments_accepted_by_an_operator_count_as_paying_the_order() {
     // The accepted payments also prevent a close after the shop resets the order.
     arrange(&world, "update orders set status = 'pending', paid_at = null").await;
     world
-        .store()
+        .direct_close()
         .close_due(&[id("a")], &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
@@ -157,7 +157,7 @@ async fn the_entry_of_a_missed_joint_payment_covers_all_its_orders() {
     return_payment(&world, "back-1", "back/2").await.unwrap();
     record_local(&world, &joint_payment("back-2", 2)).await;
     world
-        .store()
+        .direct_close()
         .close_due(&[id("back-1"), id("back-2")], &Actor::on_timeout("worker"), None)
         .await
         .unwrap();

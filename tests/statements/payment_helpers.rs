@@ -3,7 +3,7 @@
 use database::Purpose;
 use order::{OrderStatus, Receipt};
 use shop::{OrderError, PaymentDecision};
-use store::{Actor, ItemReply, OrderStore as _, Payment, RemoteOrderTable, ShopRecord, ShopView, StoreError};
+use store::{Actor, ItemReply, Orders as _, Payment, RemoteOrderTable, ShopRecord, ShopView, StoreError};
 use tests::{World, eventually};
 use time::{Duration, OffsetDateTime};
 

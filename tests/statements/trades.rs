@@ -116,7 +116,7 @@ async fn the_sweep_queries_the_due_trades_of_ended_and_deleted_orders() {
         ) cases (id, gateway, trade_no, created_in, query_in)";
     arrange(&world, rows).await;
 
-    let mut queried = world.store().ended_with_open_payments(100).await.unwrap();
+    let mut queried = world.store().claim_open_payments(100).await.unwrap();
     queried.sort();
 
     assert_eq!(queried, [id("deleted"), id("ended")]);
@@ -145,10 +145,7 @@ async fn the_sweep_queries_the_trade_of_a_pending_order_only_soon_after_an_exten
         from orders";
     arrange(&world, rows).await;
 
-    assert_eq!(
-        world.store().ended_with_open_payments(100).await.unwrap(),
-        [id("extended")]
-    );
+    assert_eq!(world.store().claim_open_payments(100).await.unwrap(), [id("extended")]);
     world.close().await;
 }
 
@@ -269,7 +266,7 @@ async fn a_pending_order_is_swept_only_if_its_payment_is_undecided_or_under_way_
             ('decided', 'stripe', 't-2', 'stripe', 'decided', null)";
     arrange(&world, rows).await;
 
-    let mut queried = world.store().ended_with_open_payments(100).await.unwrap();
+    let mut queried = world.store().claim_open_payments(100).await.unwrap();
 
     queried.sort();
     assert_eq!(queried, [id("undecided"), id("under-way-overdue")]);

@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use sqlx::AssertSqlSafe;
-use store::{Mode, OrderStore as _, StoreError, WatchLog};
+use store::{Mode, Orders as _, StoreError, WatchLog};
 use tests::World;
 use watch::{OrderReader, WatchingStore};
 
@@ -220,7 +220,7 @@ async fn process_that_missed_the_end_of_a_watch_records_nothing() {
     assert_eq!(world.query_i64("select count(armed_at) from watch_mode").await, 0);
 
     let loaded = WatchingStore::for_messages(OrderReader::new(&client, None))
-        .load(&["due".parse().unwrap()], None)
+        .sync(&["due".parse().unwrap()], None)
         .await;
     assert!(matches!(loaded, Err(StoreError::Unavailable(_))), "{loaded:?}");
     world.close().await;

@@ -6,8 +6,8 @@ use std::time::Duration;
 use connector::GatewayName;
 use database::{Client, SqlxConnection};
 use store::{
-    MissingStock, OrderStore, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint,
-    StoppedEndpoints, StoreError, WebhooksRole,
+    MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint, StoppedEndpoints,
+    StoreError, TimeoutRecords, WebhooksRole,
 };
 use support::finding::{Code, Finding};
 use support::text::escape;
@@ -213,20 +213,25 @@ async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, DoctorError>
 }
 
 /// Returns a finding if the sweep cannot list overdue orders, or if no process leads it (`has_leader`).
-async fn sweep(store: &dyn OrderStore, has_leader: bool) -> Result<Option<Finding>, StoreError> {
+async fn sweep(store: &dyn TimeoutRecords, has_leader: bool) -> Result<Option<Finding>, StoreError> {
     let page = PageRequest {
         grace: Duration::ZERO,
         after: None,
         orders_max: 1,
     };
 
-    if store.overdue(&page).await?.is_none() {
+    let can_list = store.overdue(&page).await?.is_some();
+    Ok(sweep_problem(can_list, has_leader))
+}
+
+fn sweep_problem(can_list: bool, has_leader: bool) -> Option<Finding> {
+    if !can_list {
         let problem = "is impossible, because this order store cannot list overdue orders";
         let advice = "add such a list to the order store, or monitor the orders past their deadline yourself";
-        return Ok(Some(Finding::new(Code::OrderListUnsupported, "sweep", problem, advice)));
+        return Some(Finding::new(Code::OrderListUnsupported, "sweep", problem, advice));
     }
 
-    Ok(missing_sweep(has_leader))
+    missing_sweep(has_leader)
 }
 
 fn missing_sweep(has_leader: bool) -> Option<Finding> {
@@ -291,71 +296,24 @@ fn rounded(duration: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
-    use async_trait::async_trait;
-    use order::OrderId;
-    use store::{
-        Actor, CloseRequest, ClosedOrder, LoadedOrder, OverduePage, Payment, PaymentOutcome, StoreResult, TradeNote,
-        UnmatchedPayment,
-    };
-
     use super::*;
 
-    /// Order store without orders. `has_pages` is true if it can list overdue orders.
-    struct EmptyStore {
-        has_pages: bool,
-    }
-
-    #[async_trait]
-    impl OrderStore for EmptyStore {
-        async fn load(&self, _: &[OrderId], _: Option<&str>) -> StoreResult<LoadedOrder> {
-            Err(StoreError::Unavailable(String::new()))
-        }
-
-        async fn settle(
-            &self,
-            _: &[CloseRequest],
-            _: &Actor,
-            _: Option<&trace::TraceParent>,
-        ) -> StoreResult<ClosedOrder> {
-            Err(StoreError::Unavailable(String::new()))
-        }
-
-        async fn pay(&self, _: &[Payment], _: &Actor, _: Option<&trace::TraceParent>) -> StoreResult<PaymentOutcome> {
-            Err(StoreError::Unavailable(String::new()))
-        }
-
-        async fn record_trade_notes(&self, _: &[TradeNote]) -> Result<(), StoreError> {
-            Ok(())
-        }
-
-        async fn record_unmatched(&self, _: &UnmatchedPayment) -> Result<bool, StoreError> {
-            Ok(true)
-        }
-
-        async fn overdue(&self, _: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
-            Ok(self.has_pages.then(|| OverduePage {
-                ids: Vec::new(),
-                next: None,
-            }))
-        }
-    }
-
-    #[tokio::test]
-    async fn store_that_cannot_list_overdue_orders_is_reported() {
-        let store = EmptyStore { has_pages: false };
+    #[test]
+    fn store_that_cannot_list_overdue_orders_is_reported() {
+        let can_list = false;
         let has_leader = true;
 
-        let finding = sweep(&store, has_leader).await.unwrap().unwrap();
+        let finding = sweep_problem(can_list, has_leader).unwrap();
 
         assert!(finding.problem.contains("cannot list"));
     }
 
-    #[tokio::test]
-    async fn sweep_is_reported_only_without_a_leader() {
-        let store = EmptyStore { has_pages: true };
+    #[test]
+    fn sweep_is_reported_only_without_a_leader() {
+        let can_list = true;
 
-        let without_leader = sweep(&store, false).await.unwrap();
-        let with_leader = sweep(&store, true).await.unwrap();
+        let without_leader = sweep_problem(can_list, false);
+        let with_leader = sweep_problem(can_list, true);
 
         assert_eq!(without_leader.unwrap().problem, "no process sweeps");
         assert_eq!(with_leader, None);

@@ -27,6 +27,7 @@ const MODULES: &[(&str, &str)] = &[
         "overdue_store::orders::order_book",
         "overdue_store::orders::order_store",
     ),
+    ("overdue_store::orders::load_apart", "overdue_store::orders::sync_apart"),
     ("overdue_mysql", "overdue_connector_mysql"),
     ("overdue_postgres", "overdue_connector_postgres"),
     ("overdue_sql_connector", "overdue_connector_sql"),

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use order::OrderId;
 use parking_lot::Mutex;
-use store::{OrderStore as _, PageCursor, PageRequest, RemoteOrderTable, StoreError};
+use store::{PageCursor, PageRequest, RemoteOrderTable, StoreError, TimeoutRecords as _};
 
 /// `MissedOrders` pages through the orders that Overdue's copy still has as pending past their deadline, so that the
 /// sweep loads them from the shop again. Their messages may be lost or parked, and the shop does not report orders that

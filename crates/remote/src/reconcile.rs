@@ -1,6 +1,6 @@
 //! Resolves differences between the status of orders in Overdue's table (`copies`, `local`) and at the shop
 //! (`reported`, `remote`). They arise when the shop changes an order itself, or when a process dies between a change at
-//! the shop and its record in Overdue's table. `RemoteStore` calls `reconcile` with every load.
+//! the shop and its record in Overdue's table. `RemoteStore` calls `reconcile` with every sync.
 
 use std::collections::HashMap;
 
@@ -96,7 +96,7 @@ impl Reconciler<'_> {
             .await?;
         ShopRechecks::new(self.table.client().clone()).add(&overwritten).await?;
         if !ended_locally.is_empty() {
-            replies.extend(self.reload_ended(&ended_locally, &statuses, reported).await?);
+            replies.extend(self.reconcile_ended(&ended_locally, &statuses, reported).await?);
         }
 
         Ok(replies)
@@ -140,7 +140,7 @@ impl Reconciler<'_> {
     /// Handles orders that do not wait in Overdue's table, and had another status at the shop. The shop's report may be
     /// older than Overdue's row, so the orders are loaded from the shop again. If the difference remains, Overdue's
     /// table takes the shop's status, with the exceptions below.
-    async fn reload_ended(
+    async fn reconcile_ended(
         &self,
         ids: &[OrderId],
         statuses: &Statuses,
@@ -164,7 +164,7 @@ impl Reconciler<'_> {
             let local = statuses[id];
             match order.status {
                 remote if is_same_status(local, remote) => {}
-                // The order has changed again. The next load handles these two cases.
+                // The order has changed again. The next sync handles these two cases.
                 ShopStatus::Unclassified => {
                     replies.insert(id.clone(), ItemReply::Changed);
                 }

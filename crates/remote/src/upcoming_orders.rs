@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use database::Client;
 use order::{OrderId, OrderStatus};
-use store::{RemoteOrderTable, ShopSearch, StoreError, load_apart};
+use store::{RemoteOrderTable, ShopSearch, StoreError, sync_apart};
 use time::OffsetDateTime;
 use trace::Throttle;
 
@@ -96,7 +96,7 @@ impl UpcomingOrders {
                 .filter(|order| known.get(&order.id) != Some(&(OrderStatus::Pending, order.deadline)))
                 .map(|order| order.id.clone())
                 .collect();
-            load_apart(&self.store, &changed).await?;
+            sync_apart(&self.store, &changed).await?;
         }
 
         Ok(elapsed)

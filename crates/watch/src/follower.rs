@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use order::{Deadline, OrderId};
 use store::{
-    Blocker, BlockerKind, Mode, OrderStore as _, PendingOrder, PostgresStore, StoreError, WatchLog, WatchPeriod,
+    Blocker, BlockerKind, Mode, Orders as _, PendingOrder, PostgresStore, StoreError, WatchLog, WatchPeriod,
     watch_period,
 };
 use time::OffsetDateTime;
@@ -175,7 +175,7 @@ impl Follower {
         let mut parts: Vec<&[OrderId]> = ids.chunks(READ_MAX).collect();
 
         while let Some(part) = parts.pop() {
-            match store.load(part, None).await {
+            match store.sync(part, None).await {
                 Ok(_) => {}
                 Err(StoreError::Rejected(detail)) if part.len() == 1 => {
                     let blocker = Blocker {

@@ -8,8 +8,8 @@ use database::Client;
 use order::{OrderId, PaymentFacts, PaymentState};
 use remote::{OrderBackend, reply_to, take_result};
 use store::{
-    CurrentOrder, ItemReply, LoadedOrder, OrderStore as _, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch,
-    StoreError, StoreResult, WatchLog,
+    CurrentOrder, ItemReply, LoadedOrder, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch, StoreError,
+    StoreResult, WatchLog,
 };
 use time::OffsetDateTime;
 
@@ -68,7 +68,7 @@ impl OrderReader {
         }
     }
 
-    /// Reads orders as an order store loads them, but writes no row about them.
+    /// Reads orders as an order store syncs them, but makes no copies.
     pub(crate) async fn read(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let shop = match &self.location {
             Location::Postgres(store) => return store.load(ids, gateway).await,
@@ -131,7 +131,7 @@ impl OrderReader {
         }
     }
 
-    /// As [`store::OrderStore::current_order`], for refunds that started before the watch.
+    /// As [`store::Orders::current_order`], for refunds that started before the watch.
     pub(crate) async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
         let order = self.read(std::slice::from_ref(id), None).await?.items.remove(id);
 

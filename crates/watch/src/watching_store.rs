@@ -7,10 +7,10 @@ use async_trait::async_trait;
 use order::{OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
 use store::{
-    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, CurrentOrder, EarlyTimeout, ItemReply, LoadedOrder,
-    Mismatch, MissedPayments, OrderReading, OrderStore, OverduePage, PageRequest, Payment, PaymentOutcome,
-    PostgresStore, ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime, StoreError, StoreResult, TradeNote,
-    UnmatchedPayment, WatchLog, WatchedState,
+    Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, CurrentOrder, EarlyTimeout, ItemReply,
+    LoadedOrder, Mismatch, MissedPayments, OrderReading, Orders, OverduePage, PageRequest, Payment, PaymentOutcome,
+    PaymentRecords, PostgresStore, ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime, StoreCapabilities,
+    StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -18,7 +18,7 @@ use trace::TraceParent;
 use crate::reader::{OrderReader, UNKNOWN_START};
 
 /// Order store of a deployment that watches. It reads the real orders, and writes each change into the record of the
-/// watch instead. Once a close or payment is recorded, `load` returns the order as closed or paid although it is
+/// watch instead. Once a close or payment is recorded, `sync` returns the order as closed or paid although it is
 /// pending in the shop, so that the worker decides about each order only once.
 pub struct WatchingStore {
     reader: OrderReader,
@@ -60,8 +60,15 @@ impl WatchingStore {
 }
 
 #[async_trait]
-impl OrderStore for WatchingStore {
-    async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
+impl Orders for WatchingStore {
+    fn capabilities(&self) -> StoreCapabilities<'_> {
+        StoreCapabilities {
+            blocker_log: Some(self),
+            ..StoreCapabilities::default()
+        }
+    }
+
+    async fn sync(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let mut reply = self.reader.read(ids, gateway).await?;
         *self.clock.lock() = reply.time;
 
@@ -112,7 +119,7 @@ impl OrderStore for WatchingStore {
         Ok(reply)
     }
 
-    async fn settle(&self, requests: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
+    async fn close(&self, requests: &[CloseRequest], _: &Actor, _: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
         let time = self.time();
         let now = self.time().now();
         let ids: Vec<OrderId> = requests
@@ -134,17 +141,6 @@ impl OrderStore for WatchingStore {
             items.insert(request.id.clone(), reply);
         }
         Ok(Reply { time, items })
-    }
-
-    async fn receive_payments(&self, payments: &[ReceivedPayment], _: Duration) -> Result<(), StoreError> {
-        for payment in payments.iter().filter(|payment| !payment.other_ids.is_empty()) {
-            if let Some(id) = &payment.id {
-                self.log
-                    .record_other_ids(&self.reader.stored_id(id), &payment.other_ids)
-                    .await?;
-            }
-        }
-        Ok(())
     }
 
     async fn pay(&self, payments: &[Payment], _: &Actor, _: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
@@ -172,6 +168,34 @@ impl OrderStore for WatchingStore {
         }
 
         Ok(Reply { time, items })
+    }
+
+    async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
+        self.reader.current_order(id).await
+    }
+
+    async fn ready(&self) -> Result<ServerTime, StoreError> {
+        let time = self.reader.ready().await?;
+
+        // An empty write tests whether the record of the watch can be written.
+        match self.log.record_readings(&[], time.now(), ReadingCause::Poll).await {
+            Err(StoreError::Rejected(text)) => Err(StoreError::Misconfigured(text)),
+            recorded => recorded.map(|_| time),
+        }
+    }
+}
+
+#[async_trait]
+impl PaymentRecords for WatchingStore {
+    async fn receive_payments(&self, payments: &[ReceivedPayment], _: Duration) -> Result<(), StoreError> {
+        for payment in payments.iter().filter(|payment| !payment.other_ids.is_empty()) {
+            if let Some(id) = &payment.id {
+                self.log
+                    .record_other_ids(&self.reader.stored_id(id), &payment.other_ids)
+                    .await?;
+            }
+        }
+        Ok(())
     }
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
@@ -202,6 +226,35 @@ impl OrderStore for WatchingStore {
         Ok(true)
     }
 
+    async fn claim_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
+        self.log.claim_queries(orders_max).await
+    }
+}
+
+#[async_trait]
+impl TimeoutRecords for WatchingStore {
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
+        self.log.undecided(page).await.map(Some)
+    }
+
+    async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
+        Ok(self.log.without_expected_message(ids).await?.into_iter().collect())
+    }
+
+    /// Creates no timeouts, because the report of the dry run already lists these orders as blockers.
+    async fn request_parking(&self, _: &[OrderId]) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<ServerTime, StoreError> {
+        PostgresStore::new(self.reader.client().clone())
+            .return_to_outbox(timeouts)
+            .await
+    }
+}
+
+#[async_trait]
+impl BlockerLog for WatchingStore {
     async fn record_blockers(&self, blockers: &[Blocker]) -> Result<(), StoreError> {
         let stored = |blocker: &Blocker| Blocker {
             id: self.reader.stored_id(&blocker.id),
@@ -210,38 +263,6 @@ impl OrderStore for WatchingStore {
         self.log
             .record_blockers(&blockers.iter().map(stored).collect::<Vec<_>>())
             .await
-    }
-
-    async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
-        self.reader.current_order(id).await
-    }
-
-    async fn ready(&self) -> Result<ServerTime, StoreError> {
-        let time = self.reader.ready().await?;
-
-        // An empty write tests whether the record of the watch can be written.
-        match self.log.record_readings(&[], time.now(), ReadingCause::Poll).await {
-            Err(StoreError::Rejected(text)) => Err(StoreError::Misconfigured(text)),
-            recorded => recorded.map(|_| time),
-        }
-    }
-
-    async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
-        Ok(self.log.without_expected_message(ids).await?.into_iter().collect())
-    }
-
-    async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
-        PostgresStore::new(self.reader.client().clone())
-            .return_to_outbox(timeouts)
-            .await
-    }
-
-    async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
-        self.log.claim_queries(orders_max).await
-    }
-
-    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
-        self.log.undecided(page).await.map(Some)
     }
 }
 

@@ -8,7 +8,7 @@ use connector::{CloseGuard, ErrorKind};
 use database::Purpose;
 use order::OrderId;
 use remote::{RemoteStore, TableBackend};
-use store::{Actor, CloseRequest, ClosedOrder, ItemReply, OrderStore as _, RemoteOrderTable};
+use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Orders as _, RemoteOrderTable};
 use tests::{World, eventually};
 
 use super::stage::Stage;
@@ -25,7 +25,7 @@ async fn set_up() -> (Stage, RemoteStore) {
 }
 
 async fn load_for_close(store: &RemoteStore) -> CloseRequest {
-    let reply = store.load(&[id("1")], None).await.unwrap().items.remove(&id("1"));
+    let reply = store.sync(&[id("1")], None).await.unwrap().items.remove(&id("1"));
     let Some(ItemReply::Done(order)) = reply else {
         panic!("{reply:?}")
     };
@@ -41,7 +41,7 @@ async fn load_for_close(store: &RemoteStore) -> CloseRequest {
 
 async fn close(store: &RemoteStore, request: &CloseRequest) -> ItemReply<ClosedOrder> {
     let reply = store
-        .settle(std::slice::from_ref(request), &Actor::on_timeout("test"), None)
+        .close(std::slice::from_ref(request), &Actor::on_timeout("test"), None)
         .await;
     reply.unwrap().items.remove(&request.id).unwrap()
 }
@@ -91,7 +91,7 @@ async fn a_delayed_load_keeps_the_status_and_deadline_of_a_reopened_order() {
             run(&mut other, statements).await.remove(0)
         };
         let ids = [id("1")];
-        let (loaded, deadline) = tokio::join!(store.load(&ids, None), reopen);
+        let (loaded, deadline) = tokio::join!(store.sync(&ids, None), reopen);
 
         loaded.unwrap();
         let reopened = format!("orders where status = 'pending' and payment_deadline = '{deadline}'");

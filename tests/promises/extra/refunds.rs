@@ -130,7 +130,7 @@ async fn assert_race_is_won_by(winner: Winner) {
     let (headers, body) = simulator.notification(order.id.as_str());
     let requests = [close_request(&order)];
     let notification = async move { notifications.handle("wechat", &headers, &body).await };
-    let close = async move { store.settle(&requests, &actor, None).await };
+    let close = async move { store.close(&requests, &actor, None).await };
     let (notified, closed) = match winner {
         Winner::Notification => run_queued_behind(&world, lock, notification, close).await,
         Winner::Close => {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use serde_json::json;
-use store::{Actor, ItemReply, OrderStore, PageRequest, StoreError};
+use store::{Actor, ItemReply, Orders as _, PageRequest, StoreError, TimeoutRecords as _};
 use tests::{Fault, ShopService, Stock, World, eventually};
 use worker::Gateways;
 
@@ -242,7 +242,7 @@ async fn a_rate_limit_on_the_sweep_does_not_prevent_closing() {
 
     let closings = load_close_requests(&*store, &["a"]).await;
     let settled = store
-        .settle(&closings, &Actor::on_timeout("worker"), None)
+        .close(&closings, &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
     assert!(matches!(settled.items[&id("a")], ItemReply::Done(_)), "{settled:?}");

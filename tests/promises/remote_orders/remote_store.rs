@@ -1,7 +1,7 @@
 //! `RemoteStore` keeps its copy of the orders correct when calls fail, or the shop changes orders between calls.
 
 use order::OrderId;
-use store::{Actor, CloseRequest, ItemReply, OrderStore as _, StoreError};
+use store::{Actor, CloseRequest, ItemReply, Orders as _, StoreError};
 use tests::{Fault, ShopService, Stock, World};
 
 use super::{id, load_close_requests, new_remote_store};
@@ -24,7 +24,7 @@ async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
     let requests = load_close_requests(&*crashed_store, &["ours", "theirs"]).await;
     shop.inject_fault("/orders/settle", Fault::ResponseLost, 1);
     let actor = Actor::on_timeout("worker");
-    crashed_store.settle(&requests[..1], &actor, None).await.unwrap_err();
+    crashed_store.close(&requests[..1], &actor, None).await.unwrap_err();
     shop.change("theirs", |order| order.status = "closed".to_owned());
     assert_eq!(count_orders(&world, "pending").await, 2);
 
@@ -35,7 +35,7 @@ async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
         Fault::OverrideOutcome("later".to_owned()),
     ] {
         shop.inject_fault("/orders/settle", fault, 1);
-        let loaded = next.load(&[id("ours")], None).await.unwrap();
+        let loaded = next.sync(&[id("ours")], None).await.unwrap();
         assert!(
             matches!(loaded.items[&id("ours")], ItemReply::Later(_) | ItemReply::Locked(_)),
             "{loaded:?}"
@@ -43,7 +43,7 @@ async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
         assert_eq!(world.status(&id("ours")).await, "pending");
     }
 
-    let loaded = next.load(&[id("ours"), id("theirs")], None).await.unwrap();
+    let loaded = next.sync(&[id("ours"), id("theirs")], None).await.unwrap();
     assert_eq!(loaded.items.len(), 2);
     assert_eq!(world.status(&id("ours")).await, "closed");
     assert_ne!(world.status(&id("theirs")).await, "closed");
@@ -56,7 +56,7 @@ async fn an_unrecorded_close_is_recognized_by_its_idempotency_key() {
     assert_eq!(world.query_i64(events).await, 1);
 
     // Loading again changes nothing.
-    next.load(&[id("ours"), id("theirs")], None).await.unwrap();
+    next.sync(&[id("ours"), id("theirs")], None).await.unwrap();
     assert_eq!(world.query_i64(log).await, 1);
     assert_eq!(world.query_i64(events).await, 1);
     world.execute("delete from outbox").await;
@@ -76,13 +76,13 @@ async fn a_reopened_order_needs_a_new_deadline() {
 
     let requests = load_close_requests(&*store, &["a"]).await;
     assert!(matches!(
-        store.settle(&requests, &actor, None).await.unwrap().items[&id("a")],
+        store.close(&requests, &actor, None).await.unwrap().items[&id("a")],
         ItemReply::Done(_)
     ));
 
     // Reopened with the same deadline: rejected.
     shop.change("a", |order| order.status = "pending".to_owned());
-    let loaded = store.load(&[id("a")], None).await.unwrap();
+    let loaded = store.sync(&[id("a")], None).await.unwrap();
     let ItemReply::Rejected(reason) = &loaded.items[&id("a")] else {
         panic!("{loaded:?}")
     };
@@ -92,7 +92,7 @@ async fn a_reopened_order_needs_a_new_deadline() {
     shop.change("a", |order| order.payment_deadline += time::Duration::seconds(1));
     let requests = load_close_requests(&*store, &["a"]).await;
     assert!(matches!(
-        store.settle(&requests, &actor, None).await.unwrap().items[&id("a")],
+        store.close(&requests, &actor, None).await.unwrap().items[&id("a")],
         ItemReply::Done(_)
     ));
     assert_eq!(shop.status("a"), "closed");
@@ -104,7 +104,7 @@ async fn a_reopened_order_needs_a_new_deadline() {
         order.payment_deadline = requests[0].deadline.instant();
     });
     shop.before_load(|orders| orders.get_mut("a").unwrap().status = "closed".to_owned(), 2);
-    let raced = store.load(&[id("a")], None).await.unwrap();
+    let raced = store.sync(&[id("a")], None).await.unwrap();
     assert!(matches!(raced.items[&id("a")], ItemReply::Changed), "{raced:?}");
 
     // Reopened with a new deadline, which is then moved back to that of the last close: rejected.
@@ -115,7 +115,7 @@ async fn a_reopened_order_needs_a_new_deadline() {
     });
     load_close_requests(&*store, &["a"]).await;
     shop.change("a", |order| order.payment_deadline = closed_on);
-    let loaded = store.load(&[id("a")], None).await.unwrap();
+    let loaded = store.sync(&[id("a")], None).await.unwrap();
     let ItemReply::Rejected(reason) = &loaded.items[&id("a")] else {
         panic!("{loaded:?}")
     };
@@ -135,7 +135,7 @@ async fn an_order_closed_by_the_shop_stays_pending_until_the_shop_confirms_that(
 
     let load_with = async |fault| {
         shop.inject_fault("/orders/settle", fault, 1);
-        let mut loaded = store.load(&[id("a")], None).await.unwrap();
+        let mut loaded = store.sync(&[id("a")], None).await.unwrap();
         loaded.items.remove(&id("a")).unwrap()
     };
 
@@ -167,7 +167,7 @@ async fn a_deleted_order_is_cancelled_locally_and_closes_if_the_shop_restores_it
 
     let order = shop.remove_order("a");
     assert!(matches!(
-        store.load(&[id("a"), id("b")], None).await.unwrap().items[&id("a")],
+        store.sync(&[id("a"), id("b")], None).await.unwrap().items[&id("a")],
         ItemReply::Unknown
     ));
     assert_eq!(world.status(&id("a")).await, "cancelled");
@@ -176,7 +176,7 @@ async fn a_deleted_order_is_cancelled_locally_and_closes_if_the_shop_restores_it
     shop.restore_order("a", order);
     let requests = load_close_requests(&*store, &["a"]).await;
     let closed = store
-        .settle(&requests, &Actor::on_timeout("worker"), None)
+        .close(&requests, &Actor::on_timeout("worker"), None)
         .await
         .unwrap();
     assert!(matches!(closed.items[&id("a")], ItemReply::Done(_)), "{closed:?}");
@@ -194,14 +194,14 @@ async fn the_order_is_reloaded_before_a_timed_out_close_is_retried() {
 
     shop.inject_fault("/orders/settle", Fault::Timeout, 1);
     let actor = Actor::on_timeout("worker");
-    store.settle(&requests, &actor, None).await.unwrap_err();
+    store.close(&requests, &actor, None).await.unwrap_err();
 
     // The shop changes the order, so repeating the call would close it based on stale data.
     shop.change("a", |order| order.amount_minor = 1);
     let loads = shop.calls("/orders/load");
     let settles = shop.calls("/orders/settle");
 
-    let again = store.settle(&requests, &actor, None).await.unwrap();
+    let again = store.close(&requests, &actor, None).await.unwrap();
     assert!(matches!(again.items[&id("a")], ItemReply::Changed));
     assert_eq!(shop.calls("/orders/load"), loads + 1);
     assert_eq!(shop.calls("/orders/settle"), settles);
@@ -222,7 +222,7 @@ async fn successful_calls_of_a_batch_count_even_if_another_call_fails() {
     // One of the three loads is rate limited.
     shop.inject_fault("/orders/load", Fault::Status(429), 1);
     let ids: Vec<OrderId> = names.iter().map(|name| id(name)).collect();
-    let loaded = store.load(&ids, None).await.unwrap();
+    let loaded = store.sync(&ids, None).await.unwrap();
     let later = loaded
         .items
         .values()
@@ -240,7 +240,7 @@ async fn successful_calls_of_a_batch_count_even_if_another_call_fails() {
     let requests = load_close_requests(&*store, &names.iter().map(String::as_str).collect::<Vec<_>>()).await;
     shop.inject_fault("/orders/settle", Fault::Poisoned(500, "o-15".to_owned()), usize::MAX);
     let actor = Actor::on_timeout("worker");
-    let failed = store.settle(&requests, &actor, None).await;
+    let failed = store.close(&requests, &actor, None).await;
     assert!(matches!(failed, Err(StoreError::Slow(_))), "{failed:?}");
     let closed = "select count(*) from orders where status = 'closed'";
     assert_eq!(shop.stock(), Stock::available(20).reserved(10));
@@ -250,7 +250,7 @@ async fn successful_calls_of_a_batch_count_even_if_another_call_fails() {
         .into_iter()
         .filter(|request| request.id != id("o-15"))
         .collect();
-    let settled = store.settle(&others, &actor, None).await.unwrap();
+    let settled = store.close(&others, &actor, None).await.unwrap();
     assert!(
         settled.items.values().all(|item| matches!(item, ItemReply::Done(_))),
         "{settled:?}"

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_sim::{Call, InjectedFault, Simulator};
-use store::{Actor, OrderStore as _};
+use store::{Actor, Orders as _};
 use tests::{Fault, ShopOrder, eventually};
 use time::OffsetDateTime;
 use worker::NotificationOutcome;
@@ -58,7 +58,7 @@ async fn the_close_event_is_published_even_if_a_late_payment_is_reported_first()
     let requests = load_close_requests(&*crashed_store, &["a"]).await;
     fixture.shop.inject_fault("/orders/settle", Fault::ResponseLost, 1);
     crashed_store
-        .settle(&requests, &Actor::on_timeout("worker"), None)
+        .close(&requests, &Actor::on_timeout("worker"), None)
         .await
         .unwrap_err();
 

@@ -82,7 +82,8 @@ async fn close(world: &World) -> Result<(), StoreError> {
         .await;
 
     let store = world.patient_store().await;
-    let reply = store
+    let direct = store.capabilities().direct_close.unwrap();
+    let reply = direct
         .close_due(&[order_id()], &Actor::on_timeout("worker"), None)
         .await?;
 

@@ -298,7 +298,7 @@ async fn database_rejects_writes_from_stale_processes_but_not_from_the_shop() {
     switch_to(&world, Mode::Watching).await;
 
     let error = world
-        .store()
+        .direct_close()
         .close_due(&[order.id], &Actor::on_timeout("worker"), None)
         .await
         .unwrap_err();

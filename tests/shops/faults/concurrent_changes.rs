@@ -74,13 +74,13 @@ async fn orders_with_a_common_trade_close_together_or_not_at_all() {
     shop.execute(update).await;
     let reply = settle(&*store, &requests).await;
     assert_eq!(*reply_of(&reply, "801"), ItemReply::Changed);
-    let loaded = store.load(&[id("801")], None).await.unwrap();
+    let loaded = store.sync(&[id("801")], None).await.unwrap();
     assert_locked(&loaded, "801", "order 802, which is paid");
 
     // The shop loses that payment, which Overdue has seen.
     let update = "update tz_order set status = 1, is_payed = 0 where order_id = 802";
     shop.execute(update).await;
-    let loaded = store.load(&[id("801")], None).await.unwrap();
+    let loaded = store.sync(&[id("801")], None).await.unwrap();
     assert_locked(&loaded, "801", "802, which needs an operator");
 
     // Without a payment, closing one order closes and records both.
@@ -140,7 +140,7 @@ async fn lines_edited_during_a_lock_wait_are_seen_under_repeatable_read() {
 
     // The close is retried, because it waits only one second for a lock.
     let closing = eventually("the order closes", async || {
-        let reply = store.settle(&requests, &actor(), None).await;
+        let reply = store.close(&requests, &actor(), None).await;
         reply.is_ok_and(|reply| matches!(reply_of(&reply, "1002"), ItemReply::Done(_)))
     });
     let editing = async {

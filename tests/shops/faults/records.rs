@@ -31,19 +31,19 @@ async fn a_close_is_attributed_to_overdue_even_if_recording_it_fails_at_first() 
     let requests = load_for_close(&*store, &["104"]).await;
     let update = "update oms_order_item set product_sku_id = 999 where order_id = 104";
     shop.execute(update).await;
-    assert!(store.settle(&requests, &actor(), None).await.is_err());
+    assert!(store.close(&requests, &actor(), None).await.is_err());
     shop.execute("update oms_order set status = 4 where id = 104").await;
 
     // While the first attempt may still be running, other processes defer the order.
     let ids = [id("101"), id("104")];
-    let loaded = other_store.load(&ids, None).await.unwrap();
+    let loaded = other_store.sync(&ids, None).await.unwrap();
     assert!(matches!(reply_of(&loaded, "101"), ItemReply::Later(_)), "{loaded:?}");
     assert_eq!(world.status(&id("101")).await, "pending");
 
     // A minute later, they record the outcome of both orders.
     let update = "update shop_closes set begun_at = begun_at - interval '1 minute'";
     world.execute(update).await;
-    other_store.load(&ids, None).await.unwrap();
+    other_store.sync(&ids, None).await.unwrap();
     assert_eq!(world.status(&id("101")).await, "closed");
     assert_eq!(world.status(&id("104")).await, "cancelled");
 
@@ -72,7 +72,7 @@ async fn a_stale_read_does_not_reopen_a_cancelled_order() {
         .replace("\ncancelled =", "\n# cancelled =")
         .replace("status = 0 and", "(status = 0 or call_count() = 1) and");
     let stale_store = shop.store_with_file(&world, ShopFile::parse("shop.toml", &text).unwrap());
-    stale_store.load(&[id("101")], None).await.unwrap();
+    stale_store.sync(&[id("101")], None).await.unwrap();
     let query = "select call_count()";
     assert_eq!(shop.query_column(query).await, ["3"], "it was loaded twice");
     assert_eq!(world.status(&id("101")).await, "cancelled");
@@ -104,7 +104,7 @@ async fn the_sweep_closes_a_known_order_without_a_timeout_message() {
     // The order becomes due just now, because a full table scan would also find an older one.
     let update = "update oms_order set create_time = utc_timestamp() + interval 6 hour where id = 101";
     shop.execute(update).await;
-    shop.store(&world).load(&[id("101")], None).await.unwrap();
+    shop.store(&world).sync(&[id("101")], None).await.unwrap();
     world.wait_for_status(&id("101"), "closed").await;
 
     assert_eq!(mall::order_status(&shop, 101).await, mall::CLOSED);

@@ -40,7 +40,7 @@ async fn a_statement_that_fails_for_one_order_rejects_only_that_order() {
     // If no other order succeeds, the cause may be the database, so the whole call fails.
     let requests = load_for_close(&*store, &["1007"]).await;
     assert!(matches!(
-        store.settle(&requests, &actor(), None).await,
+        store.close(&requests, &actor(), None).await,
         Err(StoreError::Rejected(_))
     ));
     world.close().await;
@@ -78,7 +78,7 @@ async fn orders_wait_while_a_table_lacks_a_column() {
 
     shop.execute("alter table pms_sku_stock rename column lock_stock to held")
         .await;
-    let result = store.settle(&requests, &actor(), None).await;
+    let result = store.close(&requests, &actor(), None).await;
     assert!(
         matches!(&result, Err(StoreError::Misconfigured(reason)) if reason.contains("lock_stock")),
         "{result:?}"

@@ -75,7 +75,7 @@ async fn assert_numeric_ids_match_exactly(world: &World, shop: &Shop) {
     let mut ids = lookalikes.to_vec();
     ids.push(id("101"));
 
-    let loaded = shop.store(world).load(&ids, None).await.unwrap();
+    let loaded = shop.store(world).sync(&ids, None).await.unwrap();
 
     for id in &lookalikes {
         assert_eq!(loaded.items[id], ItemReply::Unknown, "{id}");
@@ -108,7 +108,7 @@ async fn assert_string_ids_match_exactly(world: &World, shop: &Shop) {
     "#;
     let store = shop.store_with_file(world, ShopFile::parse("shop.toml", text).unwrap());
 
-    let loaded = store.load(&["a1", "A1", "订单-'2"].map(id), None).await.unwrap();
+    let loaded = store.sync(&["a1", "A1", "订单-'2"].map(id), None).await.unwrap();
     assert_eq!(*reply_of(&loaded, "a1"), ItemReply::Unknown);
 
     let requests = load_for_close(&*store, &["A1", "订单-'2"]).await;

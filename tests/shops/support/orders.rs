@@ -19,7 +19,7 @@ pub(crate) fn actor() -> Actor {
 /// Loads orders into the store, and returns requests to close them at their current revision.
 pub(crate) async fn load_for_close(store: &dyn OrderStore, ids: &[impl AsRef<str>]) -> Vec<CloseRequest> {
     let ids: Vec<OrderId> = ids.iter().map(|text| id(text.as_ref())).collect();
-    let mut reply = store.load(&ids, None).await.unwrap();
+    let mut reply = store.sync(&ids, None).await.unwrap();
 
     let request = |id: OrderId| match reply.items.remove(&id) {
         Some(ItemReply::Done(order)) => CloseRequest {
@@ -35,7 +35,7 @@ pub(crate) async fn load_for_close(store: &dyn OrderStore, ids: &[impl AsRef<str
 }
 
 pub(crate) async fn settle(store: &dyn OrderStore, requests: &[CloseRequest]) -> Reply<ClosedOrder> {
-    store.settle(requests, &actor(), None).await.unwrap()
+    store.close(requests, &actor(), None).await.unwrap()
 }
 
 /// Returns the part of a reply that concerns one order.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use database::{Purpose, SqlxPool};
 use relay::{Relay, RelayMetrics, RelaySettings};
-use store::{OrderStore, PostgresStore, Refunds, Timers, Trades};
+use store::{DirectClose, OrderStore, PostgresStore, Refunds, Timers, Trades};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use worker::{
@@ -109,6 +109,16 @@ impl World {
     /// Returns the PostgreSQL order store that a worker would use.
     #[must_use]
     pub fn store(&self) -> Arc<dyn OrderStore> {
+        self.postgres_store()
+    }
+
+    /// Returns the fast path of [`World::store`].
+    #[must_use]
+    pub fn direct_close(&self) -> Arc<dyn DirectClose> {
+        self.postgres_store()
+    }
+
+    fn postgres_store(&self) -> Arc<PostgresStore> {
         // The time limit is generous because a test, unlike a worker, does not retry a call that times out.
         Arc::new(PostgresStore::with_time_limit(
             self.client(8, Purpose::Settle),

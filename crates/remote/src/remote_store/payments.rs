@@ -5,8 +5,8 @@ use std::collections::{HashMap, HashSet};
 use connector::PayResult;
 use order::{OrderId, PaymentFacts, PaymentState};
 use store::{
-    Actor, ItemReply, OrderStore as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, ShopRecord,
-    ShopStatus, ShopView, StoreError, StoreResult,
+    Actor, ItemReply, Orders as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, ShopRecord, ShopStatus,
+    ShopView, StoreError, StoreResult,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -119,6 +119,12 @@ impl RemoteStore {
             .map(drop)
     }
 
+    /// Returns `None` if the shop reports no usable state of the order.
+    async fn status_at_shop(&self, id: &OrderId) -> Result<Option<ShopStatus>, StoreError> {
+        let (_, mut lookups) = self.shop.observe(std::slice::from_ref(id)).await?;
+        Ok(take_result(&mut lookups, id).ok().map(|order| order.status))
+    }
+
     /// Returns a rejection for each order that is pending although this payment of it is recorded as paid: the order
     /// was reopened while the payment's refund waits for an operator. Until the refund is settled, the order can
     /// neither be paid with this payment nor be closed.
@@ -222,7 +228,7 @@ impl RemoteStore {
         Ok(views)
     }
 
-    /// Loads the orders that have ended other than by these payments. That records who ended them and when
+    /// Syncs the orders that have ended other than by these payments. That records who ended them and when
     /// (`reconcile.rs`), on which the decision depends.
     async fn update_ended_copies(&self, views: &Views<'_>, replies: &mut PaymentReplies) -> Result<(), StoreError> {
         let has_ended = |view: &ShopView| match view.status {
@@ -240,7 +246,7 @@ impl RemoteStore {
         }
 
         let ids: Vec<OrderId> = ended.keys().copied().cloned().collect();
-        for (id, loaded) in self.load(&ids, None).await?.items {
+        for (id, loaded) in self.sync(&ids, None).await?.items {
             let reply = match loaded {
                 ItemReply::Later(wait) => ItemReply::Later(wait),
                 ItemReply::Locked(reason) => ItemReply::Locked(reason),

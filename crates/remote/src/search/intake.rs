@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use connector::{Connector, FoundOrder, FoundOrders, PaymentAttempt, ShopOrder};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
-use store::{ItemReply, OrderStore as _, ShopRechecks, ShopSearch, StoreError, WatchLog, load_apart};
+use store::{ItemReply, ShopRechecks, ShopSearch, StoreError, TimeoutRecords as _, WatchLog, sync_apart};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 
@@ -116,24 +116,24 @@ impl Intake {
             .collect();
         self.trades.remember_new(&not_due).await;
 
-        self.load(&changed).await?;
-        self.load_or_park(&unpaid_again).await?;
+        self.sync(&changed).await?;
+        self.sync_or_park(&unpaid_again).await?;
         Ok(old_deadlines)
     }
 
-    /// Loads orders that have no timeout, and requests parking for those that need an operator.
-    async fn load_or_park(&self, ids: &[OrderId]) -> Result<(), StoreError> {
-        let mut loaded = load_apart(&self.store, ids).await?;
+    /// Syncs orders that have no timeout, and requests parking for those that need an operator.
+    async fn sync_or_park(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        let mut loaded = sync_apart(&self.store, ids).await?;
         loaded.retain(|_, reply| matches!(reply, ItemReply::Rejected(_)));
 
         let rejected: Vec<OrderId> = loaded.into_keys().collect();
         self.store.request_parking(&rejected).await
     }
 
-    /// Loads orders that have changed at the shop, which updates Overdue's copy and arms their timeouts. An order whose
-    /// load fails is skipped. It still differs from its copy, so the search finds it again.
-    pub(super) async fn load(&self, ids: &[OrderId]) -> Result<(), StoreError> {
-        load_apart(&self.store, ids).await.map(drop)
+    /// Syncs orders that have changed at the shop, which updates Overdue's copy and arms their timeouts. An order whose
+    /// sync fails is skipped. It still differs from its copy, so the search finds it again.
+    pub(super) async fn sync(&self, ids: &[OrderId]) -> Result<(), StoreError> {
+        sync_apart(&self.store, ids).await.map(drop)
     }
 }
 

@@ -60,7 +60,7 @@ impl OrderSearch {
             };
             let (unchanged, changed): (Vec<_>, Vec<_>) = pending.into_iter().partition(is_unchanged);
             let changed_ids: Vec<OrderId> = changed.into_iter().map(|order| order.id).collect();
-            self.intake.load(&changed_ids).await?;
+            self.intake.sync(&changed_ids).await?;
 
             let trades_started = Instant::now();
             let unchanged_ids: Vec<OrderId> = unchanged.into_iter().map(|order| order.id).collect();

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use connector::ErrorKind;
 use order::OrderId;
-use store::{ItemReply, ShopRecheck, ShopStatus, StoreError, load_apart};
+use store::{ItemReply, ShopRecheck, ShopStatus, StoreError, sync_apart};
 
 use super::OrderSearch;
 use crate::tables::store_error;
@@ -100,7 +100,7 @@ impl OrderSearch {
     async fn load_marked(&self, due: &mut [ShopRecheck]) -> Result<(), StoreError> {
         let marked: Vec<&mut ShopRecheck> = due.iter_mut().filter(|recheck| recheck.needs_load).collect();
         let ids: Vec<OrderId> = marked.iter().map(|recheck| recheck.id.clone()).collect();
-        let loaded = load_apart(&self.intake.store, &ids).await?;
+        let loaded = sync_apart(&self.intake.store, &ids).await?;
 
         let mut paid = Vec::new();
         for ShopRecheck { id, needs_load, .. } in marked {

@@ -18,8 +18,8 @@ use connector::{
 use database::Client;
 use order::{Deadline, OrderId};
 use store::{
-    Actor, CloseRequest, KnownOrder, OrderStore as _, OverduePage, PageRequest, PaidWith, Payment, PendingOrder,
-    RemoteOrderTable, Revision, ShopStatus, StoreError, TradeCloseLog, TradeCloses, TradeNote, registered_gateways,
+    Actor, CloseRequest, KnownOrder, OverduePage, PageRequest, PaidWith, Payment, PendingOrder, RemoteOrderTable,
+    Revision, ShopStatus, StoreError, TimeoutRecords as _, TradeCloseLog, TradeCloses, TradeNote, registered_gateways,
 };
 use time::OffsetDateTime;
 

@@ -7,27 +7,27 @@
 mod column_types;
 mod held_orders;
 mod list;
-mod load_apart;
 mod order_location;
 mod order_store;
 mod postgres;
 mod pruning;
 mod stock_repairs;
 mod sweep_lock;
+mod sync_apart;
 
 pub use self::column_types::unfit_columns;
 pub use self::held_orders::{OrderStock, close_held_orders, close_held_shop_orders, held_at_switch};
 pub use self::list::{ListRequest, ListedOrder, OrderFilter, OrderList, PARKED_ORDERS_MAX, list_orders};
-pub use self::load_apart::load_apart;
 pub use self::order_location::{
     LocationConflict, LocationReset, OrderLocation, order_location_conflict, register_order_location,
     registered_order_location, reset_order_location, set_function_search_paths,
 };
 pub use self::order_store::{
-    Actor, Blocker, BlockerKind, CloseRequest, ClosedOrder, Creation, CurrentOrder, EarlyTimeout, Hold, ItemReply,
-    LoadedOrder, Mismatch, OrderStore, OverduePage, PageCursor, PageRequest, PaidWith, Payment, PaymentOutcome,
-    ReceivedPayment, RecordedTrade, Reply, Revision, ShopRecord, ShopStatus, ShopView, StoreResult, TradeClose,
-    TradeCloseLog, TradeFinding, TradeNote, UnmatchedPayment,
+    Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, Creation, CurrentOrder, DirectClose,
+    EarlyTimeout, Hold, ItemReply, LoadedOrder, Mismatch, OrderCopies, OrderStore, Orders, OverduePage, PageCursor,
+    PageRequest, PaidWith, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, RecordedTrade, Reply, Revision,
+    ShopRecord, ShopStatus, ShopView, StoreCapabilities, StoreResult, TimeoutRecords, TradeClose, TradeCloseLog,
+    TradeFinding, TradeNote, UnmatchedPayment,
 };
 pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{
@@ -41,3 +41,4 @@ pub use self::stock_repairs::{
 };
 pub(crate) use self::sweep_lock::sweep_lock_holders;
 pub use self::sweep_lock::{SweepLock, has_sweep_leader};
+pub use self::sync_apart::sync_apart;

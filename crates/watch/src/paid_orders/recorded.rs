@@ -1,6 +1,6 @@
 //! Counts recent paid orders by the gateway responses that workers have stored. It calls no gateway.
 
-use connector::{Connector, Lookup, Profile, ShopOrder, ShopStatus};
+use connector::{Connector, Profile, ShopOrder, ShopStatus};
 use database::Client;
 use order::OrderId;
 use store::{Mode, PaidOrder, StoreError};

@@ -241,11 +241,11 @@ impl Notifications {
         id: OrderId,
         notified: &NotifiedTrade,
     ) -> Result<NotificationOutcome, NotificationError> {
-        // Given the gateway's name, `load` returns a payment at that gateway even if the shop has recorded none.
+        // Given the gateway's name, `sync` returns a payment at that gateway even if the shop has recorded none.
         let loaded = self
             .store
             .inner
-            .load(std::slice::from_ref(&id), Some(&client.name))
+            .sync(std::slice::from_ref(&id), Some(&client.name))
             .await?;
 
         // If the shop has given the ID to a new order, the load has moved the trade to the earlier one.
@@ -313,7 +313,7 @@ impl Notifications {
             trade,
         } = notified;
         if let Ok(id) = OrderId::new(other_no.as_ref().unwrap_or(trade_no)) {
-            let loaded = self.store.inner.load(std::slice::from_ref(&id), None).await?;
+            let loaded = self.store.inner.sync(std::slice::from_ref(&id), None).await?;
             let is_this = |payment: &PaymentFacts| payment.gateway == client.name && payment.trade_no == *trade_no;
             let may_be_its_order = match loaded.items.get(&id) {
                 Some(ItemReply::Done(loaded)) => loaded.facts.payments.iter().any(is_this),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use order::{OrderFacts, OrderId, OrderStatus};
 use store::{
     Actor, CurrentOrder, FollowUps, ItemReply, Mismatch, OperatorReason, Recheck, StoreError, UnmatchedPayment,
-    load_apart,
+    sync_apart,
 };
 use support::retry;
 use trace::Throttle;
@@ -70,7 +70,7 @@ impl PaymentFollower {
     async fn recheck(&self) -> Result<(), StoreError> {
         let due = self.follow_ups.claim_rechecks(BATCH_MAX).await?;
         let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
-        let orders = load_apart(&*self.store.inner, &Vec::from_iter(ids)).await?;
+        let orders = sync_apart(&*self.store.inner, &Vec::from_iter(ids)).await?;
 
         for recheck in &due {
             let refund_no = &recheck.refund_no;

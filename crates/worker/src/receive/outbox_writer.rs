@@ -70,12 +70,13 @@ impl OutboxWriter {
             .retry(PROBLEM, is_final, || self.store.inner.return_to_outbox(&rows))
             .await?;
 
-        let time = written.unwrap_or_else(|error| {
-            if let Some(more) = self.warnings.lets_through("cannot") {
-                tracing::error!(%error, more, "{PROBLEM}");
-            }
-            None
-        });
+        let time = written
+            .inspect_err(|error| {
+                if let Some(more) = self.warnings.lets_through("cannot") {
+                    tracing::error!(%error, more, "{PROBLEM}");
+                }
+            })
+            .ok();
 
         if time.is_some() {
             self.metrics.early.inc_by(messages.len() as u64);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use order::{OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay, TradeState};
 use payment::{Capabilities, LastRequest, TradeReport};
-use store::{DueReminder, ItemReply, LoadedOrder, ReceivedPayment, ReminderAction, Reminders, StoreError, load_apart};
+use store::{DueReminder, ItemReply, LoadedOrder, ReceivedPayment, ReminderAction, Reminders, StoreError, sync_apart};
 use time::OffsetDateTime;
 use tokio::time::Instant;
 use trace::Throttle;
@@ -74,7 +74,7 @@ impl ReminderSender {
         let mut ids: Vec<OrderId> = due.iter().map(|reminder| reminder.id.clone()).collect();
         ids.sort_unstable();
         ids.dedup();
-        let loaded = match load_apart(&*self.store.inner, &ids).await {
+        let loaded = match sync_apart(&*self.store.inner, &ids).await {
             Ok(loaded) => loaded,
             Err(error) => {
                 let retries: Vec<_> = due.iter().map(|reminder| (reminder, ReminderAction::Retry)).collect();

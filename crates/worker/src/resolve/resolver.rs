@@ -2,7 +2,7 @@
 //!
 //! It works in rounds. Each round:
 //!
-//! 1. loads the orders that have no outcome yet;
+//! 1. syncs the orders that have no outcome yet, which loads them and updates Overdue's copies;
 //! 2. makes a [`Plan`] for them;
 //! 3. starts the plan's gateway queries in the background;
 //! 4. writes the plan's closes and payments to the order store.
@@ -23,7 +23,9 @@ use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
 use parking_lot::Mutex;
-use store::{ClosedOrder, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
+use store::{
+    ClosedOrder, DirectClose, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment,
+};
 
 use self::logging::Logger;
 use self::order_progress::OrderProgress;
@@ -122,21 +124,21 @@ impl Resolver {
         let start = self.store.writes.start_call();
         let mut progress = OrderProgress::new(due, &self.gateways, context.gateway_time_max, start);
 
-        if self.is_fast_path_enabled() {
-            self.close_without_loading(&mut progress, context).await?;
+        let capabilities = self.store.inner.capabilities();
+        if let Some(store) = capabilities.direct_close
+            && self.is_fast_path_enabled()
+        {
+            self.close_without_loading(store, &mut progress, context).await?;
         }
         while self.prepare_round(&mut progress, retry_until).await? {
             self.run_round(&mut progress, context).await?;
         }
 
-        let blockers = progress.batch.result.blockers();
-        let record = || self.store.inner.record_blockers(&blockers);
-        record_or_log(
-            retry_until,
-            "the reasons why orders stay open cannot be recorded",
-            record,
-        )
-        .await?;
+        if let Some(log) = capabilities.blocker_log {
+            let blockers = progress.batch.result.blockers();
+            let problem = "the reasons why orders stay open cannot be recorded";
+            record_or_log(retry_until, problem, || log.record_blockers(&blockers)).await?;
+        }
 
         self.update_fast_path(&progress.batch);
         self.logger.log_outcomes(&progress.batch);
@@ -145,15 +147,15 @@ impl Resolver {
         Ok(progress.batch.result)
     }
 
-    /// Loads the open orders, makes a plan for them, and executes it.
+    /// Syncs the open orders, makes a plan for them, and executes it.
     async fn run_round(&self, progress: &mut OrderProgress<'_>, context: &Context) -> Result<(), Interrupted> {
         let retry_until = &context.retry_until;
 
-        let loaded = self.load_open_orders(&mut progress.batch, retry_until).await?;
+        let loaded = self.sync_open_orders(&mut progress.batch, retry_until).await?;
         let orders = progress.due_orders(&loaded);
         let mut plan = self.rules.plan(&orders, &progress.responses, loaded.time.now());
 
-        let trade_close_log = self.store.inner.trade_close_log();
+        let trade_close_log = self.store.inner.capabilities().trade_close_log;
         if let Some(log) = trade_close_log {
             let begun = plan.trade_closes();
             record_or_log(retry_until, TRADE_CLOSES_PROBLEM, || log.begin(&begun)).await?;
@@ -184,16 +186,16 @@ impl Resolver {
         record_or_log(retry_until, "gateway responses cannot be recorded", record).await
     }
 
-    /// Takes the open orders out of the batch, loads them, and updates the batch's clock.
-    async fn load_open_orders(
+    /// Takes the open orders out of the batch, syncs them, and updates the batch's clock.
+    async fn sync_open_orders(
         &self,
         batch: &mut BatchProgress<'_, OrderId>,
         retry_until: &RetryUntil,
     ) -> Result<Reply<LoadedOrder>, Interrupted> {
         let ids = std::mem::take(&mut batch.open);
         let isolator = FailureIsolator::new(&self.store, &self.store.loads, retry_until, "orders cannot be loaded");
-        let load = |part| self.store.inner.load(part, None);
-        let loaded = isolator.call(&ids, |id| id, batch.result.time, load).await?;
+        let sync = |part| self.store.inner.sync(part, None);
+        let loaded = isolator.call(&ids, |id| id, batch.result.time, sync).await?;
 
         batch.result.time = loaded.time;
         batch.result.is_time_exact = true;
@@ -206,12 +208,13 @@ impl Resolver {
     /// open for the first round.
     async fn close_without_loading(
         &self,
+        store: &dyn DirectClose,
         progress: &mut OrderProgress<'_>,
         context: &Context,
     ) -> Result<(), Interrupted> {
         let ids = std::mem::take(&mut progress.batch.open);
         let isolator = self.write_isolator(context, "orders cannot be closed");
-        let close = |part| self.store.inner.close_due(part, &context.by, context.trace.as_ref());
+        let close = |part| store.close_due(part, &context.by, context.trace.as_ref());
         let closed = isolator.call(&ids, |id| id, progress.batch.result.time, close).await?;
 
         // The reply has no valid time unless an order was closed. In that case, discard it and load all orders.
@@ -237,10 +240,9 @@ impl Resolver {
         let outcomes = &batch.result.outcomes;
         let closed = outcomes.values().filter(|outcome| **outcome == Outcome::Closed).count();
         let has_closed_most = closed > 0 && closed * 4 >= outcomes.len() * 3;
-        let is_supported = self.rules.source == OrderSource::PaymentQueue && self.store.inner.can_close_due();
 
         let mut fast_path_until = self.fast_path_until.lock();
-        if !is_supported || !has_closed_most {
+        if self.rules.source != OrderSource::PaymentQueue || !has_closed_most {
             *fast_path_until = None;
         } else if batch.result.is_time_exact {
             *fast_path_until = Some(Instant::now() + FAST_PATH_TIME_MAX);
@@ -393,7 +395,7 @@ impl Resolver {
         let time = progress.batch.result.time;
 
         let isolator = self.write_isolator(context, "orders cannot be closed");
-        let close = |part| self.store.inner.settle(part, &context.by, trace);
+        let close = |part| self.store.inner.close(part, &context.by, trace);
         let closed = isolator.call(&plan.close, |request| &request.id, time, close).await?;
 
         let isolator = self.write_isolator(context, "payments cannot be recorded");

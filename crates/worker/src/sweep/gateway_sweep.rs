@@ -79,7 +79,7 @@ impl GatewaySweep {
                 }
 
                 let retry_until = context.retry_until.within(SERVER_WAIT_MAX);
-                let load = || store.inner.ended_with_open_payments(ENDED_ORDERS_MAX);
+                let load = || store.inner.claim_open_payments(ENDED_ORDERS_MAX);
                 let problem = "payments of ended orders cannot be looked up";
                 let Ok(ids) = retry_until.retry_all_errors(problem, load).await else {
                     break;

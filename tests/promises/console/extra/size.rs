@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use database::{Client, Purpose};
-use store::{OperatorActions, OrderStore, ParkedTable, PostgresStore, Processes, StoppedEndpoints};
+use store::{OperatorActions, ParkedTable, PaymentRecords as _, PostgresStore, Processes, StoppedEndpoints};
 use tests::{World, read_by};
 
 use crate::console::order_list::assert_pages_read_little;
@@ -163,7 +163,7 @@ async fn assert_counts_stop_at_their_limits(client: &Client) {
 /// The sweep finds payments by the time of their next gateway query, and none of these is due.
 async fn assert_open_payments_are_found_by_index(client: &Client) {
     let store = PostgresStore::new(client.clone());
-    let reads = read_by(client, "payments", store.ended_with_open_payments(100)).await;
+    let reads = read_by(client, "payments", store.claim_open_payments(100)).await;
 
     assert_eq!(reads.scanned_rows, 0);
     assert!(reads.index_entries < 100, "{reads:?}");

@@ -2,7 +2,7 @@
 
 use database::Client;
 use order::{Deadline, OrderId};
-use store::{ItemReply, OrderStep, OrderStore as _, ParkedTable, PostgresStore, StoreError};
+use store::{ItemReply, OrderStep, ParkedTable, PostgresStore, StoreError};
 
 /// Number of the order's last steps and parked messages that are read.
 const ROWS_MAX: i64 = 50;

@@ -1,7 +1,18 @@
+//! Reasons why orders stay open, for the report of a dry run.
+
+use async_trait::async_trait;
 use order::OrderId;
 
-/// Reason why an order could not be settled. The resolver reports it to the order store, and a watch records it for its
-/// report.
+use crate::StoreError;
+
+/// Log of the orders that could not be settled.
+#[async_trait]
+pub trait BlockerLog: Send + Sync {
+    /// Records the reason for each of these orders.
+    async fn record_blockers(&self, blockers: &[Blocker]) -> Result<(), StoreError>;
+}
+
+/// Reason why an order could not be settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Blocker {
     /// ID of the order.

@@ -1,5 +1,5 @@
-//! Types for closing an order. `OrderStore::load` returns a `LoadedOrder`, the worker builds a `CloseRequest` from it,
-//! and `OrderStore::settle` returns a `ClosedOrder`.
+//! Types for closing an order. `Orders::sync` returns a `LoadedOrder`, the worker builds a `CloseRequest` from it,
+//! and `Orders::close` returns a `ClosedOrder`.
 
 use std::time::Duration;
 

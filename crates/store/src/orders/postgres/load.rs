@@ -1,4 +1,4 @@
-//! `OrderStore::load` in PostgreSQL: runs `load.sql`, and combines its rows into orders with their payments.
+//! Runs `load.sql`, and combines its rows into orders with their payments.
 
 use std::collections::{HashMap, HashSet};
 

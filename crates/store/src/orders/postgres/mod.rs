@@ -40,8 +40,9 @@ use self::settle::{REFUNDED_OR_SHARED, close, pay};
 use self::uuid_spellings::UuidSpellings;
 use crate::sql::DatabaseClock;
 use crate::{
-    Actor, CloseRequest, ClosedOrder, EarlyTimeout, ItemReply, LoadedOrder, Mismatch, OrderStore, OverduePage,
-    PageRequest, Payment, PaymentOutcome, ReceivedPayment, StoreError, StoreResult, TradeNote, UnmatchedPayment,
+    Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyTimeout, ItemReply, LoadedOrder, Mismatch,
+    Orders, OverduePage, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, StoreCapabilities,
+    StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 
 /// Order store in PostgreSQL: Overdue's own tables, or views over those of a shop.
@@ -75,6 +76,35 @@ impl PostgresStore {
         }
     }
 
+    /// Loads orders. `gateway` is where an order without a known payment is paid; `None` means the default gateway.
+    pub async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
+        let mut reply = load::load(&self.client, &self.clock, ids, gateway).await?;
+
+        // The table may spell a UUID differently than the message does, so unknown IDs are loaded again in their other
+        // spellings. A spelling that is found is remembered for the calls that change the order.
+        let is_unknown = |id: &&OrderId| matches!(reply.items.get(*id), Some(ItemReply::Unknown));
+        let mut candidates: Vec<(&OrderId, OrderId)> = Vec::new();
+        for id in ids.iter().filter(is_unknown) {
+            candidates.extend(id.other_spellings().into_iter().map(|spelling| (id, spelling)));
+        }
+        if candidates.is_empty() {
+            return Ok(reply);
+        }
+
+        let spellings: HashSet<OrderId> = candidates.iter().map(|(_, spelling)| spelling.clone()).collect();
+        let spellings: Vec<OrderId> = spellings.into_iter().collect();
+        let found = load::load(&self.client, &self.clock, &spellings, gateway).await?;
+
+        for (id, spelling) in candidates {
+            if let Some(item) = found.items.get(&spelling).filter(|item| **item != ItemReply::Unknown) {
+                reply.items.insert(id.clone(), item.clone());
+                self.spellings.insert(id.clone(), spelling);
+            }
+        }
+
+        Ok(reply)
+    }
+
     /// Returns an ID as the table of orders spells it. The spelling differs only for a UUID, and is known only after
     /// the order was loaded.
     #[must_use]
@@ -85,7 +115,7 @@ impl PostgresStore {
     /// Checks that orders can be loaded, and returns the database's time.
     ///
     /// # Errors
-    /// As [`OrderStore::ready`].
+    /// As [`Orders::ready`].
     pub async fn ready_to_load(&self) -> Result<ServerTime, StoreError> {
         ready::ready_to_load(&self.client, &self.clock).await
     }
@@ -118,36 +148,24 @@ pub fn order_statements() -> [(&'static str, &'static str); 7] {
 }
 
 #[async_trait]
-impl OrderStore for PostgresStore {
-    async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
-        let mut reply = load::load(&self.client, &self.clock, ids, gateway).await?;
-
-        // The table may spell a UUID differently than the message does, so unknown IDs are loaded again in their other
-        // spellings. A spelling that is found is remembered for the calls that change the order.
-        let is_unknown = |id: &&OrderId| matches!(reply.items.get(*id), Some(ItemReply::Unknown));
-        let mut candidates: Vec<(&OrderId, OrderId)> = Vec::new();
-        for id in ids.iter().filter(is_unknown) {
-            candidates.extend(id.other_spellings().into_iter().map(|spelling| (id, spelling)));
+impl Orders for PostgresStore {
+    fn capabilities(&self) -> StoreCapabilities<'_> {
+        StoreCapabilities {
+            direct_close: Some(self),
+            ..StoreCapabilities::default()
         }
-        if candidates.is_empty() {
-            return Ok(reply);
-        }
-
-        let spellings: HashSet<OrderId> = candidates.iter().map(|(_, spelling)| spelling.clone()).collect();
-        let spellings: Vec<OrderId> = spellings.into_iter().collect();
-        let found = load::load(&self.client, &self.clock, &spellings, gateway).await?;
-
-        for (id, spelling) in candidates {
-            if let Some(item) = found.items.get(&spelling).filter(|item| **item != ItemReply::Unknown) {
-                reply.items.insert(id.clone(), item.clone());
-                self.spellings.insert(id.clone(), spelling);
-            }
-        }
-
-        Ok(reply)
     }
 
-    async fn settle(
+    /// The orders have no copies, so this only reads.
+    async fn sync(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
+        self.load(ids, gateway).await
+    }
+
+    async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
+        Ok(self.load(std::slice::from_ref(id), None).await?.items.remove(id).into())
+    }
+
+    async fn close(
         &self,
         requests: &[CloseRequest],
         by: &Actor,
@@ -168,22 +186,6 @@ impl OrderStore for PostgresStore {
         }
     }
 
-    fn can_close_due(&self) -> bool {
-        true
-    }
-
-    async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
-        let run = async |ids: &[OrderId]| {
-            let columns = close::columns_of(by, trace, ClosedBy::Overdue, |id| (id, None));
-            close::reply(self.locks.run(ids, |id| id, &close::CLOSE, columns).await?)
-        };
-
-        match self.spellings.translate(ids, |id| id) {
-            Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
-            None => run(ids).await,
-        }
-    }
-
     async fn pay(&self, payments: &[Payment], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<PaymentOutcome> {
         let run = async |payments: &[Payment]| {
             let columns = pay::columns(by, trace);
@@ -200,6 +202,37 @@ impl OrderStore for PostgresStore {
         }
     }
 
+    async fn ready(&self) -> Result<ServerTime, StoreError> {
+        ready::ready(&self.client, &self.clock, &self.locks).await
+    }
+}
+
+#[async_trait]
+impl DirectClose for PostgresStore {
+    async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder> {
+        let run = async |ids: &[OrderId]| {
+            let columns = close::columns_of(by, trace, ClosedBy::Overdue, |id| (id, None));
+            close::reply(self.locks.run(ids, |id| id, &close::CLOSE, columns).await?)
+        };
+
+        match self.spellings.translate(ids, |id| id) {
+            Some(translation) => Ok(translation.reply(run(&translation.items).await?)),
+            None => run(ids).await,
+        }
+    }
+}
+
+#[async_trait]
+impl PaymentRecords for PostgresStore {
+    async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
+        if payments.is_empty() {
+            return Ok(());
+        }
+
+        let payments: Vec<_> = payments.iter().map(|payment| self.with_stored_id(payment)).collect();
+        received_payments::record(&self.client, &payments, wait).await
+    }
+
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {
         if notes.is_empty() {
             return Ok(());
@@ -210,15 +243,6 @@ impl OrderStore for PostgresStore {
             ..note
         });
         trade_notes::record(&self.client, &notes.collect::<Vec<_>>()).await
-    }
-
-    async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
-        if payments.is_empty() {
-            return Ok(());
-        }
-
-        let payments: Vec<_> = payments.iter().map(|payment| self.with_stored_id(payment)).collect();
-        received_payments::record(&self.client, &payments, wait).await
     }
 
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
@@ -233,8 +257,15 @@ impl OrderStore for PostgresStore {
         }
     }
 
-    async fn ready(&self) -> Result<ServerTime, StoreError> {
-        ready::ready(&self.client, &self.clock, &self.locks).await
+    async fn claim_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
+        open_payments::ended_orders(&self.client, orders_max).await
+    }
+}
+
+#[async_trait]
+impl TimeoutRecords for PostgresStore {
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
+        overdue::page(&self.client, page).await.map(Some)
     }
 
     async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
@@ -245,17 +276,7 @@ impl OrderStore for PostgresStore {
         overdue::request_parking(&self.client, ids).await
     }
 
-    async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<Option<ServerTime>, StoreError> {
-        early_timeouts::return_to_outbox(&self.client, &self.clock, timeouts)
-            .await
-            .map(Some)
-    }
-
-    async fn ended_with_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
-        open_payments::ended_orders(&self.client, orders_max).await
-    }
-
-    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError> {
-        overdue::page(&self.client, page).await.map(Some)
+    async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<ServerTime, StoreError> {
+        early_timeouts::return_to_outbox(&self.client, &self.clock, timeouts).await
     }
 }

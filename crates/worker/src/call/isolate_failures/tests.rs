@@ -63,7 +63,7 @@ async fn try_to_close(
             requests,
             |request| &request.id,
             last_time(),
-            |part| shared.inner.settle(part, &by, None),
+            |part| shared.inner.close(part, &by, None),
         )
         .await
 }
@@ -248,7 +248,7 @@ async fn no_order_is_rejected_for_a_problem_that_ended_during_the_calls() {
             if calls_made.fetch_add(1, std::sync::atomic::Ordering::Relaxed) < good_after {
                 return Box::pin(async { Err(StoreError::Rejected("not today".to_owned())) });
             }
-            shared.inner.settle(part, &by, None)
+            shared.inner.close(part, &by, None)
         };
 
         let retry_until = context().retry_until;

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use order::{OrderStatus, RetryReason, TradeState};
 use payment::{GatewayError, PaymentGateway};
 use prometheus_client::metrics::counter::Counter;
-use store::{LoadedOrder, OrderStore, PaymentOutcome, TradeFinding, TradeNote};
+use store::TradeFinding;
 use tokio_util::sync::CancellationToken;
 
 use super::*;
@@ -123,77 +123,13 @@ async fn an_order_closes_if_its_gateway_reports_the_trade_as_closed() {
 async fn an_order_that_changes_between_load_and_close_is_loaded_again() {
     let store = FakeStore::with(&[("1", overdue())]);
     // The customer pays after the order was loaded, so the close finds another revision.
-    let gate = CancellationToken::new();
-    let racing = RacingStore {
-        store: Arc::clone(&store),
-        gate: gate.clone(),
-    };
-    let resolver = Resolver::new(
-        &SharedStore::new(Arc::new(racing)),
-        &Gateways::none(),
-        OrderSource::PaymentQueue,
-        UnknownOrders::default(),
-    );
+    store.state().paid_before_close = vec![id("1")];
 
-    let settled = resolver.settle(&due(&["1"]), &context()).await.unwrap();
+    let settled = settle(&store, &Gateways::none(), OrderSource::PaymentQueue, &["1"]).await;
 
-    assert!(gate.is_cancelled(), "no close was tried");
     assert_eq!(settled.outcomes[&id("1")], Outcome::Unchanged);
     assert_eq!(store.status("1"), OrderStatus::Paid);
     assert!(store.state().closings.is_empty());
-}
-
-/// Store in which the customer pays just before the first close.
-struct RacingStore {
-    store: Arc<FakeStore>,
-    gate: CancellationToken,
-}
-
-#[async_trait]
-impl OrderStore for RacingStore {
-    async fn load(&self, ids: &[OrderId], gateway: Option<&str>) -> store::StoreResult<LoadedOrder> {
-        self.store.load(ids, gateway).await
-    }
-
-    async fn settle(
-        &self,
-        closings: &[store::CloseRequest],
-        by: &store::Actor,
-        trace: Option<&trace::TraceParent>,
-    ) -> store::StoreResult<ClosedOrder> {
-        if !self.gate.is_cancelled() {
-            self.gate.cancel();
-            self.store.pay(&[payment("1")], by, trace).await?;
-        }
-        self.store.settle(closings, by, trace).await
-    }
-
-    async fn pay(
-        &self,
-        payments: &[store::Payment],
-        by: &store::Actor,
-        trace: Option<&trace::TraceParent>,
-    ) -> store::StoreResult<PaymentOutcome> {
-        self.store.pay(payments, by, trace).await
-    }
-
-    async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), store::StoreError> {
-        self.store.record_trade_notes(notes).await
-    }
-
-    async fn record_unmatched(&self, money: &store::UnmatchedPayment) -> Result<bool, store::StoreError> {
-        self.store.record_unmatched(money).await
-    }
-}
-
-fn payment(name: &str) -> store::Payment {
-    store::Payment {
-        id: id(name),
-        gateway: "wechat".to_owned(),
-        trade_no: "842317".to_owned(),
-        receipt: receipt(),
-        refund_no: String::new(),
-    }
 }
 
 #[tokio::test]

@@ -35,7 +35,7 @@ use super::settle::close::ClosedBy;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
 use crate::sql::{array_of, order_ids};
 use crate::{
-    Actor, CloseRequest, ClosedOrder, OrderStore as _, Payment, PaymentOutcome, ShopStatus, ShopView, StoreError,
+    Actor, CloseRequest, ClosedOrder, Orders as _, Payment, PaymentOutcome, ShopStatus, ShopView, StoreError,
     StoreResult,
 };
 

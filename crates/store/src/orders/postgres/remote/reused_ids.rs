@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 
 use crate::orders::postgres::PostgresStore;
 use crate::sql::order_ids;
-use crate::{ItemReply, LoadedOrder, OrderStore as _, ShopStatus, StoreError};
+use crate::{ItemReply, LoadedOrder, ShopStatus, StoreError};
 
 /// Access to the copies whose order may have been replaced, and to the table `replaced_orders`.
 pub struct ReusedIds {

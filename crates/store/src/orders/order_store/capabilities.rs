@@ -1,0 +1,41 @@
+//! The parts that only some order stores have.
+
+use async_trait::async_trait;
+use order::OrderId;
+use trace::TraceParent;
+
+use super::blocker::BlockerLog;
+use super::closing::{Actor, ClosedOrder, LoadedOrder};
+use super::reply::{Reply, StoreResult};
+use super::trade_close::TradeCloseLog;
+use crate::StoreError;
+
+/// Optional parts of an order store. The default has none.
+#[derive(Clone, Copy, Default)]
+pub struct StoreCapabilities<'a> {
+    /// Close without a sync, if the orders are in Overdue's database.
+    pub direct_close: Option<&'a dyn DirectClose>,
+    /// Overdue's copies of remote orders, if they get their trades before the deadline.
+    pub copies: Option<&'a dyn OrderCopies>,
+    /// Log of attempts to close trades, if the shop may lose stock by ending an order during one.
+    pub trade_close_log: Option<&'a dyn TradeCloseLog>,
+    /// Log of the orders that could not be settled, during a dry run.
+    pub blocker_log: Option<&'a dyn BlockerLog>,
+    /// True if a close searches its batch for the failing orders, so that the caller need not bisect it.
+    pub isolates_failed_closes: bool,
+}
+
+/// Close that decides in the database whether an order is due.
+#[async_trait]
+pub trait DirectClose: Send + Sync {
+    /// Closes the given orders that are pending past their deadline and have no payment. The others have no result.
+    /// `ids` has each ID once.
+    async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder>;
+}
+
+/// Overdue's copies of remote orders. They may be outdated, so no change may depend on them alone.
+#[async_trait]
+pub trait OrderCopies: Send + Sync {
+    /// Loads copies without contacting the shop. The reply has the shop's time, and is `None` until that is known.
+    async fn load_copies(&self, ids: &[OrderId]) -> Result<Option<Reply<LoadedOrder>>, StoreError>;
+}

@@ -1,0 +1,54 @@
+//! The calls about Overdue's own records of payments and timeouts.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use async_trait::async_trait;
+use database::ServerTime;
+use order::OrderId;
+
+use super::early_timeout::EarlyTimeout;
+use super::page::{OverduePage, PageRequest};
+use super::payment::TradeNote;
+use super::received_payment::{ReceivedPayment, UnmatchedPayment};
+use crate::StoreError;
+
+/// Reports of gateways about the trades of orders.
+#[async_trait]
+pub trait PaymentRecords: Send + Sync {
+    /// Stores payments that gateways have reported, before anything is decided. A decision is expected within `wait`;
+    /// without one, the payment goes to an operator.
+    async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError>;
+
+    /// Records what gateways have reported about trades that are not paid. A trade that is recorded as paid stays paid.
+    /// `notes` has each trade once.
+    async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError>;
+
+    /// Decides about a payment that cannot be credited, by the decision table. Returns true if it needs an operator,
+    /// who then finds it among the refunds, once.
+    async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError>;
+
+    /// Returns orders that have ended with an open payment, or wait for one that is under way, if its next query is
+    /// due. Also schedules the query after that one, with a delay that grows each time.
+    async fn claim_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError>;
+}
+
+/// Detection and replacement of timeout messages that were lost or came early.
+#[async_trait]
+pub trait TimeoutRecords: Send + Sync {
+    /// Returns a page of orders that are pending past their deadline, or `None` if this store cannot list them; there
+    /// is no sweep then.
+    async fn overdue(&self, page: &PageRequest) -> Result<Option<OverduePage>, StoreError>;
+
+    /// Returns the given orders whose deadline was in the past when it was set: it was moved there, or the order
+    /// was created or opened again with it. If the sweep finds such an order past its deadline, no message was lost.
+    async fn backdated(&self, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError>;
+
+    /// Creates a timeout for each of these orders that has no parked message. Only a message can be parked, so this is
+    /// how the sweep and the search bring an order to an operator.
+    async fn request_parking(&self, ids: &[OrderId]) -> Result<(), StoreError>;
+
+    /// Writes timeouts that left their lanes too early back into the outbox, where they wait instead: a lane that
+    /// releases messages early would do so again. Returns the database's time.
+    async fn return_to_outbox(&self, timeouts: &[EarlyTimeout]) -> Result<ServerTime, StoreError>;
+}
