@@ -138,3 +138,20 @@ async fn a_change_may_start_with_a_common_table_expression() {
     );
     shop.finish().await;
 }
+
+#[tokio::test]
+async fn orders_close_behind_a_long_run_of_failing_ones() {
+    let shop = Shop::open().await;
+    shop.execute(
+        r#"insert into "Order" (id) select generate_series(4, 80);
+           alter table "Order" add check ("orderStatus" = 'UNPAID' or id > 70)"#,
+    )
+    .await;
+    let ids: Vec<String> = (1..=80).map(|number| number.to_string()).collect();
+
+    let results = shop.close(&ids.iter().map(String::as_str).collect::<Vec<_>>()).await;
+
+    let closed: Vec<bool> = results.iter().map(Result::is_ok).collect();
+    assert_eq!(closed, (1..=80).map(|number| number > 70).collect::<Vec<_>>());
+    shop.finish().await;
+}

@@ -6,6 +6,8 @@ pub struct Capabilities {
     /// True if the shop stores the idempotency keys of closes, so that a repeated close returns the result of the
     /// first. Otherwise Overdue records each close before it starts, to recognise its own closes after a crash.
     pub remembers_closes: bool,
+    /// True if a close searches its batch for the failing orders.
+    pub isolates_failed_closes: bool,
     /// True if the shop decides about a reported payment, and repeats its decision whatever happens to the order
     /// afterwards. Otherwise the result of a payment is only the order's state at that moment.
     pub remembers_payments: bool,

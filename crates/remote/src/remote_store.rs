@@ -68,6 +68,7 @@ impl Orders for RemoteStore {
     fn capabilities(&self) -> StoreCapabilities<'_> {
         StoreCapabilities {
             trade_close_log: self.shop.trade_close_log(),
+            isolates_failed_closes: self.capabilities.isolates_failed_closes,
             ..StoreCapabilities::default()
         }
     }

@@ -6,6 +6,8 @@
 //!
 //! A failure counts against an order only if another order of the batch has closed. Until then, the shop file or the
 //! database may be the cause, so the call as a whole fails.
+//!
+//! This is the only bisection in the close of a shop file's orders: the worker does not split the batch again.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -24,8 +26,12 @@ const BISECTION_MAX: Duration = Duration::from_secs(10);
 /// Time after which no further transaction starts. After 30 s, other processes assume that the call has ended.
 const CALL_MAX: Duration = Duration::from_secs(20);
 
+/// Number of failures without a close after which the next part comes from elsewhere in the batch. Adjacent orders
+/// often fail for the same reason, such as a deleted SKU.
+const SAMPLE_AFTER_FAILURES: usize = 4;
+
 /// Number of failures after which a call ends if no order was closed.
-const FAILURES_MAX: usize = 4;
+const FAILURES_MAX: usize = 64;
 
 /// Progress of one call.
 struct Batch {
@@ -60,7 +66,9 @@ impl Closer {
                     }
 
                     batch.isolate_failure(part, error);
-                    batch.fail_if_nothing_closes()?;
+                    if !batch.has_closed_any {
+                        batch.seek_first_close()?;
+                    }
                 }
                 Err(error) => batch.abort(&part, error)?,
             }
@@ -131,18 +139,34 @@ impl Batch {
         self.queue_first(part);
     }
 
-    /// Returns the last error if no order has closed, and either all parts have run or too many have failed.
-    fn fail_if_nothing_closes(&mut self) -> Result<(), SqlError> {
-        if self.has_closed_any {
-            return Ok(());
-        }
+    /// Chooses the next part while no order has closed. Returns the last error if the search is over.
+    fn seek_first_close(&mut self) -> Result<(), SqlError> {
+        let is_sampling = self.failed.len() >= SAMPLE_AFTER_FAILURES;
+        let is_out_of_time = is_sampling && self.started.elapsed() > CALL_MAX;
 
-        let is_exhausted = self.queue.is_empty() || self.failed.len() >= FAILURES_MAX;
+        let is_exhausted = self.queue.is_empty() || self.failed.len() >= FAILURES_MAX || is_out_of_time;
         if is_exhausted && let Some((_, error)) = self.failed.pop() {
             return Err(error);
         }
 
+        if is_sampling {
+            self.sample_largest_part();
+        }
         Ok(())
+    }
+
+    /// Takes the middle group out of the largest queued part, so that it runs next and alone.
+    fn sample_largest_part(&mut self) {
+        let largest = (0..self.queue.len()).max_by_key(|&index| self.queue[index].len());
+        let Some(mut head) = largest.and_then(|index| self.queue.remove(index)) else {
+            return;
+        };
+
+        let mut sample = head.split_off(head.len() / 2);
+        let tail = sample.split_off(1);
+        for part in [tail, head, sample] {
+            self.queue_first(part);
+        }
     }
 
     /// Ends the call because the database is unreachable or misconfigured. Orders that are certainly still open count

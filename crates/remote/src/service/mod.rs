@@ -110,6 +110,7 @@ impl OrderBackend for ShopService {
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             remembers_closes: true,
+            isolates_failed_closes: false,
             remembers_payments: true,
             records_payments: true,
             guards_closed_orders: true,

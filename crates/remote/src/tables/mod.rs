@@ -74,6 +74,7 @@ impl OrderBackend for TableBackend {
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             remembers_closes: false,
+            isolates_failed_closes: true,
             remembers_payments: false,
             records_payments: self.payment_service.is_some() || self.connector.profile().records_payments,
             guards_closed_orders: false,

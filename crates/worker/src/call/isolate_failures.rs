@@ -27,6 +27,8 @@ pub(crate) struct FailureIsolator<'a, I> {
     retry_until: &'a RetryUntil,
     /// Log message while no call can be made.
     problem: &'static str,
+    /// True if a failed call has already searched its batch for an item that succeeds.
+    is_bisected_by_store: bool,
 }
 
 /// State of the breadth-first search for the failing items of one batch.
@@ -81,6 +83,16 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
             history,
             retry_until,
             problem,
+            is_bisected_by_store: false,
+        }
+    }
+
+    /// Sets whether the order store bisects a failing batch itself. The items of a failed batch are then only tried
+    /// alone, to get the error of each.
+    pub(crate) fn bisected_by_store(self, is_bisected_by_store: bool) -> Self {
+        Self {
+            is_bisected_by_store,
+            ..self
         }
     }
 
@@ -156,6 +168,7 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
                         }
                         [item] => search.suspects.push(Suspect { item, start, error }),
                         _ if self.retry_until.has_expired() => return Err(Interrupted),
+                        _ if self.is_bisected_by_store => search.single_out(part),
                         _ => search.split(part),
                     }
                 }
@@ -346,6 +359,17 @@ impl<'a, T> Search<'a, T> {
 
         if self.failed_calls == SAMPLE_AFTER_FAILURES && !self.has_successes {
             self.parts = sample_each_part(std::mem::take(&mut self.parts));
+        }
+    }
+
+    /// Queues the items of a failed part one by one. After the first failure, which may be temporary, only enough items
+    /// to show an outage are tried alone, and the others stay together.
+    fn single_out(&mut self, part: &'a [T]) {
+        if self.failed_calls == 1 && part.len() > OUTAGE_ORDERS_MIN {
+            let (singles, others) = part.split_at(OUTAGE_ORDERS_MIN);
+            self.parts.extend(singles.chunks(1).chain([others]));
+        } else {
+            self.parts.extend(part.chunks(1));
         }
     }
 

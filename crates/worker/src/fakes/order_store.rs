@@ -50,6 +50,8 @@ pub(crate) struct FakeState {
     pub(crate) errors: VecDeque<StoreError>,
     /// True if due orders can be closed without being loaded.
     pub(crate) can_close_due: bool,
+    /// True if the store claims to bisect a failing close itself.
+    pub(crate) isolates_failed_closes: bool,
     /// Orders that were loaded, in their order.
     pub(crate) loaded: Vec<OrderId>,
     /// Number of orders in each change that was tried.
@@ -162,6 +164,7 @@ impl Orders for FakeStore {
         let state = self.state();
         StoreCapabilities {
             direct_close: state.can_close_due.then_some(self),
+            isolates_failed_closes: state.isolates_failed_closes,
             ..StoreCapabilities::default()
         }
     }

@@ -394,7 +394,9 @@ impl Resolver {
         let trace = context.trace.as_ref();
         let time = progress.batch.result.time;
 
-        let isolator = self.write_isolator(context, "orders cannot be closed");
+        let isolator = self
+            .write_isolator(context, "orders cannot be closed")
+            .bisected_by_store(self.store.inner.capabilities().isolates_failed_closes);
         let close = |part| self.store.inner.close(part, &context.by, trace);
         let closed = isolator.call(&plan.close, |request| &request.id, time, close).await?;
 

@@ -1,3 +1,4 @@
+mod failed_closes;
 mod payments;
 mod reports;
 mod skipped_loads;

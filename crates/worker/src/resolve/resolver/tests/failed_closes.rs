@@ -1,0 +1,34 @@
+//! Failed closes in a store that bisects its batches itself.
+
+use super::*;
+
+/// Settles twenty orders while the first `failures` closes are rejected. Returns the size of each call, and the number
+/// of closed orders.
+async fn settle_with_failures(failures: usize) -> (Vec<usize>, usize) {
+    let names: Vec<String> = (0..20).map(|number| number.to_string()).collect();
+    let names: Vec<&str> = names.iter().map(String::as_str).collect();
+    let store = FakeStore::with(&names.iter().map(|name| (*name, overdue())).collect::<Vec<_>>());
+    store.state().isolates_failed_closes = true;
+    store.state().errors = vec![StoreError::Rejected("frozen".to_owned()); failures].into();
+
+    let settled = settle(&store, &Gateways::none(), OrderSource::PaymentQueue, &names).await;
+
+    let is_parked = |outcome: &Outcome| matches!(outcome, Outcome::Parked { .. });
+    assert!(!settled.outcomes.values().any(is_parked));
+
+    let state = store.state();
+    (state.changes.clone(), state.closings.len())
+}
+
+#[tokio::test]
+async fn a_batch_in_which_every_order_fails_is_not_bisected_again() {
+    assert_eq!(settle_with_failures(100).await, (vec![20, 1, 1, 1, 1, 1, 1, 1, 1], 0));
+}
+
+#[tokio::test]
+async fn most_orders_stay_in_one_batch_after_a_temporary_failure() {
+    assert_eq!(
+        settle_with_failures(1).await,
+        (vec![20, 1, 1, 1, 1, 1, 1, 1, 1, 12], 20)
+    );
+}
