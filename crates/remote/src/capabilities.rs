@@ -17,6 +17,8 @@ pub struct Capabilities {
     pub guards_closed_orders: bool,
     /// True if an order that is not found has certainly been deleted.
     pub proves_deletion: bool,
+    /// True if the search stores the trades of waiting orders with their copies.
+    pub has_searched_trades: bool,
     /// True if orders can be unclassified.
     pub reports_unclassified: bool,
     /// True if the backend gives a reopened order a new time to pay. Otherwise the shop does.

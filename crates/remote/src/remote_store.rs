@@ -11,9 +11,10 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::OrderError;
 use order::OrderId;
+use parking_lot::Mutex;
 use store::{
-    Actor, CloseRequest, ClosedOrder, CurrentOrder, LoadedOrder, Orders, Payment, PaymentOutcome, RemoteOrderTable,
-    ServerTime, StoreCapabilities, StoreError, StoreResult,
+    Actor, CloseRequest, ClosedOrder, CurrentOrder, LoadedOrder, OrderCopies, Orders, Payment, PaymentOutcome,
+    RemoteOrderTable, Reply, ServerTime, StoreCapabilities, StoreError, StoreResult,
 };
 use trace::TraceParent;
 
@@ -28,6 +29,8 @@ pub struct RemoteStore {
     shop: Arc<dyn OrderBackend>,
     table: RemoteOrderTable,
     capabilities: Capabilities,
+    /// Clock of the shop, as of the last sync or readiness check.
+    shop_time: Mutex<Option<ServerTime>>,
     unclear: UnclearOrders,
     missed: MissedOrders,
 }
@@ -40,6 +43,7 @@ impl RemoteStore {
             capabilities: shop.capabilities(),
             shop,
             table,
+            shop_time: Mutex::default(),
             unclear: UnclearOrders::default(),
             missed: MissedOrders::default(),
         }
@@ -67,6 +71,7 @@ impl RemoteStore {
 impl Orders for RemoteStore {
     fn capabilities(&self) -> StoreCapabilities<'_> {
         StoreCapabilities {
+            copies: self.capabilities.has_searched_trades.then_some(self),
             trade_close_log: self.shop.trade_close_log(),
             isolates_failed_closes: self.capabilities.isolates_failed_closes,
             ..StoreCapabilities::default()
@@ -102,6 +107,21 @@ impl Orders for RemoteStore {
         if !self.capabilities.remembers_closes {
             self.table.begun_closes().ready().await?;
         }
-        self.shop.ready().await.map(ServerTime::from)
+
+        let time = ServerTime::from(self.shop.ready().await?);
+        *self.shop_time.lock() = Some(time);
+        Ok(time)
+    }
+}
+
+#[async_trait]
+impl OrderCopies for RemoteStore {
+    async fn load_copies(&self, ids: &[OrderId]) -> Result<Option<Reply<LoadedOrder>>, StoreError> {
+        let Some(time) = *self.shop_time.lock() else {
+            return Ok(None);
+        };
+
+        let copies = self.table.store().load(ids, None).await?;
+        Ok(Some(Reply { time, ..copies }))
     }
 }

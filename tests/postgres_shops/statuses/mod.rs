@@ -5,5 +5,6 @@ mod deadlines;
 mod delayed;
 mod entries;
 mod overtaken;
+mod reads;
 mod stage;
 mod unclassified;

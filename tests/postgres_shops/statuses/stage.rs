@@ -41,13 +41,23 @@ impl Stage {
     }
 
     pub(super) async fn run(&self) -> Process {
+        self.start(self.settings()).await
+    }
+
+    pub(super) fn run_roles(&self, roles: &str) -> Process {
+        let mut command = self.command(&["run", "--only", roles]);
+        command.envs(self.settings());
+        self.world.start_command(command)
+    }
+
+    fn settings(&self) -> Vec<(&'static str, String)> {
         let mut settings = self.simulator.stripe_settings();
         settings.extend([
             ("OVERDUE_SWEEP_EVERY", "200ms".to_owned()),
             ("OVERDUE_STRIPE_CALLS_PER_SECOND_MAX", "0".to_owned()),
             ("OVERDUE_LISTEN", "127.0.0.1:0".to_owned()),
         ]);
-        self.start(settings).await
+        settings
     }
 
     pub(super) async fn finish(self) {

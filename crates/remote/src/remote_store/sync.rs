@@ -18,6 +18,7 @@ impl RemoteStore {
     pub(super) async fn sync_copies(&self, ids: &[OrderId], gateway: Option<&str>) -> StoreResult<LoadedOrder> {
         let (now, mut lookups) = self.shop.observe(ids).await?;
         let time = ServerTime::from(now);
+        *self.shop_time.lock() = Some(time);
 
         let mut items = HashMap::with_capacity(ids.len());
         let mut reported = HashMap::with_capacity(ids.len());

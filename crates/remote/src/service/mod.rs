@@ -116,6 +116,7 @@ impl OrderBackend for ShopService {
             guards_closed_orders: true,
             // A service may report an order as unknown by mistake.
             proves_deletion: false,
+            has_searched_trades: false,
             reports_unclassified: false,
             extends_reopened_orders: false,
         }

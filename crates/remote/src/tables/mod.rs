@@ -79,6 +79,7 @@ impl OrderBackend for TableBackend {
             records_payments: self.payment_service.is_some() || self.connector.profile().records_payments,
             guards_closed_orders: false,
             proves_deletion: true,
+            has_searched_trades: self.connector.profile().has_trades,
             reports_unclassified: true,
             extends_reopened_orders: true,
         }

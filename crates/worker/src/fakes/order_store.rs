@@ -8,9 +8,9 @@ use async_trait::async_trait;
 use order::{Deadline, OrderFacts, OrderId, OrderStatus, PaymentState};
 use parking_lot::{Mutex, MutexGuard};
 use store::{
-    Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyTimeout, ItemReply, LoadedOrder, Orders,
-    OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, Reply, Revision,
-    ServerTime, StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
+    Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyTimeout, ItemReply, LoadedOrder, OrderCopies,
+    Orders, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, Reply,
+    Revision, ServerTime, StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -26,6 +26,8 @@ pub(crate) struct FakeStore {
 #[derive(Default)]
 pub(crate) struct FakeState {
     pub(crate) orders: HashMap<OrderId, OrderFacts>,
+    /// Copies of the orders, which may be outdated.
+    pub(crate) copies: HashMap<OrderId, OrderFacts>,
     /// Number of changes of each order.
     pub(crate) revisions: HashMap<OrderId, u32>,
     /// Replies to the next loads of an order. They replace the regular ones.
@@ -100,6 +102,18 @@ impl FakeState {
         })
     }
 
+    fn loaded_order(&self, id: &OrderId, facts: &OrderFacts) -> LoadedOrder {
+        LoadedOrder {
+            creation: None,
+            facts: facts.clone(),
+            revision: Some(self.revision(id)),
+            hold: None,
+            is_unclassified: false,
+            trades_open_until: None,
+            trades: Vec::new(),
+        }
+    }
+
     fn revision(&self, id: &OrderId) -> Revision {
         Revision(self.revisions.get(id).copied().unwrap_or(0).to_string())
     }
@@ -164,6 +178,7 @@ impl Orders for FakeStore {
         let state = self.state();
         StoreCapabilities {
             direct_close: state.can_close_due.then_some(self),
+            copies: (!state.copies.is_empty()).then_some(self),
             isolates_failed_closes: state.isolates_failed_closes,
             ..StoreCapabilities::default()
         }
@@ -178,15 +193,7 @@ impl Orders for FakeStore {
             let item = match (state.next_reply(id), state.orders.get(id)) {
                 (Some(reply), _) => reply,
                 (None, None) => ItemReply::Unknown,
-                (None, Some(facts)) => ItemReply::Done(LoadedOrder {
-                    creation: None,
-                    facts: facts.clone(),
-                    revision: Some(state.revision(id)),
-                    hold: None,
-                    is_unclassified: false,
-                    trades_open_until: None,
-                    trades: Vec::new(),
-                }),
+                (None, Some(facts)) => ItemReply::Done(state.loaded_order(id, facts)),
             };
             items.insert(id.clone(), item);
         }
@@ -361,5 +368,15 @@ impl TimeoutRecords for FakeStore {
 
     async fn return_to_outbox(&self, _: &[EarlyTimeout]) -> Result<ServerTime, StoreError> {
         Err(StoreError::Rejected("this store has no outbox".to_owned()))
+    }
+}
+
+#[async_trait]
+impl OrderCopies for FakeStore {
+    async fn load_copies(&self, ids: &[OrderId]) -> Result<Option<Reply<LoadedOrder>>, StoreError> {
+        let state = self.state();
+        let copy = |id: &OrderId| (id.clone(), ItemReply::Done(state.loaded_order(id, &state.copies[id])));
+
+        Ok(Some(reply(ids.iter().map(copy).collect())))
     }
 }

@@ -10,10 +10,11 @@
 //! Orders are not locked between load and write. An order joins another round if it has changed in between, or when its
 //! gateway has responded.
 //!
-//! While most orders simply close, a fast path saves the load: see [`Resolver::close_without_loading`].
+//! Before the first round, [`shortcuts`] handles the orders that need no sync.
 
 mod logging;
 mod order_progress;
+mod shortcuts;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -23,9 +24,7 @@ use async_trait::async_trait;
 use futures_util::future::BoxFuture;
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
 use parking_lot::Mutex;
-use store::{
-    ClosedOrder, DirectClose, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment,
-};
+use store::{ClosedOrder, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
 
 use self::logging::Logger;
 use self::order_progress::OrderProgress;
@@ -52,10 +51,6 @@ pub(crate) struct Resolver {
     /// Time until which the fast path is enabled. `None` means that it is disabled.
     fast_path_until: Arc<Mutex<Option<Instant>>>,
 }
-
-/// Maximum time on the fast path without a load. Only a load returns the order store's exact time, which pipelines need
-/// to wait for deadlines.
-const FAST_PATH_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Number of rounds in which an order may change between load and close. After that, something must be wrong with the
 /// order.
@@ -124,17 +119,12 @@ impl Resolver {
         let start = self.store.writes.start_call();
         let mut progress = OrderProgress::new(due, &self.gateways, context.gateway_time_max, start);
 
-        let capabilities = self.store.inner.capabilities();
-        if let Some(store) = capabilities.direct_close
-            && self.is_fast_path_enabled()
-        {
-            self.close_without_loading(store, &mut progress, context).await?;
-        }
+        self.take_shortcuts(&mut progress, context).await?;
         while self.prepare_round(&mut progress, retry_until).await? {
             self.run_round(&mut progress, context).await?;
         }
 
-        if let Some(log) = capabilities.blocker_log {
+        if let Some(log) = self.store.inner.capabilities().blocker_log {
             let blockers = progress.batch.result.blockers();
             let problem = "the reasons why orders stay open cannot be recorded";
             record_or_log(retry_until, problem, || log.record_blockers(&blockers)).await?;
@@ -202,51 +192,6 @@ impl Resolver {
         self.logger.log_locked(&loaded);
 
         Ok(loaded)
-    }
-
-    /// The fast path: closes the orders that are due and have no trade, without loading them. All other orders stay
-    /// open for the first round.
-    async fn close_without_loading(
-        &self,
-        store: &dyn DirectClose,
-        progress: &mut OrderProgress<'_>,
-        context: &Context,
-    ) -> Result<(), Interrupted> {
-        let ids = std::mem::take(&mut progress.batch.open);
-        let isolator = self.write_isolator(context, "orders cannot be closed");
-        let close = |part| store.close_due(part, &context.by, context.trace.as_ref());
-        let closed = isolator.call(&ids, |id| id, progress.batch.result.time, close).await?;
-
-        // The reply has no valid time unless an order was closed. In that case, discard it and load all orders.
-        let has_closed_any = closed.items.values().any(|item| matches!(item, ItemReply::Done(_)));
-        if !has_closed_any {
-            progress.batch.open = ids;
-            return Ok(());
-        }
-
-        progress.batch.result.time = closed.time;
-        progress.batch.result.is_time_exact = false;
-        self.apply_closes(closed, &[], progress);
-        Ok(())
-    }
-
-    fn is_fast_path_enabled(&self) -> bool {
-        self.fast_path_until.lock().is_some_and(|until| Instant::now() < until)
-    }
-
-    /// Enables the fast path if at least three quarters of this batch were closed, and disables it otherwise, because
-    /// its extra call is wasted on orders that must be loaded anyway.
-    fn update_fast_path(&self, batch: &BatchProgress<'_, OrderId>) {
-        let outcomes = &batch.result.outcomes;
-        let closed = outcomes.values().filter(|outcome| **outcome == Outcome::Closed).count();
-        let has_closed_most = closed > 0 && closed * 4 >= outcomes.len() * 3;
-
-        let mut fast_path_until = self.fast_path_until.lock();
-        if self.rules.source != OrderSource::PaymentQueue || !has_closed_most {
-            *fast_path_until = None;
-        } else if batch.result.is_time_exact {
-            *fast_path_until = Some(Instant::now() + FAST_PATH_TIME_MAX);
-        }
     }
 
     /// Waits until there are orders for another round: orders that changed during the last one, or whose gateways have

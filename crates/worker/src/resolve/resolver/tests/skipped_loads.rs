@@ -1,4 +1,4 @@
-//! Batches that must be loaded although all orders of the last one were closed.
+//! The limits of the shortcuts that save a sync.
 
 use super::*;
 
@@ -41,4 +41,47 @@ async fn orders_are_loaded_again_after_a_batch_without_orders() {
         resolver.settle(&due(&[]), &context()).await.unwrap();
     };
     assert!(loads_next(OrderSource::PaymentQueue, true, settle_none).await);
+}
+
+/// Settles an order that the shop has marked as paid, and whose copy is outdated.
+async fn settle_outdated(copy: order::OrderFacts, gateways: &Gateways) -> Outcome {
+    let paid = order::OrderFacts {
+        status: OrderStatus::Paid,
+        ..overdue()
+    };
+    let store = FakeStore::with(&[("1", paid)]);
+    store.state().copies.insert(id("1"), copy);
+
+    let settled = settle(&store, gateways, OrderSource::PaymentQueue, &["1"]).await;
+
+    assert!(store.state().changes.is_empty());
+    settled.outcomes[&id("1")].clone()
+}
+
+#[tokio::test]
+async fn only_a_due_copy_with_an_open_trade_is_handed_over_without_a_sync() {
+    let gateways = gateways(FakeGateway::in_state(TradeState::Closed));
+    let not_due = order::OrderFacts {
+        deadline: order::Deadline::at(crate::fakes::now() + Duration::from_hours(1)),
+        ..overdue_at_gateway()
+    };
+    let ended = order::OrderFacts {
+        status: OrderStatus::Cancelled,
+        ..overdue_at_gateway()
+    };
+
+    let outcome = settle_outdated(overdue_at_gateway(), &gateways).await;
+    assert!(matches!(outcome, Outcome::HandedOver { .. }), "{outcome:?}");
+
+    for copy in [overdue(), not_due, ended] {
+        assert_eq!(settle_outdated(copy, &gateways).await, Outcome::Unchanged);
+    }
+}
+
+#[tokio::test]
+async fn a_process_without_gateways_does_not_use_copies() {
+    assert_eq!(
+        settle_outdated(overdue_at_gateway(), &Gateways::none()).await,
+        Outcome::Unchanged
+    );
 }
