@@ -6,6 +6,22 @@ use tokio::process::Command;
 
 use crate::helpers::EXIT_OTHER_ERROR;
 
+/// Lines that a release without codes stores if no process runs and the refund `first` needs an operator.
+const STATE_WITHOUT_CODES: &[&str] = &[
+    "audit: the rule \"no payment or refund needs an operator\" is broken by rows",
+    "processes: none is running",
+    "queue overdue.v1.commands: has no consumer; messages wait",
+    "queue overdue.v1.due.gateway.0: has no consumer; messages wait",
+    "queue overdue.v1.due.gateway: has no consumer; messages wait",
+    "queue overdue.v1.due.payment.0: has no consumer; messages wait",
+    "queue overdue.v1.due.payment: has no consumer; messages wait",
+    "queue overdue.v1.due.timer.0: has no consumer; messages wait",
+    "queue overdue.v1.due.timer: has no consumer; messages wait",
+    "refund first",
+    "refunds: need an operator",
+    "sweep: no process sweeps",
+];
+
 /// Runs `overdue notify` in a temporary directory, which keeps its state file between runs.
 struct Notifier {
     world: World,
@@ -71,6 +87,21 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
 
     notifier.world.execute("delete from refunds").await;
     assert!(!notifier.message(&[], &[]).await.unwrap().contains("need an operator"));
+    notifier.world.close().await;
+}
+
+#[tokio::test]
+async fn a_state_file_without_codes_is_converted_without_a_message() {
+    let notifier = Notifier::new().await;
+    notifier.add_refund("first").await;
+    let file = notifier.folder.path().join("state/notified");
+    std::fs::create_dir(file.parent().unwrap()).unwrap();
+    std::fs::write(&file, STATE_WITHOUT_CODES.join("\n")).unwrap();
+
+    assert_eq!(notifier.message(&[], &[]).await, None);
+
+    let converted = std::fs::read_to_string(&file).unwrap();
+    assert!(converted.contains("refunds_need_operator"), "{converted}");
     notifier.world.close().await;
 }
 

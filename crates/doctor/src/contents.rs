@@ -6,8 +6,8 @@ use std::time::Duration;
 use connector::GatewayName;
 use database::{Client, SqlxConnection};
 use store::{
-    MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint, StoppedEndpoints,
-    StoreError, TimeoutRecords, WebhooksRole,
+    GatewayConflict, MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint,
+    StoppedEndpoints, StoreError, TimeoutRecords, WebhooksRole,
 };
 use support::finding::{Code, Finding};
 use support::text::escape;
@@ -261,14 +261,16 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
     let mut findings = Vec::new();
     let default = deployment.default_gateway.map(GatewayName::as_str);
     for conflict in store::gateway_conflicts(client, &deployment.gateways.entries(), default).await? {
+        let part = match &conflict {
+            GatewayConflict::Account { name, .. } => name,
+            GatewayConflict::Default { .. } => "default",
+            GatewayConflict::Copy { .. } => "copy",
+        };
         let advice = "correct the settings: no process starts with them, because it would query fewer or other \
                       accounts than the others";
-        findings.push(Finding::new(
-            Code::GatewayConflict,
-            "payment gateways",
-            conflict.to_string(),
-            advice,
-        ));
+        findings.push(
+            Finding::new(Code::GatewayConflict, "payment gateways", conflict.to_string(), advice).with_part(part),
+        );
     }
 
     for (gateway, orders) in store::unknown_gateways(client).await? {

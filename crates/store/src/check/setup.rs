@@ -96,7 +96,9 @@ async fn row_security(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let hidden = client.hidden_rows().await?;
     Ok(hidden
         .into_iter()
-        .map(|hidden| Finding::new(Code::RowsHidden, "row security", hidden.problem(), hidden.advice()))
+        .map(|hidden| {
+            Finding::new(Code::RowsHidden, "row security", hidden.problem(), hidden.advice()).with_part(&hidden.user)
+        })
         .collect())
 }
 

@@ -97,12 +97,18 @@ impl Finding {
         }
     }
 
+    /// Returns the values that identify a problem across runs and checks, whatever its counts and wording are.
+    #[must_use]
+    pub fn identity(&self) -> (Code, &str, Option<&str>) {
+        (self.code, &self.object, self.part.as_deref())
+    }
+
     /// Shortens a list for operators: if many objects have the same problem, only the first one is named.
     #[must_use]
     pub fn summarize(findings: &[Self]) -> Vec<Self> {
         let mut groups: Vec<Vec<&Self>> = Vec::new();
         for finding in findings {
-            match groups.iter_mut().find(|group| group[0].has_same_problem(finding)) {
+            match groups.iter_mut().find(|group| group[0].has_same_text(finding)) {
                 Some(group) => group.push(finding),
                 None => groups.push(vec![finding]),
             }
@@ -124,7 +130,8 @@ impl Finding {
         summary
     }
 
-    fn has_same_problem(&self, other: &Self) -> bool {
+    /// Returns true if both would print the same after their objects, so that a summary loses nothing else.
+    fn has_same_text(&self, other: &Self) -> bool {
         self.problem == other.problem && self.advice == other.advice
     }
 }

@@ -1,6 +1,7 @@
 //! `overdue notify`: passes the findings of `doctor` and `audit` to a user-supplied command when they change.
 
 mod report;
+mod state;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -34,10 +35,16 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
     let report = Report::collect(&invocation.flags).await;
-    let state = report.state();
+    let state = state::of(&report);
 
-    if !args.always && std::fs::read_to_string(&args.state_file).is_ok_and(|sent| sent == state) {
+    if !args.always
+        && let Ok(sent) = std::fs::read_to_string(&args.state_file)
+        && (sent == state || sent == state::without_codes(&report))
+    {
         print("the findings have not changed");
+        if sent != state {
+            store_state(&args.state_file, state)?;
+        }
         return Ok(());
     }
 
@@ -51,10 +58,14 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
 
     // The state is stored last, so that a crash repeats a message instead of losing it.
     store_state(&args.state_file, state)
+}
+
+fn store_state(file: &Path, state: String) -> Result<(), Failure> {
+    write_with_folder(file, state)
         .map_err(|error| Failure::other(format!("{error:#}; name a writable file with --state-file")))
 }
 
-fn store_state(file: &Path, state: String) -> anyhow::Result<()> {
+fn write_with_folder(file: &Path, state: String) -> anyhow::Result<()> {
     if let Some(folder) = file.parent() {
         std::fs::create_dir_all(folder)?;
     }

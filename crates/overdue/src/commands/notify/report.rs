@@ -19,15 +19,12 @@ const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
 /// Maximum number of entries and groups of parked messages that a message names.
 const LISTED_MAX: usize = 10;
 
-/// Units of the ages in findings.
-const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];
-
 /// Results of all checks.
 #[derive(Default)]
 pub(super) struct Report {
-    findings: Vec<Finding>,
-    /// Entries and parked messages that wait for an operator. Each new one triggers a notification.
-    waiting: Vec<String>,
+    pub(super) findings: Vec<Finding>,
+    pub(super) entries: Vec<Entry>,
+    pub(super) parked: Vec<ParkedGroup>,
 }
 
 #[derive(Deserialize)]
@@ -37,21 +34,24 @@ struct Audit {
 
 #[derive(Deserialize)]
 struct Rule {
+    name: String,
     rule: String,
     violations: u64,
 }
 
+/// Payment or refund that waits for an operator.
 #[derive(Deserialize)]
-struct Entry {
-    refund_no: String,
-    kind: String,
-    cause: String,
+pub(super) struct Entry {
+    pub(super) refund_no: String,
+    pub(super) kind: String,
+    pub(super) cause: String,
 }
 
+/// Parked messages with one reason.
 #[derive(Deserialize)]
-struct ParkedGroup {
-    reason: String,
-    messages: u64,
+pub(super) struct ParkedGroup {
+    pub(super) reason: String,
+    pub(super) messages: u64,
 }
 
 impl Report {
@@ -73,21 +73,11 @@ impl Report {
     /// Adds the open entries, the parked messages and the violated audit rules.
     async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
         let list = ["refunds", "list", "--state=needs_person", "--limit=100000"];
-        let entries: Vec<Entry> = query(&list, settings).await?;
-        for Entry { refund_no, kind, cause } in entries {
-            let noun = if kind == "refund" { "refund" } else { "payment" };
-            self.waiting.push(format!("{noun} {refund_no} ({cause})"));
-        }
-
-        let parked: Vec<ParkedGroup> = query(&["parked", "groups"], settings).await?;
-        self.waiting.extend(
-            parked
-                .iter()
-                .map(|group| format!("{} parked as {}", group.messages, group.reason)),
-        );
+        self.entries = query(&list, settings).await?;
+        self.parked = query(&["parked", "groups"], settings).await?;
 
         let audit: Audit = query(&["audit"], settings).await?;
-        for Rule { rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
+        for Rule { name, rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
             let problem = format!("the rule \"{rule}\" is broken by {violations} rows");
             self.findings.push(
                 Finding::new(
@@ -96,23 +86,10 @@ impl Report {
                     problem,
                     "`overdue audit` lists examples",
                 )
-                .with_part(rule),
+                .with_part(name),
             );
         }
         Ok(())
-    }
-
-    /// Returns a fingerprint of the report: a notification is sent when it changes. Ages and counts are left out,
-    /// because they change with every run while a problem lasts.
-    pub(super) fn state(&self) -> String {
-        let mut lines: Vec<String> = self
-            .findings
-            .iter()
-            .map(without_numbers)
-            .chain(self.waiting.clone())
-            .collect();
-        lines.sort();
-        lines.join("\n")
     }
 
     pub(super) fn summary(&self) -> String {
@@ -129,29 +106,28 @@ impl Report {
         let mut paragraphs = vec![self.summary()];
         paragraphs.extend(evidence_text::items(&Finding::summarize(&self.findings)));
 
-        if !self.waiting.is_empty() {
-            let listed = self.waiting[..self.waiting.len().min(LISTED_MAX)].join(", ");
-            let others = if self.waiting.len() > LISTED_MAX {
-                ", and others"
-            } else {
-                ""
-            };
+        let waiting = self.waiting();
+        if !waiting.is_empty() {
+            let listed = waiting[..waiting.len().min(LISTED_MAX)].join(", ");
+            let others = if waiting.len() > LISTED_MAX { ", and others" } else { "" };
             paragraphs.push(format!("Waiting for an operator: {}{others}", escape(&listed)));
         }
         paragraphs.join("\n\n") + "\n"
     }
-}
 
-/// Formats a finding without the numbers and time units in its problem.
-fn without_numbers(finding: &Finding) -> String {
-    let words: Vec<&str> = finding
-        .problem
-        .split_whitespace()
-        .filter(|word| !word.contains(|character: char| character.is_ascii_digit()))
-        .filter(|word| !TIME_UNITS.contains(&word.trim_end_matches([',', ';', ')'])))
-        .collect();
+    /// Describes the entries and parked messages that wait for an operator.
+    fn waiting(&self) -> Vec<String> {
+        let entries = self.entries.iter().map(|Entry { refund_no, kind, cause }| {
+            let noun = if kind == "refund" { "refund" } else { "payment" };
+            format!("{noun} {refund_no} ({cause})")
+        });
+        let parked = self
+            .parked
+            .iter()
+            .map(|group| format!("{} parked as {}", group.messages, group.reason));
 
-    format!("{}: {}", finding.object, words.join(" "))
+        entries.chain(parked).collect()
+    }
 }
 
 /// Runs a subcommand, and parses its JSON. The exit code is ignored, because a check with findings also fails.
@@ -185,25 +161,4 @@ async fn query<T: DeserializeOwned>(arguments: &[&str], settings: &Variables) ->
             "fix this, so that the checks can run",
         )
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_state_ignores_ages_and_counts() {
-        let state = |object: &str, problem: &str| {
-            Report {
-                findings: vec![Finding::new(Code::OutboxBacklog, object, problem, "")],
-                waiting: Vec::new(),
-            }
-            .state()
-        };
-
-        let first = state("outbox", "holds 3 timeouts, the oldest for 90 s");
-        assert_eq!(first, state("outbox", "holds 41 timeouts, the oldest for 11 min"));
-        assert_ne!(first, state("outbox", "cannot be read"));
-        assert_ne!(state("order 1", "lacks stock"), state("order 2", "lacks stock"));
-    }
 }
