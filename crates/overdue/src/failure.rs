@@ -11,7 +11,7 @@ use demo::DemoError;
 use doctor::DoctorError;
 use payment::config::ConfigError;
 use shop::{OrderError, SqlError};
-use store::{StoreError, WATCHING};
+use store::StoreError;
 
 use crate::output::{print_error, run_within};
 
@@ -271,9 +271,9 @@ impl From<ConnectorError> for Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         match error {
-            StoreError::Misconfigured(text) if text == WATCHING => Self::negative(text),
+            StoreError::Watching(_) => Self::negative(error),
             StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_) => Self::outage(error),
-            _ => Self::new(Kind::Unreachable, error),
+            StoreError::Misconfigured(_) | StoreError::Rejected(_) => Self::new(Kind::Unreachable, error),
         }
     }
 }

@@ -60,8 +60,8 @@ impl RemoteStore {
                 };
                 self.unclear.add(ids.iter().filter(is_unclear));
             }
-            // A call that fails because of the settings has changed no order.
-            Err(StoreError::Misconfigured(_)) => {}
+            // A call that fails because of the settings or a dry run has changed no order.
+            Err(StoreError::Misconfigured(_) | StoreError::Watching(_)) => {}
             Err(_) => self.unclear.add(ids.iter()),
         }
     }

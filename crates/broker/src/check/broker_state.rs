@@ -213,12 +213,8 @@ impl BrokerState {
             if actual != wanted {
                 let by_policy = !live.effective_policy_definition[name].is_null();
                 let problem = format!("the effective {name} is {actual}, not {wanted}: {harm}");
-                let advice = if by_policy {
-                    policy_advice(live)
-                } else {
-                    RECREATE.to_owned()
-                };
-                findings.push(Finding::new(Code::EffectiveArgumentDiffers, &object, problem, advice).with_part(name));
+                let advice = policy_advice(live).filter(|_| by_policy);
+                findings.push(argument_finding(&object, problem, advice).with_part(name));
             }
         }
 
@@ -231,30 +227,36 @@ impl BrokerState {
                 "the effective consumer-timeout is {consumer_timeout} ms: while a server is down, a worker may \
                  keep messages for longer; the broker then requeues them, and eventually parks them"
             );
-            findings.push(Finding::new(
-                Code::ConsumerTimeoutShort,
-                &object,
-                problem,
-                policy_advice(live),
-            ));
+            findings.push(argument_finding(&object, problem, policy_advice(live)).with_part("consumer-timeout"));
         }
 
         findings
     }
 }
 
-/// Returns advice for a wrong setting that a policy of the queue may have caused.
-fn policy_advice(queue: &QueueState) -> String {
+/// Reports a wrong argument of a queue. Unless a policy has set it, the queue was declared with it.
+fn argument_finding(object: &str, problem: String, policy_advice: Option<String>) -> Finding {
+    match policy_advice {
+        Some(advice) => Finding::new(Code::QueuePolicyHarmful, object, problem, advice),
+        None => Finding::new(Code::DeclarationDiffers, object, problem, RECREATE),
+    }
+}
+
+/// Returns the advice to narrow the policies of a queue, or `None` if it has no policy.
+fn policy_advice(queue: &QueueState) -> Option<String> {
     let policies = [("policy", &queue.policy), ("operator policy", &queue.operator_policy)];
     let named: Vec<String> = policies
         .iter()
         .filter_map(|(kind, name)| Some(format!("the {kind} {}", name.as_ref()?)))
         .collect();
     if named.is_empty() {
-        return RECREATE.to_owned();
+        return None;
     }
 
-    format!("narrow {} so that it does not match overdue.*", named.join(" and "))
+    Some(format!(
+        "narrow {} so that it does not match overdue.*",
+        named.join(" and ")
+    ))
 }
 
 /// Returns a finding if a policy applies to one of Overdue's exchanges. If it sets an alternate exchange, the broker

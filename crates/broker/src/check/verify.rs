@@ -29,6 +29,8 @@ pub struct Verification {
     pub left_over: Vec<Finding>,
     /// Commands that repair the topology, in this order. They delete only empty queues.
     pub commands: Vec<String>,
+    /// True if the fix of a finding includes `overdue topology declare`.
+    needs_declare: bool,
 }
 
 /// Command that creates all missing objects.
@@ -78,11 +80,7 @@ pub async fn verify(
     }
 
     // One run of `DECLARE` creates all missing objects, including the queues that the commands before it delete.
-    let needs_declare = verification
-        .findings
-        .iter()
-        .any(|finding| finding.advice.contains(DECLARE));
-    if needs_declare {
+    if verification.needs_declare {
         verification.commands.push(DECLARE.to_owned());
     }
 
@@ -124,6 +122,8 @@ async fn verify_exchange(
     };
 
     let rejection = Rejection::from_error(error)?;
+    verification.needs_declare |= !matches!(rejection, Rejection::AccessDenied(_));
+
     let replace_advice = format!("delete it and run `{DECLARE}`");
     let finding = rejection.into_finding(format!("exchange {}", exchange.name), replace_advice);
     verification.findings.push(finding);
@@ -158,6 +158,12 @@ async fn verify_queue(
         let command = delete_command(inspection.broker, &queue.name);
         verification.commands.push(command);
     }
+
+    verification.needs_declare |= match rejection {
+        Rejection::Missing => true,
+        Rejection::DifferentArguments(_) => messages.is_none_or(|count| count == 0),
+        Rejection::AccessDenied(_) => false,
+    };
 
     let finding = rejection.into_finding(format!("queue {}", queue.name), replace_queue_advice(messages));
     verification.findings.push(finding);
@@ -227,7 +233,15 @@ fn verify_by_management_api(
     verification: &mut Verification,
 ) {
     let quoted_vhost = shell_quote(broker.vhost());
-    verification.findings.extend(state.compare(topology));
+    let findings = state.compare(topology);
+    verification.needs_declare |= findings.iter().any(|finding| {
+        matches!(
+            finding.code,
+            Code::TopologyMissing | Code::BindingRetired | Code::DeclarationDiffers
+        )
+    });
+
+    verification.findings.extend(findings);
     verification.notes.extend(state.notes(topology, &quoted_vhost));
 
     for queue in state.left_over(topology) {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use broker::QueueState;
 use store::{CircuitState, CircuitTarget, Overview, WebhooksRole, process_findings};
+use support::finding::Code;
 use time::OffsetDateTime;
 
 use crate::format::{count, messages, number, plain};
@@ -218,10 +219,7 @@ impl ProblemFinder<'_> {
 
         let mut found = Vec::new();
         for finding in process_findings(&database.processes, webhooks) {
-            // The object "processes" has two findings: that none is running, and that their versions differ.
-            let none_is_running = finding.object == "processes" && !finding.problem.contains("version");
-            let lacks_role = finding.object.starts_with("role") || none_is_running;
-            let severity = if lacks_role {
+            let severity = if matches!(finding.code, Code::NoProcess | Code::RoleMissing) {
                 Severity::Critical
             } else {
                 Severity::Minor

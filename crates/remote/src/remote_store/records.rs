@@ -28,8 +28,8 @@ impl PaymentRecords for RemoteStore {
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
         // After any other error, an operator decides.
         if matches!(unmatched.mismatch, Mismatch::Refunded | Mismatch::Invalid)
-            && let Err(error @ (StoreError::Unavailable(_) | StoreError::Misconfigured(_))) =
-                self.record_if_shop_has(&unmatched.payment).await
+            && let Err(error) = self.record_if_shop_has(&unmatched.payment).await
+            && error.concerns_all_orders()
         {
             return Err(error);
         }

@@ -20,7 +20,7 @@ pub async fn sync_apart(
     while let Some(batch) = batches.pop() {
         match store.sync(batch, None).await {
             Ok(reply) => loaded.extend(reply.items),
-            Err(error @ (StoreError::Unavailable(_) | StoreError::Misconfigured(_))) => return Err(error),
+            Err(error) if error.concerns_all_orders() => return Err(error),
             Err(_) if batch.len() > 1 => {
                 let (left, right) = batch.split_at(batch.len() / 2);
                 batches.extend([left, right]);

@@ -17,6 +17,9 @@ pub enum StoreError {
     /// The store is misconfigured, for example a privilege is missing. The orders are not the cause: retry later.
     #[error("the order store is misconfigured: {0}")]
     Misconfigured(String),
+    /// The database has rejected a change because of a dry run. The orders are not the cause.
+    #[error("{0}")]
+    Watching(String),
     /// The store reports that it cannot do this now. Most often the orders are not the cause, and a retry soon
     /// succeeds. If it does not, calls with fewer orders show whether one of them is the cause.
     #[error("the order store is busy: {0}")]
@@ -30,6 +33,15 @@ pub enum StoreError {
 }
 
 impl StoreError {
+    /// Returns true if no single order can be the cause, so that a call with fewer orders would fail too.
+    #[must_use]
+    pub fn concerns_all_orders(&self) -> bool {
+        match self {
+            Self::Unavailable(_) | Self::Misconfigured(_) | Self::Watching(_) => true,
+            Self::Busy(_) | Self::Slow(_) | Self::Rejected(_) => false,
+        }
+    }
+
     /// Converts `Rejected` to `Misconfigured`. It is for test calls without orders: if such a call is rejected, a call
     /// for any order would be.
     pub(crate) fn into_misconfigured(self) -> Self {
@@ -66,7 +78,7 @@ impl From<Failure> for StoreError {
             Failure::Locked(text) => Self::Slow(format!("another transaction holds a row locked: {text}")),
             Failure::Slow(text) => Self::Slow(text),
             Failure::Rejected(text) => Self::Rejected(text),
-            Failure::Watching(text) => Self::Misconfigured(text),
+            Failure::Watching(text) => Self::Watching(text),
         }
     }
 }

@@ -19,4 +19,4 @@ pub use self::comparison::{
 };
 pub use self::history::WatchRecords;
 pub use self::log::{MissedPayments, OrderReading, ReadingCause, WatchLog, WatchedState, WatchedTrade};
-pub use self::stock_sample::{SampledItem, StockChange, has_reserved_stock_without_items, stock_sample};
+pub use self::stock_sample::{SampledItem, StockChange, StockProblem, has_reserved_stock_without_items, stock_sample};

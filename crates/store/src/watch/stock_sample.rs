@@ -18,7 +18,16 @@ pub struct SampledItem {
     /// Effect of a close on the stock. `None` if the order has ended, or the SKU is missing.
     pub stock: Option<StockChange>,
     /// Reason why a close would leave the stock wrong.
-    pub problem: Option<String>,
+    pub problem: Option<StockProblem>,
+}
+
+/// Reason why a close would leave the stock of a SKU wrong.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StockProblem {
+    /// `inventory` has no row for the SKU.
+    Missing,
+    /// Less is reserved than the pending orders need.
+    UnderReserved,
 }
 
 /// Stock of a SKU before and after a close.
@@ -45,13 +54,20 @@ pub async fn stock_sample(client: &Client, orders_max: u32) -> Result<Vec<Sample
 
 fn sampled_item(row: &Row) -> Result<SampledItem, StoreError> {
     let stock: Option<Vec<String>> = row.try_get("stock")?;
+    let problem = if row.try_get("is_missing")? {
+        Some(StockProblem::Missing)
+    } else if row.try_get("is_under_reserved")? {
+        Some(StockProblem::UnderReserved)
+    } else {
+        None
+    };
 
     Ok(SampledItem {
         order: row.try_get("order_id")?,
         sku: row.try_get("sku")?,
         quantity: row.try_get("quantity")?,
         stock: stock.and_then(stock_change),
-        problem: row.try_get("problem")?,
+        problem,
     })
 }
 

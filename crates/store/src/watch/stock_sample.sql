@@ -24,7 +24,6 @@ needed as (
 select item.id as order_id, item.sku_id::text as sku, quantity::text as quantity,
        case when is_pending and s.available + s.reserved is not null
            then array[s.available, s.available + quantity, s.reserved, s.reserved - quantity]::text[] end as stock,
-       case when s.sku_id is null then 'is missing in inventory, so a close returns no stock'
-            when s.reserved < total then 'has less reserved stock than the pending orders need' end as problem
+       s.sku_id is null as is_missing, (s.reserved < total) is true as is_under_reserved
 from item left join inventory s on s.sku_id = item.sku_id left join needed on needed.sku_id = item.sku_id
 order by 1, 2

@@ -42,10 +42,8 @@ pub enum Code {
     TopologyMissing,
     /// A queue or exchange was declared with other arguments.
     DeclarationDiffers,
-    /// An argument of a queue has the wrong effective value.
-    EffectiveArgumentDiffers,
-    /// A queue's consumer timeout is shorter than a worker may keep a message.
-    ConsumerTimeoutShort,
+    /// A policy gives an argument of a queue a harmful value.
+    QueuePolicyHarmful,
     /// A policy applies to one of Overdue's exchanges.
     ExchangeHasPolicy,
     /// A binding belongs to an earlier version.
@@ -126,8 +124,10 @@ pub enum Code {
     StockNotReleased,
     /// More stock is reserved than pending orders need.
     StockOverReserved,
-    /// The stock of a pending order's item cannot be released.
-    StockNotReserved,
+    /// The SKU of an order's item has no row of stock.
+    SkuMissing,
+    /// Less stock is reserved than pending orders need.
+    StockUnderReserved,
     /// The meaning of a view's stock columns cannot be tested.
     StockModelUnverified,
 
@@ -174,7 +174,7 @@ pub enum Code {
     RefundsNeedOperator,
     /// Parked messages need an operator.
     MessagesParked,
-    /// An order was paid after its stock had been released and sold.
+    /// An order was paid after its stock had been released, and the stock is gone.
     StockMissing,
     /// The shop ended orders while Overdue was closing their trades.
     CloseOvertaken,

@@ -58,7 +58,7 @@ impl Report {
         self.verified.extend(evidence.verified);
         self.not_verified.extend(evidence.not_verified);
 
-        let is_new = |finding: &Finding| !self.blockers.iter().any(|known| known.problem == finding.problem);
+        let is_new = |finding: &Finding| !self.blockers.iter().any(|known| known.identity() == finding.identity());
         let new: Vec<_> = evidence.failed.into_iter().filter(is_new).collect();
         self.blockers.extend(new);
     }

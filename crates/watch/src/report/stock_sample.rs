@@ -3,7 +3,7 @@
 use connector::{ColumnChange, Connector, RowChange, RowChangeKind};
 use database::Client;
 use serde::Serialize;
-use store::{SampledItem, StoreError};
+use store::{SampledItem, StockProblem, StoreError};
 use support::finding::{Code, Finding};
 
 use crate::OrderReader;
@@ -93,14 +93,22 @@ async fn sample_postgres(client: &Client, has_pending: bool) -> Result<(StockSam
         changes.extend(changes_of_item(&item));
 
         if let Some(problem) = item.problem {
+            let (code, problem) = match problem {
+                StockProblem::Missing => (Code::SkuMissing, "is missing in inventory, so a close returns no stock"),
+                StockProblem::UnderReserved => (
+                    Code::StockUnderReserved,
+                    "has less reserved stock than the pending orders need",
+                ),
+            };
+
             let object = format!("SKU {} of order {}", item.sku, item.order);
             let advice =
                 "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
-            findings.push(Finding::new(Code::StockNotReserved, object, problem, advice));
+            findings.push(Finding::new(code, object, problem, advice));
         }
     }
 
-    findings.dedup_by(|one, other| one.problem == other.problem);
+    findings.dedup_by_key(|finding| finding.code);
     Ok((StockSample::Changes(changes), findings))
 }
 

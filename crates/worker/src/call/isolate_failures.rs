@@ -413,7 +413,7 @@ fn sample_each_part<T>(parts: VecDeque<&[T]>) -> VecDeque<&[T]> {
 
 /// Returns true if an error may be caused by some of the orders, or by their number.
 pub(crate) fn may_be_caused_by_orders(error: &StoreError) -> bool {
-    !matches!(error, StoreError::Unavailable(_) | StoreError::Misconfigured(_))
+    !error.concerns_all_orders()
 }
 
 #[cfg(test)]
