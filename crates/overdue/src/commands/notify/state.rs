@@ -1,7 +1,7 @@
 //! Content of the state file, which identifies the problems of the last message. A message is sent when it changes.
 
 use serde_json::json;
-use support::finding::Finding;
+use support::finding::{Code, Finding};
 
 use super::report::Report;
 
@@ -38,6 +38,11 @@ pub(super) fn without_codes(report: &Report) -> String {
 
 /// Formats a finding without the numbers and time units in its problem.
 fn without_numbers(finding: &Finding) -> String {
+    // Releases without codes have another description of this audit rule.
+    if finding.identity() == (Code::AuditRuleViolated, "audit", Some("refunds_arrive")) {
+        return "audit: the rule \"no refund needs an operator\" is broken by rows".to_owned();
+    }
+
     let words: Vec<&str> = finding
         .problem
         .split_whitespace()
@@ -56,7 +61,7 @@ fn sorted_lines(lines: impl Iterator<Item = String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use support::finding::{Code, Diagnosis};
+    use support::finding::Diagnosis;
 
     use super::*;
 
