@@ -8,7 +8,7 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 9;
+const REVISION: i64 = 10;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
@@ -100,6 +100,7 @@ mod tests {
         "cccf7dcefcebc471",
         "d4afca77cef93ff7",
         "2532cca421a10a69",
+        "4033659f831975fc",
     ];
 
     #[test]
