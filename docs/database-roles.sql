@@ -156,12 +156,15 @@ grant execute on function overdue_set_mode to overdue_operator;
 
 -- Health and metrics (`--listen`) read these in every process.
 grant select (created_at, event, events) on outbox to overdue_worker, overdue_api;
-grant select (status, payment_deadline) on orders to overdue_relay;
+grant select (id, status, payment_deadline) on orders to overdue_relay;
+grant select (order_id, gateway, trade_no, state, under_way_at) on payments to overdue_relay;
+grant select (trade_no) on received_payments to overdue_relay, overdue_webhooks;
+grant execute on function overdue_trades_under_way to overdue_relay, overdue_webhooks;
 grant select on order_book to overdue_relay, overdue_webhooks;
 grant select (state) on refunds to overdue_relay;
 grant select (state, due_at, changed_at) on timers to overdue_relay;
 grant select (created_at, event, events) on outbox to overdue_webhooks;
-grant select (status, payment_deadline) on orders to overdue_webhooks;
+grant select (id, status, payment_deadline) on orders to overdue_webhooks;
 grant select (state) on refunds to overdue_webhooks;
 grant select (state, due_at, changed_at) on timers to overdue_webhooks;
 grant select on parked, payments to overdue_webhooks;

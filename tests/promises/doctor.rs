@@ -8,6 +8,7 @@ use tests::{World, env, eventually, management};
 use tokio::process::Command;
 
 use crate::closing::publish_due;
+use crate::console::stage::TestConsole;
 use crate::money::{start_with_simulator, world_with_simulator};
 
 pub(crate) fn doctor_command(world: &World) -> Command {
@@ -131,5 +132,48 @@ async fn a_gateway_outage_is_reported_while_an_order_waits_for_it() {
     .await;
 
     process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn metrics_console_doctor_and_audit_agree_on_orders_at_an_unreachable_gateway() {
+    let (world, simulator) = world_with_simulator().await;
+    for _ in 0..3 {
+        world.order_at_gateway(&simulator, &[]).await;
+    }
+    world
+        .execute("update orders set payment_deadline = now() - interval '20 minutes'")
+        .await;
+    simulator.set_outage(Some(InjectedFault::Html(502)));
+
+    let worker = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
+    let console = TestConsole::start_console_only(&world).await;
+
+    console
+        .wait_for_text("/metrics", "overdue_orders_past_deadline_at_gateway 3")
+        .await;
+    console
+        .wait_for_text("/metrics", "overdue_orders_past_deadline 0")
+        .await;
+    console.wait_for_text("/console", "still pending: 3").await;
+
+    let found = findings(doctor_command(&world)).await;
+    let with_code = |code| found.iter().find(|finding| finding.code == code);
+    assert!(
+        with_code(Code::OrdersOverdueAtGateway)
+            .unwrap()
+            .problem
+            .starts_with("3 ")
+    );
+    assert_eq!(with_code(Code::OrdersOverdue), None);
+
+    let output = world.run_cli(&["audit", "--json"]).await;
+    let audit: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(audit["checks"][0]["name"], "overdue_pending");
+    assert_eq!(audit["checks"][0]["violations"], 3);
+
+    simulator.set_outage(None);
+    console.stop().await;
+    worker.stop().await;
     world.close().await;
 }

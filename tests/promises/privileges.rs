@@ -173,6 +173,20 @@ async fn every_function_is_granted_to_a_role_or_internal() {
     world.close().await;
 }
 
+#[tokio::test]
+async fn every_role_that_serves_metrics_can_count_overdue_orders() {
+    let world = World::without_broker().await;
+    let roles = DatabaseRoles::create(&world).await;
+
+    for role in ["relay", "worker", "api", "webhooks", "console"] {
+        let counts = store::overdue_counts(&roles.client(role, Purpose::Shop), Duration::ZERO).await;
+        assert!(counts.is_ok(), "{role}: {counts:?}");
+    }
+
+    roles.drop().await;
+    world.close().await;
+}
+
 /// Waits until `rows`, a table with a `where` clause, has `count` rows.
 async fn wait_for_rows(world: &World, count: i64, rows: &str) {
     let query = format!("select count(*) from {rows}");

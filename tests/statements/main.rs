@@ -27,6 +27,7 @@ mod loading;
 mod monitoring;
 mod order_lists;
 mod order_triggers;
+mod overdue_orders;
 mod paid_orders;
 mod parked;
 mod paying;

@@ -20,14 +20,10 @@ async fn overview_counts_orders_due_soon_and_overdue_orders_that_are_not_on_hold
     let rows = "insert into order_book (is_elsewhere, held_before) values (false, now() - interval '1 hour')";
     arrange(&world, rows).await;
 
-    let without_watch = overview(&world).await;
+    let overview = overview(&world).await;
 
-    assert_eq!(without_watch.overdue.count.number, 2);
-    assert_eq!(without_watch.due_in_an_hour.number, 1);
-
-    // The end of a watch puts `old` on hold.
-    arrange(&world, "update order_book set switched_at = now()").await;
-    assert_eq!(overview(&world).await.overdue.count.number, 1);
+    assert_eq!(overview.overdue.count.number, 1);
+    assert_eq!(overview.due_in_an_hour.number, 1);
     world.close().await;
 }
 

@@ -19,6 +19,9 @@ use crate::escape::escaped;
 /// Maximum age of a row in the outbox.
 const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
 
+/// Time for which an order with a trade may be overdue, because a gateway may not close a new trade for some minutes.
+const GATEWAY_GRACE: Duration = Duration::from_mins(10);
+
 /// Adds a finding for each problem that the contents of the database show.
 pub(crate) async fn examine_contents(
     connection: &mut SqlxConnection,
@@ -138,12 +141,14 @@ async fn missing_stock(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
 
-    let count = store::orders_past_deadline(client).await?;
+    let count = store::overdue_counts(client, store::REPORTING_GRACE)
+        .await?
+        .without_trade;
     let problem = "are pending although their deadline passed at least a minute ago";
     let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
     findings.extend(counted(Code::OrdersOverdue, "orders", count, problem, advice));
 
-    let count = store::orders_unclear_at_gateway(client).await?;
+    let count = store::overdue_counts(client, GATEWAY_GRACE).await?.at_gateway;
     let problem =
         "are pending ten minutes after their deadline, because their gateway has not reported the state of the payment";
     let advice =

@@ -50,7 +50,7 @@ pub use orders::*;
 pub use parked::*;
 pub use registered_services::{ServiceKind, claim_registrations, register_services, registered_service_names};
 pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
-pub use sql::StoreError;
+pub use sql::{REPORTING_GRACE, StoreError};
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 pub use table_places::{TablePlace, foreign_owner, table_places};
 pub use timers::*;

@@ -80,12 +80,24 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
 
     shop.world.execute("delete from outbox").await;
     shop.world.assert_audit_clean().await;
-    assert_eq!(store::orders_unclear_at_gateway(&client).await.unwrap(), 0);
+    assert_eq!(
+        store::overdue_counts(&client, store::REPORTING_GRACE)
+            .await
+            .unwrap()
+            .at_gateway,
+        0
+    );
 
     shop.world
         .execute("update payments set under_way_at = now() - interval '1 day'")
         .await;
-    assert_eq!(store::orders_unclear_at_gateway(&client).await.unwrap(), 1);
+    assert_eq!(
+        store::overdue_counts(&client, store::REPORTING_GRACE)
+            .await
+            .unwrap()
+            .at_gateway,
+        1
+    );
     shop.world.close().await;
 }
 

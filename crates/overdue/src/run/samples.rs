@@ -99,7 +99,7 @@ impl Sampler {
     }
 
     async fn counts(&self) -> Vec<Count> {
-        let orders = with_timeout(store::orders_past_deadline(&self.client)).await;
+        let orders = with_timeout(store::overdue_counts(&self.client, store::REPORTING_GRACE)).await;
         let timers = with_timeout(store::timers_past_due(&self.client)).await;
         let refunds = with_timeout(store::refunds_needing_operator(&self.client)).await;
         let parked = with_timeout(store::parked_messages(&self.client)).await;
@@ -107,8 +107,13 @@ impl Sampler {
         vec![
             Count {
                 name: "orders_past_deadline",
-                help: "Pending orders whose deadline passed at least a minute ago",
-                value: orders,
+                help: "Orders without a trade at a gateway that are overdue by more than a minute",
+                value: orders.map(|orders| orders.without_trade),
+            },
+            Count {
+                name: "orders_past_deadline_at_gateway",
+                help: "Orders with a trade at a gateway that are overdue by more than a minute",
+                value: orders.map(|orders| orders.at_gateway),
             },
             Count {
                 name: "timers_past_due",

@@ -1,10 +1,13 @@
 //! Counts of orders, timers, refunds and messages that wait for too long, and missing indexes, for `overdue doctor` and
-//! the metrics. Orders on hold (due before `order_book.held_before`) do not count, because they wait for an operator.
+//! the metrics.
+
+use std::time::Duration;
 
 use database::Client;
 use support::finding::{Code, Finding};
 
 use crate::StoreError;
+use crate::sql::with_overdue_orders;
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
@@ -49,28 +52,29 @@ const INDEXES: [(&str, &str); 26] = [
     ("api_requests_by_age", "old API responses are slow to delete"),
 ];
 
-/// Returns the number of orders that are pending a minute or more after their deadline: messages and sweep have missed
-/// them or cannot settle them. Orders with a payment at a gateway are left out, because they may have to wait for the
-/// gateway; `orders_unclear_at_gateway` counts those.
-pub async fn orders_past_deadline(client: &Client) -> Result<i64, StoreError> {
-    let count = "select count(*) from orders o
-         where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
-           and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
-           and not exists (select 1 from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')";
-
-    Ok(client.query_value(count, &[]).await?)
+/// Numbers of overdue orders. Each order counts in one field.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct OverdueCounts {
+    /// Orders without a trade: messages and sweep have missed them, or cannot settle them.
+    pub without_trade: i64,
+    /// Orders with a trade, which may have to wait for their gateway.
+    pub at_gateway: i64,
 }
 
-/// Returns the number of orders that are pending ten minutes after their deadline, because their gateway has not
-/// reported whether they are paid.
-pub async fn orders_unclear_at_gateway(client: &Client) -> Result<i64, StoreError> {
-    let count = "select count(*) from orders o
-         where o.status = 'pending' and o.payment_deadline < statement_timestamp() - interval '10 minutes'
-           and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
-           and not exists (select from overdue_trades_under_way(o.id))
-           and exists (select from payments p where p.order_id = o.id collate \"C\" and p.gateway <> 'none')";
+/// Counts the orders that are overdue by more than `grace`.
+pub async fn overdue_counts(client: &Client, grace: Duration) -> Result<OverdueCounts, StoreError> {
+    let count = with_overdue_orders!(
+        "select count(*) as total, count(*) filter (where has_trade) as at_gateway from overdue_orders
+         where payment_deadline < statement_timestamp() - $1 * interval '1 second'"
+    );
+    let row = client.query_one(count, &[&grace.as_secs_f64()]).await?;
 
-    Ok(client.query_value(count, &[]).await?)
+    let total: i64 = row.try_get("total")?;
+    let at_gateway = row.try_get("at_gateway")?;
+    Ok(OverdueCounts {
+        without_trade: total - at_gateway,
+        at_gateway,
+    })
 }
 
 /// Returns the number of timers that are armed a minute or more after they were due: messages and sweep have missed

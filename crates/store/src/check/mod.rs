@@ -32,8 +32,8 @@ pub use self::balance::{Balance, BalancePeriod};
 pub use self::circuits::circuit_findings;
 pub use self::clocks::clock_difference;
 pub use self::health::{
-    missing_indexes, orders_past_deadline, orders_unclear_at_gateway, parked_messages, refunds_needing_operator,
-    refunds_waiting, timers_past_due,
+    OverdueCounts, missing_indexes, overdue_counts, parked_messages, refunds_needing_operator, refunds_waiting,
+    timers_past_due,
 };
 pub use self::held_orders::{held_orders_finding, is_time_zone_in_doubt};
 pub use self::last_checks::{CheckRow, Checks};

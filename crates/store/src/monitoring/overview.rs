@@ -4,7 +4,7 @@ use database::Client;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-use crate::sql::{bigint, unsigned};
+use crate::sql::{REPORTING_GRACE, bigint, unsigned, with_overdue_orders};
 use crate::{StoreError, has_sweep_leader};
 
 /// Count with a maximum, such as [`COUNT_MAX`].
@@ -30,7 +30,7 @@ pub struct Waiting {
 pub struct Overview {
     /// Time of the database.
     pub now: OffsetDateTime,
-    /// Orders that are pending for a minute or more after their deadline. `oldest` is the earliest deadline.
+    /// Orders that are overdue by more than [`REPORTING_GRACE`]. `oldest` is the earliest deadline.
     pub overdue: Waiting,
     /// Orders that are pending and due in the next hour.
     pub due_in_an_hour: Count,
@@ -68,7 +68,10 @@ impl Count {
 /// Returns the current state.
 pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
     let bound = bigint(COUNT_MAX + 1);
-    let row = client.query_one(include_str!("overview.sql"), &[&bound]).await?;
+    let query = with_overdue_orders!(include_str!("overview.sql"));
+    let row = client
+        .query_one(query, &[&bound, &REPORTING_GRACE.as_secs_f64()])
+        .await?;
 
     Ok(Overview {
         now: row.try_get("now")?,

@@ -2,6 +2,7 @@
 -- count and the time of its oldest item.
 --
 -- $1: `COUNT_MAX + 1`, which limits the index entries that each subquery reads.
+-- $2: `REPORTING_GRACE` in seconds.
 select clock_timestamp() as now,
     overdue.count as overdue_count, overdue.oldest as overdue_oldest,
     due_in_an_hour.count as due_in_an_hour_count, due_in_an_hour.oldest as due_in_an_hour_oldest,
@@ -13,13 +14,10 @@ select clock_timestamp() as now,
     refunds.count as refunds_count, refunds.oldest as refunds_oldest,
     refunds_waiting.count as refunds_waiting_count, refunds_waiting.oldest as refunds_waiting_oldest
 from
-    -- Overdue orders, without those that a watch or its end has put on hold.
+    -- Overdue orders. `sql/overdue_orders.sql` precedes this file.
     (select count(*) as count, min(at) as oldest from (
-        select greatest(payment_deadline, '2000-01-01Z') as at from orders
-        where status = 'pending' and payment_deadline < statement_timestamp() - interval '1 minute'
-          and payment_deadline >= coalesce((select held_before from order_book
-                                            where is_only and switched_at is not null), '-infinity')
-          and not exists (select from overdue_trades_under_way(id))
+        select greatest(payment_deadline, '2000-01-01Z') as at from overdue_orders
+        where payment_deadline < statement_timestamp() - $2 * interval '1 second'
         order by payment_deadline limit $1) each_one) overdue,
 
     -- Orders that are due soon.

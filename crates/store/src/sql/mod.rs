@@ -1,13 +1,16 @@
 //! Helpers for all statements: the meaning of PostgreSQL's errors for the orders of a call, the database's clock,
-//! snapshots, and conversions of arguments and rows.
+//! snapshots, the definition of overdue orders, and conversions of arguments and rows.
 
 mod database_clock;
 mod error;
+mod overdue_orders;
 mod snapshot;
 mod values;
 
 pub(crate) use self::database_clock::{DatabaseClock, accepted_clock_range};
 pub(crate) use self::error::Failure;
 pub use self::error::StoreError;
+pub use self::overdue_orders::REPORTING_GRACE;
+pub(crate) use self::overdue_orders::with_overdue_orders;
 pub(crate) use self::snapshot::begin_snapshot;
 pub(crate) use self::values::{Columns, arguments, array_of, bigint, order_ids, seconds, unsigned};

@@ -1,12 +1,11 @@
-//! Queries of the sweep for overdue orders. Its pages leave out orders on hold, which were due before
-//! `order_book.held_before` and wait for `overdue order close-old`, and orders whose payment is under way.
+//! Queries of the sweep for overdue orders, which `sql/overdue_orders.sql` defines.
 
 use std::collections::HashSet;
 
 use database::Client;
 use order::OrderId;
 
-use crate::sql::{bigint, order_ids};
+use crate::sql::{bigint, order_ids, with_overdue_orders};
 use crate::{OverduePage, PageCursor, PageRequest, StoreError};
 
 /// Reads a page of overdue orders from the index of pending orders by deadline.
@@ -14,12 +13,12 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
     let (deadline, id) = PageCursor::start(page.after.as_ref());
     let grace = page.grace.as_secs_f64();
     let count_max = bigint(page.orders_max);
-    let find = "select payment_deadline::text as exact_deadline, id from orders
-             where status = 'pending' and payment_deadline < statement_timestamp() - $1 * interval '1 second'
-               and (payment_deadline, id) > ($2::text::timestamptz, $3)
-               and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
-               and not exists (select from overdue_trades_under_way(id))
-             order by orders.payment_deadline, id limit $4";
+    let find = with_overdue_orders!(
+        "select payment_deadline::text as exact_deadline, id from overdue_orders
+         where payment_deadline < statement_timestamp() - $1 * interval '1 second'
+           and (payment_deadline, id) > ($2::text::timestamptz, $3)
+         order by payment_deadline, id limit $4"
+    );
 
     let rows = client.query(find, &[&grace, &deadline, &id, &count_max]).await?;
     Ok(OverduePage {

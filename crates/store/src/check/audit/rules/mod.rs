@@ -1,8 +1,7 @@
 //! Invariants of orders, stock, payments, refunds and timers, each with a query for the rows that violate it.
 //!
-//! The table `order_book` has one row with facts about the deployment: `is_elsewhere` is true for remote orders, and
-//! orders that were due before `held_before` are on hold. IDs are compared in the collation "C" of
-//! Overdue's tables, because a shop's own IDs may have any collation.
+//! The table `order_book` has one row with facts about the deployment: `is_elsewhere` is true for remote orders.
+//! IDs are compared in the collation "C" of Overdue's tables, because a shop's own IDs may have any collation.
 
 mod backlogs;
 mod orders;

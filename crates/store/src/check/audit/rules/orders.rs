@@ -5,17 +5,16 @@
 //! `payment-timeout:ORDER:DEADLINE`.
 
 use super::rule::Rule;
+use crate::sql::with_overdue_orders;
 
 pub(super) const RULES: &[Rule] = &[
-    // Orders whose payment is under way, and orders on hold (due before `held_before`), stay pending on purpose.
     Rule {
         name: "overdue_pending",
         description: "no order is pending past its deadline by more than the grace period",
-        query: "
-            select id as key from orders
-            where status = 'pending' and payment_deadline < transaction_timestamp() - $1 * interval '1 second'
-              and not exists (select from overdue_trades_under_way(id))
-              and payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')",
+        query: with_overdue_orders!(
+            "select id as key from overdue_orders
+             where payment_deadline < transaction_timestamp() - $1 * interval '1 second'"
+        ),
     },
     // `unreserved_orders` lists the orders that have no reserved stock, such as imported ones.
     Rule {

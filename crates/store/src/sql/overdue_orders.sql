@@ -1,0 +1,17 @@
+-- Defines the overdue orders for the sweep, the metrics, the console, `doctor` and `audit`. Their statements follow
+-- this text, and each adds the delay that it tolerates.
+--
+-- A function would have to declare the type and collation of `id`, which a shop's view chooses. With another collation,
+-- the sweep could not read its pages in the order of the index. A view would keep the shop from replacing `orders`.
+with overdue_orders as not materialized (
+    select o.id, o.payment_deadline,
+           -- `offset 0` keeps PostgreSQL from reading all payments into a hash table.
+           exists (select from payments p
+                   where p.order_id = o.id collate "C" and p.gateway <> 'none' offset 0) as has_trade
+    from orders o
+    where o.status = 'pending'
+      and o.payment_deadline < statement_timestamp()
+      -- Orders on hold wait for an operator. During a dry run, all orders are on hold.
+      and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
+      and not exists (select from overdue_trades_under_way(o.id))
+)

@@ -1,0 +1,65 @@
+//! `overdue_orders.sql`: the orders that the sweep, the metrics, the console and the checks treat as overdue.
+
+use database::Purpose;
+use store::{PageRequest, REPORTING_GRACE};
+use tests::{World, read};
+
+use crate::rows::{arrange, assert_table, id, insert_orders};
+
+async fn world_with_all_cases() -> World {
+    let world = World::without_broker().await;
+    insert_orders(&world, "no-gateway no-trade trade under-way", "pending", "-20 minutes").await;
+    insert_orders(&world, "just-due", "pending", "-1 second").await;
+    insert_orders(&world, "not-due", "pending", "1 hour").await;
+    insert_orders(&world, "on-hold", "pending", "-3 hours").await;
+    insert_orders(&world, "paid", "paid", "-20 minutes").await;
+
+    let rows = "
+        insert into order_book (is_elsewhere, held_before) values (false, now() - interval '1 hour');
+        insert into payments (order_id, gateway, trade_no, under_way_at)
+        values ('no-gateway', 'none', 'a', null), ('trade', 'wechat', 'b', null), ('under-way', 'stripe', 'c', now())";
+    arrange(&world, rows).await;
+    world
+}
+
+#[tokio::test]
+async fn a_pending_order_past_its_deadline_is_overdue_unless_it_waits_on_purpose() {
+    let world = world_with_all_cases().await;
+
+    let query = read("crates/store/src/sql/overdue_orders.sql") + "select id, has_trade from overdue_orders";
+
+    let expected = [
+        ["just-due", "false"],
+        ["no-gateway", "false"],
+        ["no-trade", "false"],
+        ["trade", "true"],
+    ];
+    assert_table(&world, &query, &expected).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn sweep_counts_overview_and_audit_find_the_same_orders() {
+    let world = world_with_all_cases().await;
+    let client = world.client(1, Purpose::Shop);
+    let expected = ["no-gateway", "no-trade", "trade"];
+
+    let page = PageRequest {
+        grace: REPORTING_GRACE,
+        after: None,
+        orders_max: 10,
+    };
+    assert_eq!(
+        world.store().overdue(&page).await.unwrap().unwrap().ids,
+        expected.map(id)
+    );
+
+    let counts = store::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
+    assert_eq!((counts.without_trade, counts.at_gateway), (2, 1));
+    assert_eq!(store::overview(&client).await.unwrap().overdue.count.number, 3);
+
+    let audit = store::audit(&client, REPORTING_GRACE).await.unwrap();
+    let rule = audit.checks.iter().find(|check| check.name == "overdue_pending");
+    assert_eq!(rule.unwrap().examples, expected);
+    world.close().await;
+}
