@@ -238,7 +238,7 @@ async fn pruning_yields_to_due_orders_unless_they_wait_for_a_gateway() {
     let client = world.client(1, database::Purpose::Settle);
     let mut pruning = start_pruning(&client).await;
 
-    let page = tokio::time::timeout(Duration::from_secs(2), pruning.next_page()).await;
+    let page = tokio::time::timeout(Duration::from_secs(2), pruning.next_page(|| {})).await;
     assert!(page.is_err(), "pruning must wait while 500 orders are due");
 
     // An order with a trade does not count, which takes the backlog below the threshold.
@@ -246,7 +246,7 @@ async fn pruning_yields_to_due_orders_unless_they_wait_for_a_gateway() {
                      update orders set payment_deadline = now() where status = 'pending'";
     world.execute(add_trade).await;
 
-    let page = tokio::time::timeout(Duration::from_secs(50), pruning.next_page()).await;
+    let page = tokio::time::timeout(Duration::from_secs(50), pruning.next_page(|| {})).await;
     let deleted_rows = page.expect("pruning resumes").unwrap();
     assert_eq!(deleted_rows, Some(5));
     world.close().await;
@@ -266,7 +266,7 @@ async fn deleting_does_not_read_the_pending_orders_for_each_old_one() {
     let client = world.client(1, database::Purpose::Settle);
     let mut pruning = start_pruning(&client).await;
 
-    let reads = tests::read_by(&client, "orders", pruning.next_page()).await;
+    let reads = tests::read_by(&client, "orders", pruning.next_page(|| {})).await;
     assert!(pruning.report().rows["orders"] > 0 && reads.total() < 1000, "{reads:?}");
     world.close().await;
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use database::{Client, Purpose};
 use lapin::BasicProperties;
 use order::OrderId;
+use periodic::Runner;
 use remote::{RemoteStore, ShopServiceSettings};
 use secrecy::SecretString;
 use serde_json::{Value, json};
@@ -97,7 +98,14 @@ pub(crate) fn start_remote_sweep(world: &World, shop: &ShopService, gateways: &G
         ..SweepSettings::default()
     };
 
-    let sweep = Sweep::new(shared, timers, client, gateways, settings, shutdown.clone());
+    let sweep = Sweep::new(
+        shared,
+        timers,
+        client,
+        gateways,
+        settings,
+        Runner::new(shutdown.clone()),
+    );
     RunningSweep {
         task: tokio::spawn(sweep.run()),
         shutdown,

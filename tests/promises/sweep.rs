@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use database::Purpose;
+use periodic::Runner;
 use store::Timers;
 use tests::{Process, Stock, WorkerCounters, World, eventually, fast_gateway_settings, gateways, simulator};
 use tokio_util::sync::CancellationToken;
@@ -36,7 +37,7 @@ pub(crate) fn new_sweep(
         client,
         gateways,
         settings,
-        shutdown,
+        Runner::new(shutdown),
     )
 }
 

@@ -46,5 +46,5 @@ pub use replica::Replica;
 pub use router::router;
 pub use server::{Listener, serve, serve_not_ready};
 pub use service::{Monitoring, OrderService};
-pub use stored_responses::delete_old_responses;
+pub use stored_responses::ResponseCleanup;
 pub use token::{BadToken, Token};

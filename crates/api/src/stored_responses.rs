@@ -1,35 +1,37 @@
-//! Background task that deletes the expired responses that `idempotency.rs` has stored.
+//! Loop that deletes the expired responses that `idempotency.rs` has stored.
 
 use std::time::Duration;
 
 use database::SqlxPool;
-use support::retry;
-use tokio_util::sync::CancellationToken;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 
 /// Average interval between two deletions.
 const INTERVAL: Duration = Duration::from_mins(10);
 
-/// Deletes responses that were stored for idempotency keys and have expired, at regular intervals until `shutdown`.
-pub async fn delete_old_responses(pool: SqlxPool, shutdown: CancellationToken) {
-    while !shutdown.is_cancelled() {
-        if let Err(error) = delete_expired(&pool).await {
-            tracing::warn!(error = error.to_string(), "expired responses cannot be deleted now");
-        }
+/// Loop that deletes the expired responses of idempotency keys from this database.
+pub struct ResponseCleanup(pub SqlxPool);
 
-        shutdown
-            .run_until_cancelled(tokio::time::sleep(retry::jittered(INTERVAL)))
-            .await;
+impl Periodic for ResponseCleanup {
+    type Error = Box<dyn std::error::Error + Send + Sync>;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::StoredResponses, INTERVAL).jittered()
     }
-}
 
-async fn delete_expired(pool: &SqlxPool) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-    loop {
-        let mut connection = pool.get().await?;
-        let rows = shop::delete_old_requests(&mut connection).await?;
-        if rows == 0 {
-            return Ok(());
+    async fn round(&mut self, progress: &Progress) -> Result<Next, Self::Error> {
+        loop {
+            let mut connection = self.0.get().await?;
+            let rows = shop::delete_old_requests(&mut connection).await?;
+            if rows == 0 {
+                return Ok(Next::Scheduled);
+            }
+
+            tracing::debug!(rows, "expired responses were deleted");
+            progress.step();
         }
+    }
 
-        tracing::debug!(rows, "expired responses were deleted");
+    fn warn(error: &Self::Error, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "expired responses cannot be deleted now");
     }
 }

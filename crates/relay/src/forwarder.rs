@@ -3,7 +3,7 @@ use std::time::{Duration, Instant};
 use broker::{OutgoingMessage, PublishError, Publisher};
 use database::{DatabaseError, SqlxConnection, SqlxPool};
 use order::EventKind;
-use tokio_util::sync::CancellationToken;
+use periodic::{Next, Periodic, Progress, Runner, Schedule, Warning};
 
 use crate::RelayMetrics;
 use crate::event_sender::EventSender;
@@ -29,6 +29,7 @@ pub(crate) struct Forwarder {
     /// Connection that is kept between passes: returning it to the pool and taking it again would cost a round trip.
     connection: Option<SqlxConnection>,
     metrics: RelayMetrics,
+    pace: Pace,
 }
 
 /// Maximum wait for confirms while some events are rejected, because the wait delays the next batch.
@@ -42,7 +43,7 @@ pub(crate) enum Sender {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum RelayError {
+pub(crate) enum RelayError {
     #[error(transparent)]
     Unreachable(#[from] DatabaseError),
     #[error(transparent)]
@@ -66,6 +67,32 @@ impl Sender {
     }
 }
 
+impl Periodic for Forwarder {
+    type Error = RelayError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(self.outbox.row_kind().loop_name(), Pace::IDLE)
+            .back_off()
+            .finish_round()
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, RelayError> {
+        let started = Instant::now();
+        let size = self.pass().await?;
+
+        let mut wait = self.pace.after(size);
+        if size == BatchSize::Full {
+            wait = wait.max(self.outbox.pause_after(started.elapsed()));
+        }
+        Ok(Next::After(wait))
+    }
+
+    fn warn(error: &RelayError, warning: Warning) {
+        let retry_in_ms = warning.retry_in.as_millis();
+        tracing::warn!(%error, retry_in_ms, more = warning.more, "the relay cannot send the outbox");
+    }
+}
+
 impl Forwarder {
     pub(crate) fn new(
         outbox: Outbox,
@@ -81,33 +108,14 @@ impl Forwarder {
             pool,
             connection: None,
             metrics,
+            pace: Pace::new(),
         }
     }
 
-    pub(crate) async fn run(mut self, shutdown: CancellationToken) {
-        let mut pace = Pace::new();
+    pub(crate) async fn run(self, runner: &Runner) {
+        let stopped = runner.run(self).await;
 
-        while !shutdown.is_cancelled() {
-            let started = Instant::now();
-            let wait = match self.pass().await {
-                Ok(BatchSize::Full) => pace
-                    .after(BatchSize::Full)
-                    .max(self.outbox.pause_after(started.elapsed())),
-                Ok(size) => pace.after(size),
-                Err(error) => {
-                    let delay = pace.after_failure();
-                    tracing::warn!(%error, retry_in_ms = delay.as_millis(), "the relay cannot send the outbox");
-                    delay
-                }
-            };
-
-            tokio::select! {
-                () = tokio::time::sleep(wait) => {}
-                () = shutdown.cancelled() => {}
-            }
-        }
-
-        match self.sender {
+        match stopped.sender {
             Sender::Timeouts(sender) => sender.close().await,
             Sender::Events(publisher) => publisher.close().await,
             Sender::RejectedEvents(sender) => sender.publisher.close().await,

@@ -1,7 +1,5 @@
 use std::time::Duration;
 
-use support::retry::{Delays, Policy};
-
 use crate::outbox::BatchSize;
 
 /// Wait between two queries of the outbox (scans). The relay polls instead of using `NOTIFY`, because a notification
@@ -10,8 +8,6 @@ use crate::outbox::BatchSize;
 #[derive(Debug)]
 pub(crate) struct Pace {
     wait: Duration,
-    /// Delays after consecutive failures.
-    delays: Delays,
 }
 
 impl Pace {
@@ -22,15 +18,11 @@ impl Pace {
     pub(crate) const IDLE: Duration = Duration::from_millis(250);
 
     pub(crate) fn new() -> Self {
-        Self {
-            wait: Self::BUSY,
-            delays: Policy::RECONNECT.delays(),
-        }
+        Self { wait: Self::BUSY }
     }
 
     /// Returns the wait after a batch. It grows with each scan that found nothing. After a full batch there is none.
     pub(crate) fn after(&mut self, size: BatchSize) -> Duration {
-        self.delays.reset();
         self.wait = match size {
             BatchSize::Full | BatchSize::Partial => Self::BUSY,
             BatchSize::Empty => (self.wait * 3 / 2).min(Self::IDLE),
@@ -41,11 +33,6 @@ impl Pace {
         } else {
             self.wait
         }
-    }
-
-    /// Returns the wait after a failure. It grows with each further one.
-    pub(crate) fn after_failure(&mut self) -> Duration {
-        self.delays.next_delay()
     }
 }
 
@@ -59,17 +46,5 @@ mod tests {
         let waits: Vec<u128> = (0..6).map(|_| pace.after(BatchSize::Empty).as_millis()).collect();
         assert_eq!(waits, [150, 225, 250, 250, 250, 250]);
         assert_eq!(pace.after(BatchSize::Partial), Pace::BUSY);
-    }
-
-    #[test]
-    fn the_delay_after_a_failure_is_short_again_once_a_batch_was_sent() {
-        for size in [BatchSize::Full, BatchSize::Partial, BatchSize::Empty] {
-            let mut pace = Pace::new();
-            let longest = (0..20).map(|_| pace.after_failure()).max();
-            assert!(longest > Some(Duration::from_secs(4)), "{longest:?}");
-
-            pace.after(size);
-            assert!(pace.after_failure() < Duration::from_secs(1), "{size:?}");
-        }
     }
 }

@@ -2,7 +2,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use broker::Management;
-use tokio_util::sync::CancellationToken;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 
 use crate::rejected::{RejectedEvents, Report};
 
@@ -18,32 +18,34 @@ pub(crate) struct QueueWatch {
 /// Time between two queries. RabbitMQ updates its statistics every five seconds.
 const INTERVAL: Duration = Duration::from_secs(5);
 
-impl QueueWatch {
-    pub(crate) async fn run(self, shutdown: CancellationToken) {
-        let watch = async {
-            loop {
-                tokio::time::sleep(INTERVAL).await;
-                self.poll().await;
-            }
-        };
+impl Periodic for QueueWatch {
+    type Error = String;
 
-        shutdown.run_until_cancelled(watch).await;
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::BlockedQueues, INTERVAL).pause_first()
     }
 
-    async fn poll(&self) {
+    async fn round(&mut self, _: &Progress) -> Result<Next, String> {
+        self.poll().await?;
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &Self::Error, warning: Warning) {
+        // Not a warning, because the relay can rely on its probes instead.
+        tracing::debug!(%error, more = warning.more, "the queues of rejected events cannot be monitored");
+    }
+}
+
+impl QueueWatch {
+    async fn poll(&self) -> Result<(), String> {
         let event_types = self.rejected.with_schedule(|schedule| schedule.probing_types());
         if event_types.is_empty() {
-            return;
+            return Ok(());
         }
 
-        let problems = match broker::event_queue_problems(&self.management, &self.vhost).await {
-            Ok(problems) => problems,
-            // Without the management API, the relay relies on its probes.
-            Err(error) => {
-                tracing::debug!(%error, "the queues of rejected events cannot be monitored");
-                return;
-            }
-        };
+        let problems = broker::event_queue_problems(&self.management, &self.vhost)
+            .await
+            .map_err(|error| error.to_string())?;
 
         for event_type in event_types {
             let Some(blocked) = problems.iter().find(|problem| problem.concerns(&event_type)) else {
@@ -64,5 +66,6 @@ impl QueueWatch {
                 );
             }
         }
+        Ok(())
     }
 }

@@ -5,7 +5,7 @@ use broker::{Broker, Management, Publisher, SeparatePublisher};
 use database::SqlxPool;
 use futures_util::future::{OptionFuture, join5};
 use order::Lanes;
-use tokio_util::sync::CancellationToken;
+use periodic::Runner;
 
 use crate::event_sender::EventSender;
 use crate::forwarder::{Forwarder, Sender};
@@ -68,9 +68,9 @@ impl Relay {
         self.metrics.clone()
     }
 
-    /// Runs the relay until `shutdown`, then finishes the batches in flight. While the database or the broker is down,
+    /// Runs the relay until shutdown, then finishes the batches in flight. While the database or the broker is down,
     /// it retries with backoff.
-    pub async fn run(self, shutdown: CancellationToken) {
+    pub async fn run(self, runner: Runner) {
         let (parking, parker) = Parker::new(self.pool.clone(), self.settings.response_timeout);
         let rejected = RejectedEvents::default();
 
@@ -90,7 +90,7 @@ impl Relay {
                 self.pool.clone(),
                 self.metrics.clone(),
             );
-            forwarder.run(shutdown.clone())
+            forwarder.run(&runner)
         };
 
         let queue_watch = self.management.clone().map(|management| QueueWatch {
@@ -103,8 +103,8 @@ impl Relay {
             run_forwarder(RowKind::Timeouts, self.timeout_sender()),
             run_forwarder(RowKind::Events, self.event_sender()),
             run_forwarder(RowKind::RejectedEvents, self.rejected_event_sender(&rejected)),
-            parker.run(shutdown.clone()),
-            OptionFuture::from(queue_watch.map(|watch| watch.run(shutdown.clone()))),
+            parker.run(runner.shutdown().clone()),
+            OptionFuture::from(queue_watch.map(|watch| runner.run(watch))),
         )
         .await;
     }

@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 
 use database::Client;
 use order::{OrderId, OrderStatus};
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{RemoteOrderTable, ShopSearch, StoreError, sync_apart};
 use time::OffsetDateTime;
-use trace::Throttle;
 
 use crate::{RemoteStore, ShopService};
 
@@ -21,6 +21,8 @@ pub struct UpcomingOrders {
     copies: ShopSearch,
     /// Time from the first reminder to the deadline.
     remind_before: Duration,
+    /// Pause before the current listing.
+    pause: Duration,
 }
 
 /// Minimum pause between two listings.
@@ -39,8 +41,35 @@ const MARGIN: Duration = Duration::from_mins(1);
 /// Maximum number of orders that are compared with their rows at a time.
 const ORDERS_MAX: usize = 2048;
 
+impl Periodic for UpcomingOrders {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::UpcomingOrders, PAUSE_MIN)
+            .on_leader()
+            .retry_after(RETRY_DELAY)
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        // The listing must include every order whose first reminder is due before the next listing. The pause counts
+        // twice, because the next one may be longer.
+        let time = self.remind_before + self.pause * 2 + MARGIN;
+        let elapsed = self
+            .record_due_within(time, progress)
+            .await
+            .inspect_err(|_| self.pause = RETRY_DELAY)?;
+
+        self.pause = PAUSE_MIN.max(elapsed * PAUSE_FACTOR);
+        Ok(Next::After(self.pause))
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "cannot find the orders that need a reminder");
+    }
+}
+
 impl UpcomingOrders {
-    /// Returns a search that starts with [`UpcomingOrders::run`].
+    /// Returns the loop for the orders of this service.
     #[must_use]
     pub fn new(service: Arc<ShopService>, client: &Client, remind_before: Duration) -> Self {
         let store = RemoteStore::new(service.clone(), RemoteOrderTable::new(client.clone()));
@@ -49,36 +78,13 @@ impl UpcomingOrders {
             store,
             copies: ShopSearch::new(client.clone()),
             remind_before,
-        }
-    }
-
-    /// Periodically lists the orders while `is_leader` returns true.
-    pub async fn run(self, is_leader: impl Fn() -> bool) {
-        let mut pause = PAUSE_MIN;
-        let warnings = Throttle::default();
-
-        loop {
-            if is_leader() {
-                // The listing must include every order whose first reminder is due before the next listing. The pause
-                // counts twice, because the next one may be longer.
-                pause = match self.record_due_within(self.remind_before + pause * 2 + MARGIN).await {
-                    Ok(elapsed) => PAUSE_MIN.max(elapsed * PAUSE_FACTOR),
-                    Err(error) => {
-                        if let Some(more) = warnings.lets_through("list") {
-                            tracing::warn!(%error, more, "cannot find the orders that need a reminder");
-                        }
-                        RETRY_DELAY
-                    }
-                };
-            }
-
-            tokio::time::sleep(pause).await;
+            pause: PAUSE_MIN,
         }
     }
 
     /// Lists the orders that are due within `time`, and loads those that are new or have another deadline.
     /// `RemoteStore` writes each order that it loads into Overdue's copy. Returns how long the listing took.
-    async fn record_due_within(&self, time: Duration) -> Result<Duration, StoreError> {
+    async fn record_due_within(&self, time: Duration, progress: &Progress) -> Result<Duration, StoreError> {
         let started = Instant::now();
         let missing_feature = || StoreError::Misconfigured("the shop's service lacks the feature `overdue`".to_owned());
         let mut listed = self.service.due_within(time).await?.ok_or_else(missing_feature)?;
@@ -97,6 +103,7 @@ impl UpcomingOrders {
                 .map(|order| order.id.clone())
                 .collect();
             sync_apart(&self.store, &changed).await?;
+            progress.step();
         }
 
         Ok(elapsed)

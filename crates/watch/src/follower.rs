@@ -1,16 +1,15 @@
 //! Background task that tracks the shop's pending orders during a watch, and arms them at its start and end.
 
 use std::collections::HashMap;
-use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use order::{Deadline, OrderId};
+use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{
     Blocker, BlockerKind, Mode, Orders as _, PendingOrder, PostgresStore, StoreError, WatchLog, WatchPeriod,
     watch_period,
 };
 use time::OffsetDateTime;
-use trace::Throttle;
 
 use crate::{OrderReader, WatchingStore};
 
@@ -21,9 +20,7 @@ use crate::{OrderReader, WatchingStore};
 pub struct Follower {
     reader: OrderReader,
     log: WatchLog,
-    is_leader: Box<dyn Fn() -> bool + Send + Sync>,
     discovery: OrderDiscovery,
-    warnings: Throttle,
 }
 
 /// Task that finds the pending orders during a watch and gives them timeouts.
@@ -38,9 +35,6 @@ pub enum OrderDiscovery {
 /// Time between two polls for orders that are to be read.
 const POLL_EVERY: Duration = Duration::from_millis(500);
 
-/// Time between two checks whether this process has become the leader.
-const LEADER_CHECK_EVERY: Duration = Duration::from_millis(100);
-
 /// Pause after an error.
 const RETRY_DELAY: Duration = Duration::from_secs(2);
 
@@ -54,36 +48,28 @@ const LIST_EVERY: Duration = Duration::from_secs(5);
 const PAUSE_FACTOR: u32 = 50;
 
 impl Follower {
-    /// Returns a follower that starts with [`Follower::run`], and works while `is_leader` returns true.
+    /// Returns a follower that starts with [`Follower::run`].
     #[must_use]
-    pub fn new(
-        reader: OrderReader,
-        discovery: OrderDiscovery,
-        is_leader: impl Fn() -> bool + Send + Sync + 'static,
-    ) -> Self {
+    pub fn new(reader: OrderReader, discovery: OrderDiscovery) -> Self {
         let log = WatchLog::new(reader.client().clone());
-        Self {
-            reader,
-            log,
-            is_leader: Box::new(is_leader),
-            discovery,
-            warnings: Throttle::default(),
-        }
+        Self { reader, log, discovery }
     }
 
-    /// Works until the future is dropped. After the switch to closing, it ends once the orders have their timeouts.
-    pub async fn run(self, period: WatchPeriod) {
+    /// Works until shutdown. After the switch to closing, it ends once the orders have their timeouts.
+    pub async fn run(self, period: WatchPeriod, runner: &Runner) {
+        let follower = &self;
         if period.mode() == Mode::Closing {
-            loop {
-                self.wait_until_leader().await;
-                match self.arm(&period).await {
-                    Ok(()) => return,
-                    Err(error) => self.log_and_back_off(&error).await,
-                }
-            }
+            runner.run(GoLive { follower, period }).await;
+            return;
         }
 
-        tokio::join!(self.list_repeatedly(period), self.read_repeatedly());
+        let listing = Listing {
+            follower,
+            period,
+            known: HashMap::new(),
+        };
+        let store = WatchingStore::new(self.reader.clone());
+        tokio::join!(runner.run(listing), runner.run(Reading { follower, store }));
     }
 
     /// Gives timeouts to the orders that were pending at the switch to closing, unless another leader has done so.
@@ -104,21 +90,6 @@ impl Follower {
         }
 
         self.log.record_armed(period).await
-    }
-
-    async fn list_repeatedly(&self, period: WatchPeriod) -> Infallible {
-        let mut known = HashMap::new();
-        loop {
-            self.wait_until_leader().await;
-
-            match self.list(&period, &mut known).await {
-                Ok(read_time) => {
-                    let pause = read_time.saturating_mul(PAUSE_FACTOR).max(LIST_EVERY);
-                    tokio::time::sleep(pause).await;
-                }
-                Err(error) => self.log_and_back_off(&error).await,
-            }
-        }
     }
 
     /// Records the pending orders that differ from the last list, and whether this database user could close them.
@@ -153,21 +124,6 @@ impl Follower {
         Ok(read_time)
     }
 
-    async fn read_repeatedly(&self) -> Infallible {
-        let store = WatchingStore::new(self.reader.clone());
-        loop {
-            self.wait_until_leader().await;
-
-            let started = Instant::now();
-            match self.read(&store).await {
-                // More orders may wait. The pause is as long as the reading, to limit the load on the shop.
-                Ok(READ_MAX) => tokio::time::sleep(started.elapsed()).await,
-                Ok(_) => tokio::time::sleep(POLL_EVERY).await,
-                Err(error) => self.log_and_back_off(&error).await,
-            }
-        }
-    }
-
     /// Reads the orders whose turn has come, which records their state. Returns their number. A batch that is rejected
     /// or too slow is halved. A single order that is rejected is recorded as a blocker.
     async fn read(&self, store: &WatchingStore) -> Result<usize, StoreError> {
@@ -195,18 +151,87 @@ impl Follower {
 
         Ok(ids.len())
     }
+}
 
-    async fn wait_until_leader(&self) {
-        while !(self.is_leader)() {
-            tokio::time::sleep(LEADER_CHECK_EVERY).await;
-        }
+/// Loop that ends when the orders that were pending at the switch to closing have timeouts.
+struct GoLive<'a> {
+    follower: &'a Follower,
+    period: WatchPeriod,
+}
+
+impl Periodic for GoLive<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::GoLive, RETRY_DELAY).on_leader()
     }
 
-    /// Reports a failure, and waits before the next attempt.
-    async fn log_and_back_off(&self, error: &StoreError) {
-        if let Some(more) = self.warnings.lets_through(&error.to_string()) {
-            tracing::warn!(%error, more, "pending orders cannot be listed or read");
-        }
-        tokio::time::sleep(RETRY_DELAY).await;
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        self.follower.arm(&self.period).await?;
+        Ok(Next::Done)
     }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_failure(error, warning);
+    }
+}
+
+/// Loop that lists the pending orders.
+struct Listing<'a> {
+    follower: &'a Follower,
+    period: WatchPeriod,
+    /// Result of the last list.
+    known: HashMap<OrderId, Deadline>,
+}
+
+impl Periodic for Listing<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::DryRunListing, LIST_EVERY)
+            .on_leader()
+            .retry_after(RETRY_DELAY)
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let read_time = self.follower.list(&self.period, &mut self.known).await?;
+        Ok(Next::After(read_time.saturating_mul(PAUSE_FACTOR).max(LIST_EVERY)))
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_failure(error, warning);
+    }
+}
+
+/// Loop that reads overdue orders again.
+struct Reading<'a> {
+    follower: &'a Follower,
+    store: WatchingStore,
+}
+
+impl Periodic for Reading<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::DryRunReading, POLL_EVERY)
+            .on_leader()
+            .retry_after(RETRY_DELAY)
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let started = Instant::now();
+        Ok(match self.follower.read(&self.store).await? {
+            // More orders may wait. The pause is as long as the reading, to limit the load on the shop.
+            READ_MAX => Next::After(started.elapsed()),
+            _ => Next::Scheduled,
+        })
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_failure(error, warning);
+    }
+}
+
+fn warn_of_failure(error: &StoreError, warning: Warning) {
+    tracing::warn!(%error, more = warning.more, "pending orders cannot be listed or read");
 }

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use broker::{Broker, Publisher};
 use order::Lanes;
-use store::{StepLog, StoppedEndpoints};
+use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
+use store::{StepLog, StoppedEndpoints, StoreError};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -93,21 +94,23 @@ impl Webhooks {
         self.states.clone()
     }
 
-    /// Delivers events until `shutdown`, and then completes the deliveries that have started.
-    pub async fn run(self, shutdown: CancellationToken) {
+    /// Delivers events until shutdown, and then completes the deliveries that have started.
+    pub async fn run(self, runner: Runner) {
         let mut tasks = JoinSet::new();
         let mut senders = Vec::new();
         for (client, state) in self.clients.iter().zip(self.states.endpoints.iter()) {
             let (sender, stored_state) = watch::channel(StoredState::Unknown);
             senders.push((client.endpoint().name.clone(), sender));
-            tasks.spawn(self.dispatcher(client, state, stored_state, shutdown.clone()).run());
+            tasks.spawn(
+                self.dispatcher(client, state, stored_state, runner.shutdown().clone())
+                    .run(),
+            );
         }
 
-        let watch_stopped = async {
-            loop {
-                self.update_stopped(&senders).await;
-                tokio::time::sleep(STOPPED_POLL_INTERVAL).await;
-            }
+        let poll = StoppedPoll {
+            store: &self.store,
+            metrics: &self.metrics,
+            senders: &senders,
         };
         let dispatch = async {
             while let Some(result) = tasks.join_next().await {
@@ -120,10 +123,7 @@ impl Webhooks {
             }
         };
 
-        tokio::select! {
-            () = watch_stopped => {}
-            () = dispatch => {}
-        }
+        tokio::join!(runner.run(poll), dispatch);
     }
 
     fn dispatcher(
@@ -152,21 +152,30 @@ impl Webhooks {
             shutdown,
         }
     }
+}
 
-    /// Reads from the database which endpoints are stopped, and reports that to their dispatchers. `senders` has the
-    /// name of each endpoint with the channel to its dispatcher. While the database is down nothing changes.
-    async fn update_stopped(&self, senders: &[(String, watch::Sender<StoredState>)]) {
+/// Loop that reads which endpoints are stopped, and reports that to their dispatchers. While the database is down
+/// nothing changes.
+struct StoppedPoll<'a> {
+    store: &'a StoppedEndpoints,
+    metrics: &'a WebhookMetrics,
+    /// Name of each endpoint, with the channel to its dispatcher.
+    senders: &'a [(String, watch::Sender<StoredState>)],
+}
+
+impl Periodic for StoppedPoll<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::StoppedEndpoints, STOPPED_POLL_INTERVAL)
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
         let as_of = Instant::now();
-        let stopped = match self.store.all().await {
-            Ok(stopped) => stopped,
-            Err(error) => {
-                tracing::warn!(%error, "cannot read which endpoints are stopped");
-                return;
-            }
-        };
+        let stopped = self.store.all().await?;
 
         let names: HashSet<&str> = stopped.iter().map(|endpoint| endpoint.name.as_str()).collect();
-        for (name, sender) in senders {
+        for (name, sender) in self.senders {
             let is_stopped = names.contains(name.as_str());
             self.metrics.set_stopped(name, is_stopped);
 
@@ -180,5 +189,11 @@ impl Webhooks {
                 tracing::warn!(endpoint = name, "an endpoint is stopped; its events wait in its queue");
             }
         }
+
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "cannot read which endpoints are stopped");
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::{Purpose, SqlxPool};
+use periodic::Runner;
 use relay::{Relay, RelayMetrics, RelaySettings};
 use store::{DirectClose, OrderStore, PostgresStore, Refunds, Timers, Trades};
 use tokio::task::JoinHandle;
@@ -43,7 +44,7 @@ impl World {
 
         let shutdown = CancellationToken::new();
         let metrics = relay.metrics();
-        let task = tokio::spawn(relay.run(shutdown.clone()));
+        let task = tokio::spawn(relay.run(Runner::new(shutdown.clone())));
 
         Roles {
             shutdown,
@@ -94,7 +95,7 @@ impl World {
 
         let stop = shutdown.clone();
         let task = tokio::spawn(async move {
-            let (result, ()) = tokio::join!(worker.run(stop.clone()), refunder.run(stop));
+            let (result, ()) = tokio::join!(worker.run(stop.clone()), refunder.run(Runner::new(stop)));
             result.expect("no pipeline panics");
         });
 

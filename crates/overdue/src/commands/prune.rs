@@ -33,7 +33,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 
     let mut pruning = Pruning::begin(&client, keep.0, args.dry_run).await?;
     // Each call prunes one page of orders.
-    while pruning.next_page().await?.is_some() {}
+    while pruning.next_page(|| {}).await?.is_some() {}
 
     if args.json {
         return Ok(print_json(pruning.report())?);

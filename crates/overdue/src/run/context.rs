@@ -6,6 +6,7 @@ use api::Listener;
 use broker::{Broker, BrokerRole, Topology};
 use database::Client;
 use order::Lanes;
+use periodic::Runner;
 use store::{Mode, OrderStore};
 use tokio_util::sync::CancellationToken;
 use watch::{OrderReader, WatchingStore};
@@ -42,6 +43,7 @@ pub(super) struct Context<'a> {
     /// The queues and exchanges that the roles use.
     pub(super) topology: Topology,
     pub(super) samples: Samples,
+    pub(super) runner: Runner,
     pub(super) shutdown: CancellationToken,
 }
 
@@ -114,6 +116,7 @@ impl<'a> Context<'a> {
             is_broker_checked: CancellationToken::new(),
             topology,
             samples: Samples::default(),
+            runner: Runner::new(shutdown.clone()),
             shutdown: shutdown.clone(),
         };
         Ok((context, port))

@@ -3,13 +3,13 @@
 //! Once a minute it records the totals for the console's charts.
 
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use database::Client;
-use store::{CircuitTarget, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes};
+use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
+use store::{CircuitTarget, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes, StoreError};
+use support::retry;
 use time::OffsetDateTime;
-use tokio_util::sync::CancellationToken;
-use trace::Throttle;
 use uuid::Uuid;
 use webhook::EndpointStates;
 use worker::{Gateways, OutcomeKind, WorkerMetrics};
@@ -28,7 +28,7 @@ pub(super) struct HeartbeatSource {
 
 /// Stores the heartbeats of one process.
 pub(super) struct HeartbeatWriter {
-    client: Client,
+    runner: Runner,
     processes: Processes,
     source: HeartbeatSource,
     id: String,
@@ -36,48 +36,59 @@ pub(super) struct HeartbeatWriter {
     started_at: OffsetDateTime,
     /// Time of the last handled probe request per gateway or endpoint, so that each request causes one probe.
     probed: HashMap<(CircuitTarget, String), OffsetDateTime>,
-    warnings: Throttle,
     /// True once the database has a row for this process.
     is_stored: bool,
-    /// Time at which the next per-minute totals are due.
-    next_minute: Instant,
 }
 
 /// Pause after a failure to record the totals of a minute. It keeps a slow statement from running all the time.
 const MINUTE_RETRY_DELAY: Duration = Duration::from_secs(25);
 
+const NOT_STORED: &str = "cannot store the heartbeat of this process";
+
+impl Periodic for HeartbeatWriter {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Heartbeat, HEARTBEAT_EVERY).finish_round()
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        self.store().await?;
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "{NOT_STORED}");
+    }
+}
+
 impl HeartbeatWriter {
-    pub(super) fn new(client: Client, source: HeartbeatSource) -> Self {
+    pub(super) fn new(client: Client, source: HeartbeatSource, runner: Runner) -> Self {
         Self {
-            processes: Processes::new(client.clone()),
-            client,
+            processes: Processes::new(client),
+            runner,
             source,
             id: Uuid::now_v7().to_string(),
             host: whoami::hostname().unwrap_or_else(|_| "unknown".to_owned()),
             started_at: OffsetDateTime::now_utc(),
             probed: HashMap::new(),
-            warnings: Throttle::default(),
             is_stored: false,
-            next_minute: Instant::now(),
         }
     }
 
-    /// Stores heartbeats until `stop`, and then removes the row of the process, so that it is not reported as missing.
-    pub(super) async fn run(mut self, stop: CancellationToken) {
-        loop {
-            self.store().await;
-            let pause = async { tokio::join!(self.record_minute(), tokio::time::sleep(HEARTBEAT_EVERY)) };
-            if stop.run_until_cancelled(pause).await.is_none() {
-                break;
-            }
-        }
+    /// Stores heartbeats until the runner stops, and then removes the row of the process, so that it is not reported as
+    /// missing.
+    pub(super) async fn run(self) {
+        let mut writer = self.runner.clone().run(self).await;
 
         // A last heartbeat stores the work that was done since the previous one.
-        self.store().await;
-        let _ = self.processes.remove(&self.id).await;
+        if let Err(error) = writer.store().await {
+            tracing::warn!(%error, "{NOT_STORED}");
+        }
+        let _ = writer.processes.remove(&writer.id).await;
     }
 
-    async fn store(&mut self) {
+    async fn store(&mut self) -> Result<(), StoreError> {
         let lateness = self
             .source
             .metrics
@@ -90,33 +101,16 @@ impl HeartbeatWriter {
             Ok(probes) => {
                 self.is_stored = true;
                 probes.into_iter().for_each(|probe| self.probe(probe));
+                Ok(())
             }
             Err(error) => {
                 if let Some(worker) = &self.source.metrics.worker {
                     // `take_lateness` has reset the figures. They are put back, so that the next heartbeat has them.
                     worker.restore_lateness(&lateness);
                 }
-                if let Some(more) = self.warnings.lets_through("beat") {
-                    tracing::warn!(%error, more, "cannot store the heartbeat of this process");
-                }
+                Err(error)
             }
         }
-    }
-
-    async fn record_minute(&mut self) {
-        if Instant::now() < self.next_minute {
-            return;
-        }
-
-        let pause = match store::record_minute(&self.client).await {
-            Ok(pause) => pause,
-            Err(error) => {
-                // Not a warning, because heartbeats report an outage, and the charts show a gap.
-                tracing::debug!(%error, "cannot record the totals of this minute");
-                MINUTE_RETRY_DELAY
-            }
-        };
-        self.next_minute = Instant::now() + pause;
     }
 
     fn heartbeat(&self, lateness: Lateness) -> Heartbeat {
@@ -143,7 +137,7 @@ impl HeartbeatWriter {
             started_at: self.started_at,
             is_first: !self.is_stored,
             follows_mode: *follows_mode,
-            sweep_leader: worker.is_some_and(|worker| worker.sweep_leader.get() > 0),
+            sweep_leader: self.runner.leadership().is_leader(),
             held_orders: worker.map_or(0, |worker| worker.held_orders.get()),
             counters: counters
                 .into_iter()
@@ -173,5 +167,28 @@ impl HeartbeatWriter {
             CircuitTarget::Gateway => self.source.gateways.probe_now(&name),
             CircuitTarget::Endpoint => self.source.endpoints.probe_now(&name),
         }
+    }
+}
+
+/// Loop that records the totals of each minute in this database.
+pub(super) struct MinuteTotals(pub(super) Client);
+
+impl Periodic for MinuteTotals {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::MinuteTotals, Duration::from_mins(1)).retry_after(MINUTE_RETRY_DELAY)
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let until_next_minute = store::record_minute(&self.0).await?;
+
+        // The processes come at different times, so that only the first one counts the backlogs.
+        Ok(Next::After(until_next_minute + retry::jittered(HEARTBEAT_EVERY / 2)))
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        // Not a warning, because heartbeats report an outage, and the charts show a gap.
+        tracing::debug!(%error, more = warning.more, "cannot record the totals of this minute");
     }
 }

@@ -3,21 +3,21 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use api::{Metrics, Monitoring, OrderService, Readiness, ReadinessCheck};
+use api::{Metrics, Monitoring, OrderService, Readiness, ReadinessCheck, ResponseCleanup};
 use broker::BrokerProbe;
 use database::{Client, Purpose, SqlxPool};
 use futures_util::FutureExt as _;
-use futures_util::future::{OptionFuture, join};
 use prometheus_client::registry::Registry;
 use tokio_util::task::TaskTracker;
 
 use super::context::Context;
 use super::metrics::RoleMetrics;
-use super::paid_order_metrics::PaidOrderMetrics;
+use super::paid_order_metrics::{PaidOrderCount, PaidOrderMetrics};
 use super::port::Port;
 use super::samples::Sampler;
 use super::stores::Stores;
-use super::stray_order_metrics::StrayOrderMetrics;
+use super::stray_order_metrics::{StrayOrderCount, StrayOrderMetrics};
+use super::tasks::Tasks;
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::servers;
@@ -33,8 +33,7 @@ pub(super) struct Pages {
     pub(super) actions: TaskTracker,
 }
 
-/// Returns a future that serves the port until shutdown. `monitoring_client` runs the health checks and the queries for
-/// metrics.
+/// Serves the port until shutdown. `monitoring_client` runs the health checks and the queries for metrics.
 pub(super) fn serve(
     context: &Context<'_>,
     port: Port,
@@ -42,7 +41,8 @@ pub(super) fn serve(
     stores: Option<Stores>,
     metrics: &RoleMetrics,
     monitoring_client: Client,
-) -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
+    tasks: &mut Tasks,
+) -> Result<(), Failure> {
     let Pages {
         orders,
         console,
@@ -55,21 +55,20 @@ pub(super) fn serve(
     metrics.register(&mut registry);
     registry.register_collector(Box::new(samples.clone()));
 
-    let count_stray_orders = context.runs(Role::Sweep).then(|| {
-        StrayOrderMetrics::register(&mut registry)
-            .run(monitoring_client.clone(), context.orders.clone())
-            .boxed()
-    });
-
-    let mut count_paid_orders = None;
     if context.runs(Role::Sweep) {
-        let paid_orders = PaidOrderMetrics::register(&mut registry);
+        tasks.repeat(StrayOrderCount {
+            metrics: StrayOrderMetrics::register(&mut registry),
+            client: monitoring_client.clone(),
+            orders: context.orders.clone(),
+        });
+
+        let metrics = PaidOrderMetrics::register(&mut registry);
         if !context.gateways.names().is_empty() {
-            count_paid_orders = Some(
-                paid_orders
-                    .run(monitoring_client.clone(), context.orders.clone())
-                    .boxed(),
-            );
+            tasks.repeat(PaidOrderCount {
+                metrics,
+                client: monitoring_client.clone(),
+                orders: context.orders.clone(),
+            });
         }
     }
 
@@ -79,36 +78,27 @@ pub(super) fn serve(
     };
     tracing::info!(address = %port.address, orders = orders.is_some(), "listening");
 
-    let sampler = Sampler {
+    tasks.repeat(Sampler {
+        samples,
         pool: servers::pool(&context.settings.database, 1, Purpose::Shop)?,
         client: monitoring_client,
         management: port
             .management
             .zip(context.broker.as_ref().map(|broker| broker.vhost().to_owned())),
-    };
+    });
+    if let Some(orders) = &orders {
+        tasks.repeat(ResponseCleanup(orders.pool.clone()));
+    }
 
-    let delete_old_responses = orders
-        .as_ref()
-        .map(|orders| api::delete_old_responses(orders.pool.clone(), shutdown.clone()));
     let router = api::router(health, orders, console);
-
-    Ok(async move {
-        let count_orders = join(
-            OptionFuture::from(count_paid_orders),
-            OptionFuture::from(count_stray_orders),
-        );
-        let delete_old_responses = OptionFuture::from(delete_old_responses);
-
-        // The background work is dropped when the server stops. The second branch never completes, because the sampler
-        // runs forever.
-        tokio::select! {
-            () = api::serve(port.listener, router, shutdown) => {}
-            _ = async { tokio::join!(sampler.run(samples), count_orders, delete_old_responses) } => {}
-        }
+    tasks.spawn(async move {
+        api::serve(port.listener, router, shutdown).await;
 
         actions.close();
         actions.wait().await;
-    })
+        Ok(())
+    });
+    Ok(())
 }
 
 /// Builds the checks of `/readyz`. Each returns a reason if the process cannot settle orders, fire timers or serve

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use database::Client;
-use store::{LatePaymentRule, ProcessRow, RuleOrigin, SILENT_AFTER};
-use tokio_util::sync::CancellationToken;
+use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
+use store::{LatePaymentRule, ProcessRow, RuleOrigin, SILENT_AFTER, StoreError};
 
 use super::other_processes::conflicting_process;
 use crate::failure::Failure;
@@ -45,33 +45,51 @@ pub(super) async fn register(client: &Client, settings: LatePaymentSettings) -> 
 /// Reads the stored rule every five seconds. Fails if another process has stored a different rule, which happens if
 /// both start at the same time. A rule from `overdue late-payments` only causes a warning, because it applies to
 /// running processes without a restart.
-pub(super) async fn follow(
-    client: Client,
-    settings: LatePaymentSettings,
-    shutdown: CancellationToken,
-) -> Result<(), Failure> {
-    let mut current_rule = settings.rule();
+pub(super) async fn follow(client: Client, settings: LatePaymentSettings, runner: Runner) -> Result<(), Failure> {
+    let poll = RulePoll {
+        client,
+        current: settings.rule(),
+        conflicting: None,
+    };
 
-    while shutdown
-        .run_until_cancelled(tokio::time::sleep(COMPARE_EVERY))
-        .await
-        .is_some()
-    {
-        // Errors are ignored here, because other tasks report a database that does not respond.
-        match shutdown.run_until_cancelled(LatePaymentRule::registered(&client)).await {
-            Some(Ok((rule, RuleOrigin::Process))) if rule != current_rule => {
-                return Err(conflict(settings, "another process", rule));
+    match runner.run(poll).await.conflicting {
+        Some(rule) => Err(conflict(settings, "another process", rule)),
+        None => Ok(()),
+    }
+}
+
+struct RulePoll {
+    client: Client,
+    current: LatePaymentRule,
+    /// Rule of another process, which has ended the loop.
+    conflicting: Option<LatePaymentRule>,
+}
+
+impl Periodic for RulePoll {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::LatePaymentRule, COMPARE_EVERY).pause_first()
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        match LatePaymentRule::registered(&self.client).await? {
+            (rule, RuleOrigin::Process) if rule != self.current => {
+                self.conflicting = Some(rule);
+                return Ok(Next::Done);
             }
-            Some(Ok((rule, RuleOrigin::Command))) if rule != current_rule => {
-                current_rule = rule;
+            (rule, RuleOrigin::Command) if rule != self.current => {
+                self.current = rule;
                 let rule = LatePaymentSettings::of(rule);
                 tracing::warn!("an operator has changed the rule for late payments: start this process with {rule}");
             }
             _ => {}
         }
+        Ok(Next::Scheduled)
     }
 
-    Ok(())
+    /// Logs nothing, because other loops report a database that does not respond.
+    fn warn(_: &StoreError, _: Warning) {}
 }
 
 fn conflict(settings: LatePaymentSettings, other: &str, registered: LatePaymentRule) -> Failure {

@@ -14,8 +14,8 @@
 use std::time::Duration;
 
 use database::Client;
+use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{Mode, ProcessRow, SILENT_AFTER, StoreError, WatchPeriod};
-use tokio_util::sync::CancellationToken;
 
 use super::other_processes::conflicting_process;
 use crate::failure::Failure;
@@ -81,35 +81,60 @@ impl ProcessMode {
         self.mode == Mode::Watching && !self.has_watch_flag
     }
 
-    /// Cancels `roles` when the stored mode changes, so that they start again in the new one. Fails instead if this
+    /// Stops the roles when the stored mode changes, so that they start again in the new one. Fails instead if this
     /// process may not follow.
-    pub(super) async fn follow(self, client: Client, roles: CancellationToken) -> Result<(), Failure> {
-        while roles
-            .run_until_cancelled(tokio::time::sleep(COMPARE_EVERY))
-            .await
-            .is_some()
-        {
-            // Errors are ignored here, because other tasks report a database that does not respond.
-            let Some(Ok(period)) = roles.run_until_cancelled(store::watch_period(&client)).await else {
-                continue;
-            };
-            let stored = period.as_ref().map_or(Mode::Closing, WatchPeriod::mode);
-            let by_command = period.as_ref().is_some_and(|period| period.by_command);
-
-            let may_follow = self.is_following() || (by_command && !self.has_watch_flag);
-            if stored != self.mode && !may_follow {
-                return Err(conflict(self.mode, "the deployment"));
-            }
-
-            // A different watch number means that the mode has changed and changed back since the last poll.
-            if stored != self.mode || period.map(|period| period.number) != self.watch_number {
-                tracing::warn!(mode = ?stored, "the mode has changed: the roles finish their work and start again");
-                roles.cancel();
-            }
+    pub(super) async fn follow(self, client: Client, runner: Runner) -> Result<(), Failure> {
+        let poll = ModePoll {
+            process: self,
+            client,
+            has_conflict: false,
+        };
+        if runner.run(poll).await.has_conflict {
+            return Err(conflict(self.mode, "the deployment"));
         }
 
+        runner.shutdown().cancel();
         Ok(())
     }
+}
+
+/// Loop that ends when the stored mode changes.
+struct ModePoll {
+    process: ProcessMode,
+    client: Client,
+    /// True if the process may not follow the change.
+    has_conflict: bool,
+}
+
+impl Periodic for ModePoll {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Mode, COMPARE_EVERY).pause_first()
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let process = self.process;
+        let period = store::watch_period(&self.client).await?;
+        let stored = period.as_ref().map_or(Mode::Closing, WatchPeriod::mode);
+        let by_command = period.as_ref().is_some_and(|period| period.by_command);
+
+        let may_follow = process.is_following() || (by_command && !process.has_watch_flag);
+        if stored != process.mode && !may_follow {
+            self.has_conflict = true;
+            return Ok(Next::Done);
+        }
+
+        // A different watch number means that the mode has changed and changed back since the last poll.
+        if stored != process.mode || period.map(|period| period.number) != process.watch_number {
+            tracing::warn!(mode = ?stored, "the mode has changed: the roles finish their work and start again");
+            return Ok(Next::Done);
+        }
+        Ok(Next::Scheduled)
+    }
+
+    /// Logs nothing, because other loops report a database that does not respond.
+    fn warn(_: &StoreError, _: Warning) {}
 }
 
 /// Fails if processes run in the other mode. Processes without a recent heartbeat get the time `grace` to send one.

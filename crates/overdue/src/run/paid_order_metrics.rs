@@ -4,12 +4,14 @@
 //! trades, and would close a paid order as soon as a payment notification is lost.
 
 use std::sync::atomic::AtomicU64;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use database::Client;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use store::StoreError;
 use watch::{PaymentTally, recorded_payments};
 
 use crate::order_location::OrderLocation;
@@ -38,18 +40,6 @@ impl PaidOrderMetrics {
         metrics
     }
 
-    /// Updates the metrics until the future is dropped. After an error they keep their values, so that an alert stays.
-    pub(super) async fn run(self, client: Client, orders: OrderLocation) {
-        loop {
-            let started = Instant::now();
-            match recorded_payments(&client, orders.tables(), None).await {
-                Ok(tally) => self.set(&tally),
-                Err(error) => tracing::warn!(%error, "cannot count the paid orders without a payment"),
-            }
-            tokio::time::sleep(PAUSE_MIN.max(started.elapsed() * REST_FACTOR)).await;
-        }
-    }
-
     fn set(&self, tally: &PaymentTally) {
         self.missing.clear();
         self.ratio.clear();
@@ -60,5 +50,30 @@ impl PaidOrderMetrics {
             self.missing.get_or_create(&labels).set(share.missing.into());
             self.ratio.get_or_create(&labels).set(share.ratio());
         }
+    }
+}
+
+/// Loop that updates the metrics. After an error they keep their values, so that an alert stays.
+pub(super) struct PaidOrderCount {
+    pub(super) metrics: PaidOrderMetrics,
+    pub(super) client: Client,
+    pub(super) orders: OrderLocation,
+}
+
+impl Periodic for PaidOrderCount {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::PaidOrderMetrics, PAUSE_MIN).rest_factor(REST_FACTOR)
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let tally = recorded_payments(&self.client, self.orders.tables(), None).await?;
+        self.metrics.set(&tally);
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "cannot count the paid orders without a payment");
     }
 }

@@ -2,11 +2,12 @@
 
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use broker::{Management, QueueState};
 use database::{Client, PoolState, SqlxPool};
 use parking_lot::Mutex;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
@@ -20,6 +21,7 @@ use crate::telemetry::dropped_lines;
 
 /// Queries the servers every ten seconds.
 pub(super) struct Sampler {
+    pub(super) samples: Samples,
     pub(super) pool: SqlxPool,
     pub(super) client: Client,
     /// RabbitMQ's management API and the virtual host; `None` if it is not set up.
@@ -61,38 +63,46 @@ type Labels = Vec<(&'static str, String)>;
 /// Interval between queries, and the longest time that one may take.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 
-impl Sampler {
-    /// Runs until it is dropped.
-    pub(super) async fn run(self, samples: Samples) {
-        let mut ticks = tokio::time::interval(SAMPLE_INTERVAL);
-        loop {
-            ticks.tick().await;
+impl Periodic for Sampler {
+    type Error = &'static str;
 
-            let backlog = with_timeout(self.backlog()).await;
-            let counts = self.counts().await;
-            let shop_clock = with_timeout(Sightings::new(self.client.clone()).clock()).await;
-            let queues = match &self.management {
-                None => Some(Vec::new()),
-                Some((management, vhost)) => with_timeout(management.queues(vhost)).await,
-            };
-
-            let mut latest = samples.latest.lock();
-            if backlog.is_none()
-                || shop_clock.is_none()
-                || counts.iter().any(|count| count.value.is_none())
-                || queues.is_none()
-            {
-                latest.failures += 1;
-            }
-
-            latest.backlog = backlog;
-            latest.counts = counts;
-            latest.shop_clock = shop_clock;
-            latest.queues = queues.unwrap_or_default();
-            latest.queues.retain(|queue| queue.name.starts_with("overdue."));
-        }
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Samples, SAMPLE_INTERVAL)
     }
 
+    async fn round(&mut self, _: &Progress) -> Result<Next, Self::Error> {
+        let started = Instant::now();
+        let backlog = with_timeout(self.backlog()).await;
+        let counts = self.counts().await;
+        let shop_clock = with_timeout(Sightings::new(self.client.clone()).clock()).await;
+        let queues = match &self.management {
+            None => Some(Vec::new()),
+            Some((management, vhost)) => with_timeout(management.queues(vhost)).await,
+        };
+
+        let result = if backlog.is_none() || shop_clock.is_none() || counts.iter().any(|count| count.value.is_none()) {
+            Err("a query to the database has failed")
+        } else if queues.is_none() {
+            Err("a query to RabbitMQ's management API has failed")
+        } else {
+            Ok(Next::After(SAMPLE_INTERVAL.saturating_sub(started.elapsed())))
+        };
+
+        let mut latest = self.samples.latest.lock();
+        latest.failures += u64::from(result.is_err());
+        latest.backlog = backlog;
+        latest.counts = counts;
+        latest.shop_clock = shop_clock;
+        latest.queues = queues.unwrap_or_default();
+        latest.queues.retain(|queue| queue.name.starts_with("overdue."));
+        result
+    }
+
+    /// Logs nothing, because `overdue_sample_failures_total` counts the failures.
+    fn warn(_: &Self::Error, _: Warning) {}
+}
+
+impl Sampler {
     async fn backlog(&self) -> anyhow::Result<Backlog> {
         let mut connection = self.pool.get().await?;
         Ok(relay::backlog(&mut connection).await?)

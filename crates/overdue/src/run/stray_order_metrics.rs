@@ -1,11 +1,13 @@
 //! Metric of new orders that a shop file takes for neither waiting nor paid.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use database::Client;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
+use store::StoreError;
 use watch::StrayOrders;
 
 use crate::order_location::OrderLocation;
@@ -28,20 +30,6 @@ impl StrayOrderMetrics {
         metrics
     }
 
-    /// Updates the metric until the future is dropped. After an error it keeps its value, so that an alert stays.
-    pub(super) async fn run(self, client: Client, orders: OrderLocation) {
-        let Some(tables) = orders.tables() else { return };
-
-        loop {
-            let started = Instant::now();
-            match StrayOrders::find(&client, tables).await {
-                Ok(run) => self.set(run),
-                Err(error) => tracing::warn!(%error, "cannot read the statuses of the shop's new orders"),
-            }
-            tokio::time::sleep((started.elapsed() * REST_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX)).await;
-        }
-    }
-
     fn set(&self, run: Option<StrayOrders>) {
         let (statuses, count) = run.map_or(("none".to_owned(), 0), |run| (run.statuses, run.count));
         // The encoder does not escape label values.
@@ -51,5 +39,35 @@ impl StrayOrderMetrics {
         self.0
             .get_or_create(&[("statuses", label)])
             .set(count.try_into().unwrap_or(i64::MAX));
+    }
+}
+
+/// Loop that updates the metric. After an error it keeps its value, so that an alert stays.
+pub(super) struct StrayOrderCount {
+    pub(super) metrics: StrayOrderMetrics,
+    pub(super) client: Client,
+    pub(super) orders: OrderLocation,
+}
+
+impl Periodic for StrayOrderCount {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::StrayOrderMetrics, PAUSE_MIN)
+            .rest_factor(REST_FACTOR)
+            .pause_max(PAUSE_MAX)
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let Some(tables) = self.orders.tables() else {
+            return Ok(Next::Done);
+        };
+
+        self.metrics.set(StrayOrders::find(&self.client, tables).await?);
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "cannot read the statuses of the shop's new orders");
     }
 }

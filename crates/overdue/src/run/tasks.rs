@@ -1,4 +1,4 @@
-use futures_util::FutureExt as _;
+use periodic::{Periodic, Runner};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -10,7 +10,7 @@ pub(super) struct Tasks {
     running: JoinSet<Result<(), Failure>>,
     /// Token that serves as a flag: it is cancelled when RabbitMQ has passed the checks at the start of the process.
     is_broker_checked: CancellationToken,
-    shutdown: CancellationToken,
+    runner: Runner,
 }
 
 impl Tasks {
@@ -18,7 +18,7 @@ impl Tasks {
         Self {
             running: JoinSet::new(),
             is_broker_checked: context.is_broker_checked.clone(),
-            shutdown: context.shutdown.clone(),
+            runner: context.runner.clone(),
         }
     }
 
@@ -30,7 +30,7 @@ impl Tasks {
     /// Spawns a task that starts when the broker has been checked.
     pub(super) fn spawn_with_broker(&mut self, task: impl Future<Output = Result<(), Failure>> + Send + 'static) {
         let is_checked = self.is_broker_checked.clone();
-        let shutdown = self.shutdown.clone();
+        let shutdown = self.runner.shutdown().clone();
 
         self.spawn(async move {
             tokio::select! {
@@ -40,17 +40,29 @@ impl Tasks {
         });
     }
 
-    /// Spawns a task that is dropped on shutdown.
-    pub(super) fn spawn_until_shutdown(&mut self, task: impl Future<Output = ()> + Send + 'static) {
-        self.spawn(self.shutdown.clone().run_until_cancelled_owned(task).map(|_| Ok(())));
+    /// Spawns a loop.
+    pub(super) fn repeat(&mut self, work: impl Periodic + 'static) {
+        let runner = self.runner.clone();
+        self.spawn(async move {
+            runner.run(work).await;
+            Ok(())
+        });
     }
 
     /// Waits until all tasks have ended, or one has failed. A failure ends the process, so that its supervisor starts
-    /// it again.
+    /// it again. So does the panic of a loop outside these tasks, such as the heartbeat.
     pub(super) async fn join(&mut self) -> Result<(), Failure> {
-        while let Some(result) = self.running.join_next().await {
-            result.map_err(|error| Failure::other(format!("a role crashed: {error}")))??;
+        loop {
+            tokio::select! {
+                biased;
+                name = self.runner.crashed() => {
+                    return Err(Failure::other(format!("a role crashed: the loop {} panicked", name.as_str())));
+                }
+                ended = self.running.join_next() => match ended {
+                    Some(result) => result.map_err(|error| Failure::other(format!("a role crashed: {error}")))??,
+                    None => return Ok(()),
+                },
+            }
         }
-        Ok(())
     }
 }

@@ -24,7 +24,7 @@ pub(super) struct Intake {
     pub(super) search: ShopSearch,
     pub(super) rechecks: ShopRechecks,
     /// Wakes the loop of `rechecks.rs`.
-    pub(super) has_rechecks: Notify,
+    pub(super) has_rechecks: Arc<Notify>,
     /// During a watch: its log, and the time from which deadlines get a timeout; orders that were due earlier get none.
     /// `None` means that the deployment closes orders.
     pub(super) watch: Option<(WatchLog, OffsetDateTime)>,

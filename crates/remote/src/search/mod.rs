@@ -10,6 +10,7 @@ mod intake;
 mod new_orders;
 mod pending_orders;
 mod rechecks;
+mod run;
 mod table_reading;
 mod trade_numbers;
 
@@ -19,9 +20,9 @@ use std::time::Duration;
 
 use connector::Connector;
 use database::Client;
+use periodic::Warning;
 use store::{ShopRechecks, ShopSearch, StoreError, TradeCloses, WatchLog};
 use time::OffsetDateTime;
-use tokio::sync::Notify;
 use trace::Throttle;
 
 use self::intake::Intake;
@@ -33,7 +34,6 @@ use crate::{RemoteStore, TableBackend};
 pub struct OrderSearch {
     intake: Intake,
     trade_closes: TradeCloses,
-    is_leader: Box<dyn Fn() -> bool + Send + Sync>,
     /// True if the whole table was read since the poll last started. Until then, rows from an interruption may be
     /// unseen.
     has_read_table: AtomicBool,
@@ -44,18 +44,13 @@ pub struct OrderSearch {
 /// `new_orders` uses half of it, and only after a slow poll.
 const PAUSE_FACTOR: u32 = 200;
 
-/// Time between two attempts to become the leader, or to reach a server that is unavailable.
+/// Time between two attempts to reach a server that is unavailable.
 const RETRY_EVERY: Duration = Duration::from_millis(500);
 
 impl OrderSearch {
-    /// Returns a search that starts with [`OrderSearch::run`]. It works while `is_leader` returns true. `client`
-    /// connects to Overdue's own database.
+    /// Returns a search that starts with [`OrderSearch::run`]. `client` connects to Overdue's own database.
     #[must_use]
-    pub fn new(
-        connector: Arc<dyn Connector>,
-        client: &Client,
-        is_leader: impl Fn() -> bool + Send + Sync + 'static,
-    ) -> Self {
+    pub fn new(connector: Arc<dyn Connector>, client: &Client) -> Self {
         let shop = TableBackend::new(Arc::clone(&connector), client.clone());
         let store = RemoteStore::new(Arc::new(shop), store::RemoteOrderTable::new(client.clone()));
         let deadlines = Deadlines::new(Arc::clone(&connector), client.clone());
@@ -67,14 +62,13 @@ impl OrderSearch {
             store,
             search: ShopSearch::new(client.clone()),
             rechecks: ShopRechecks::new(client.clone()),
-            has_rechecks: Notify::new(),
+            has_rechecks: Arc::default(),
             watch: None,
         };
 
         Self {
             intake,
             trade_closes: TradeCloses::new(client.clone()),
-            is_leader: Box::new(is_leader),
             has_read_table: AtomicBool::new(false),
             warnings: Throttle::default(),
         }
@@ -87,36 +81,8 @@ impl OrderSearch {
         self.intake.watch = Some((log, arm_from));
         self
     }
+}
 
-    /// Searches until the future is dropped.
-    pub async fn run(self) {
-        // During a watch, known orders are not checked here, because `watch/src/follower.rs` reloads them.
-        let check_known = async {
-            if self.intake.watch.is_none() {
-                tokio::join!(Box::pin(self.check_pending_orders()), Box::pin(self.recheck_orders()));
-            }
-        };
-
-        // The futures are boxed, because together they overflow the stack of a build without optimisation.
-        tokio::join!(
-            Box::pin(self.find_new_orders()),
-            Box::pin(self.read_table()),
-            Box::pin(check_known)
-        );
-    }
-
-    async fn wait_until_leader(&self) {
-        while !(self.is_leader)() {
-            tokio::time::sleep(RETRY_EVERY).await;
-        }
-    }
-
-    /// Reports a failure, and waits before the next attempt.
-    async fn log_and_back_off(&self, error: &StoreError) {
-        if let Some(more) = self.warnings.lets_through(&error.to_string()) {
-            tracing::warn!(%error, more, "the search for orders of the shop is interrupted");
-        }
-
-        tokio::time::sleep(RETRY_EVERY).await;
-    }
+fn warn_of_interruption(error: &StoreError, warning: Warning) {
+    tracing::warn!(%error, more = warning.more, "the search for orders of the shop is interrupted");
 }

@@ -5,10 +5,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use connector::{ConnectorError, OrderFeed};
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::StoreError;
 use time::OffsetDateTime;
 
-use super::{OrderSearch, PAUSE_FACTOR};
+use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};
 
 /// Time between two polls.
@@ -33,28 +34,47 @@ struct Cursor {
     recorded_at: Option<OffsetDateTime>,
 }
 
-impl OrderSearch {
-    /// Polls for new orders.
-    pub(super) async fn find_new_orders(&self) {
-        let mut cursor = None;
-        loop {
-            if !(self.is_leader)() {
-                cursor = None;
-                self.wait_until_leader().await;
-            }
+/// Loop that polls for new orders.
+pub(super) struct NewOrders<'a> {
+    search: &'a OrderSearch,
+    cursor: Option<Cursor>,
+}
 
-            match self.poll(&mut cursor).await {
-                Ok(pause) => tokio::time::sleep(pause).await,
-                Err(error) => {
-                    // The cursor is dropped and rebuilt from the stored position, because it may have passed orders
-                    // that were not recorded, and another process may have advanced that position.
-                    cursor = None;
-                    self.log_and_back_off(&error).await;
-                }
-            }
-        }
+impl<'a> NewOrders<'a> {
+    pub(super) fn new(search: &'a OrderSearch) -> Self {
+        Self { search, cursor: None }
+    }
+}
+
+impl Periodic for NewOrders<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::NewOrders, POLL_EVERY)
+            .on_leader()
+            .retry_after(RETRY_EVERY)
     }
 
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let pause = self.search.poll(&mut self.cursor).await;
+        if pause.is_err() {
+            // The cursor is rebuilt from the stored position, because it may have passed orders that were not
+            // recorded, and another process may have advanced that position.
+            self.reset();
+        }
+        pause.map(Next::After)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_interruption(error, warning);
+    }
+
+    fn reset(&mut self) {
+        self.cursor = None;
+    }
+}
+
+impl OrderSearch {
     /// Polls once, records the orders that were found, and returns the pause before the next poll. If `cursor` is
     /// `None`, it is created from the stored position. After an error, the cursor must be dropped.
     async fn poll(&self, cursor: &mut Option<Cursor>) -> Result<Duration, StoreError> {

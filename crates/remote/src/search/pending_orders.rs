@@ -5,9 +5,10 @@ use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use order::OrderId;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{PendingOrder, StoreError};
 
-use super::{OrderSearch, PAUSE_FACTOR};
+use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};
 
 /// Number of orders that are checked at a time.
@@ -19,25 +20,33 @@ const CHECK_EVERY: Duration = Duration::from_secs(30);
 /// Maximum time between two checks of all pending orders.
 const CHECK_EVERY_MAX: Duration = Duration::from_mins(4);
 
-impl OrderSearch {
-    /// Periodically checks which of the orders that are pending in Overdue's table are still pending at the shop.
-    pub(super) async fn check_pending_orders(&self) {
-        loop {
-            self.wait_until_leader().await;
+/// Loop that checks which of the orders that are pending in Overdue's table are still pending at the shop.
+pub(super) struct PendingOrders<'a>(pub(super) &'a OrderSearch);
 
-            match self.check_all_pending().await {
-                Ok(elapsed) => {
-                    let pause = elapsed.saturating_mul(PAUSE_FACTOR).clamp(CHECK_EVERY, CHECK_EVERY_MAX);
-                    tokio::time::sleep(pause).await;
-                }
-                Err(error) => self.log_and_back_off(&error).await,
-            }
-        }
+impl Periodic for PendingOrders<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::PendingOrders, CHECK_EVERY)
+            .on_leader()
+            .retry_after(RETRY_EVERY)
     }
 
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        let elapsed = self.0.check_all_pending(progress).await?;
+        let pause = elapsed.saturating_mul(PAUSE_FACTOR).clamp(CHECK_EVERY, CHECK_EVERY_MAX);
+        Ok(Next::After(pause))
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_interruption(error, warning);
+    }
+}
+
+impl OrderSearch {
     /// Compares all pending orders of Overdue's table with the shop, a page at a time, and reloads those that have
     /// ended or have another deadline. Returns the total duration of the queries to the shop's database.
-    async fn check_all_pending(&self) -> Result<Duration, StoreError> {
+    async fn check_all_pending(&self, progress: &Progress) -> Result<Duration, StoreError> {
         let mut after = None;
         let mut elapsed = Duration::ZERO;
 
@@ -73,7 +82,7 @@ impl OrderSearch {
             }
 
             // The pause between pages limits the load on both databases.
-            tokio::time::sleep(started.elapsed().saturating_mul(2)).await;
+            progress.rest(started.elapsed().saturating_mul(2)).await;
         }
     }
 }

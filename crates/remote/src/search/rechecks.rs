@@ -6,13 +6,15 @@
 //! - A closed order is tested for a payment that the shop has written over the close.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use connector::ErrorKind;
 use order::OrderId;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{ItemReply, ShopRecheck, ShopStatus, StoreError, sync_apart};
 
-use super::OrderSearch;
+use super::{OrderSearch, RETRY_EVERY, warn_of_interruption};
 use crate::tables::store_error;
 
 /// Number of orders that are checked at a time.
@@ -24,25 +26,36 @@ const POLL_EVERY: Duration = Duration::from_secs(5);
 /// Pause after a full page, as a multiple of its duration. It limits the load on both databases.
 const PAUSE_FACTOR: u32 = 4;
 
-impl OrderSearch {
-    /// Rechecks the orders that are due, while this process leads the sweep.
-    pub(super) async fn recheck_orders(&self) {
-        loop {
-            self.wait_until_leader().await;
+/// Loop that rechecks the orders that are due.
+pub(super) struct Rechecks<'a>(pub(super) &'a OrderSearch);
 
-            if let Err(error) = self.report_overtaken_closes().await {
-                self.log_and_back_off(&error).await;
-            }
+impl Periodic for Rechecks<'_> {
+    type Error = StoreError;
 
-            let started = Instant::now();
-            match self.recheck_page().await {
-                Ok(ORDERS_MAX) => tokio::time::sleep(POLL_EVERY.min(started.elapsed() * PAUSE_FACTOR)).await,
-                Ok(_) => _ = tokio::time::timeout(POLL_EVERY, self.intake.has_rechecks.notified()).await,
-                Err(error) => self.log_and_back_off(&error).await,
-            }
-        }
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Rechecks, POLL_EVERY)
+            .on_leader()
+            .retry_after(RETRY_EVERY)
     }
 
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        // A failure of the report must not block the rechecks.
+        let reported = self.0.report_overtaken_closes().await;
+
+        let started = Instant::now();
+        let next = match self.0.recheck_page().await? {
+            ORDERS_MAX => Next::After(POLL_EVERY.min(started.elapsed() * PAUSE_FACTOR)),
+            _ => Next::ScheduledOr(Arc::clone(&self.0.intake.has_rechecks)),
+        };
+        reported.map(|()| next)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_interruption(error, warning);
+    }
+}
+
+impl OrderSearch {
     async fn report_overtaken_closes(&self) -> Result<(), StoreError> {
         if self.intake.connector.profile().shop_returns_stock {
             return self.trade_closes.clear().await;

@@ -6,10 +6,11 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use connector::TablePart;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::StoreError;
 use time::OffsetDateTime;
 
-use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY};
+use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};
 use crate::zone_shift::ZONE_SPAN;
 
@@ -20,30 +21,51 @@ const READ_EVERY: Duration = Duration::from_secs(10);
 /// [`PAUSE_FACTOR`], because orders from before the start get their timeouts only when this reading finds them.
 const FIRST_PAUSE_FACTOR: u32 = 2;
 
-impl OrderSearch {
-    /// Periodically reads the table of orders, while this process leads the sweep.
-    pub(super) async fn read_table(&self) {
-        let mut pause_factor = FIRST_PAUSE_FACTOR;
-        loop {
-            if !(self.is_leader)() {
-                pause_factor = FIRST_PAUSE_FACTOR;
-                self.wait_until_leader().await;
-            }
+/// Loop that reads the table of orders.
+pub(super) struct TableReading<'a> {
+    search: &'a OrderSearch,
+    pause_factor: u32,
+}
 
-            match self.read_parts(pause_factor).await {
-                Ok(()) => {
-                    self.has_read_table.store(true, Ordering::Relaxed);
-                    pause_factor = PAUSE_FACTOR;
-                    tokio::time::sleep(READ_EVERY).await;
-                }
-                Err(error) => self.log_and_back_off(&error).await,
-            }
+impl<'a> TableReading<'a> {
+    pub(super) fn new(search: &'a OrderSearch) -> Self {
+        Self {
+            search,
+            pause_factor: FIRST_PAUSE_FACTOR,
         }
     }
+}
 
+impl Periodic for TableReading<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::TableReading, READ_EVERY)
+            .on_leader()
+            .retry_after(RETRY_EVERY)
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        self.search.read_parts(self.pause_factor, progress).await?;
+
+        self.search.has_read_table.store(true, Ordering::Relaxed);
+        self.pause_factor = PAUSE_FACTOR;
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_interruption(error, warning);
+    }
+
+    fn reset(&mut self) {
+        self.pause_factor = FIRST_PAUSE_FACTOR;
+    }
+}
+
+impl OrderSearch {
     /// Reads the whole table once, a part per query, and records the pending orders with their timeouts. Stores the
     /// number of old orders, which get no timeout.
-    async fn read_parts(&self, pause_factor: u32) -> Result<(), StoreError> {
+    async fn read_parts(&self, pause_factor: u32, progress: &Progress) -> Result<(), StoreError> {
         let source = if pause_factor == FIRST_PAUSE_FACTOR {
             Source::FirstReading
         } else {
@@ -69,7 +91,7 @@ impl OrderSearch {
                 has_recent |= !deadline.is_past(part.orders.now - ZONE_SPAN);
             }
             previous = Some(part);
-            tokio::time::sleep(pause).await;
+            progress.rest(pause).await;
         }
 
         // An order that was due within the span of time zones may look old only because its zone is wrong.

@@ -46,7 +46,7 @@ pub async fn totals(client: &Client, interval: Duration, count: u32) -> Result<V
 /// this minute. Returns the time until the next minute.
 pub async fn record_minute(client: &Client) -> Result<Duration, StoreError> {
     let remaining_s = client.transaction(async |transaction| {
-        // The limits are short, because this call delays the next heartbeat.
+        // The limits are short, because heartbeats and health checks need the same connections.
         transaction
             .batch_execute("set local lock_timeout = '100ms'; set local statement_timeout = '4s'; set local jit = off")
             .await?;

@@ -109,13 +109,14 @@ impl Pruning {
 
     /// Handles the next page. Returns the number of its rows that were deleted or counted, or `None` at the end of the
     /// run. Unless this is a dry run, the call waits while many orders are due, and rests nine times as long as its
-    /// page took, to limit the load on the database.
-    pub async fn next_page(&mut self) -> Result<Option<u64>, StoreError> {
+    /// page took, to limit the load on the database. It calls `on_wait` regularly while it waits for due orders.
+    pub async fn next_page(&mut self, on_wait: impl Fn()) -> Result<Option<u64>, StoreError> {
         let Some(part) = self.parts.last().cloned() else {
             return Ok(None);
         };
 
         while !self.is_dry_run && self.client.query_value(IS_BUSY, &[]).await? {
+            on_wait();
             tokio::time::sleep(PAUSE).await;
         }
 

@@ -4,12 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use order::{OrderFacts, OrderId, OrderStatus};
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{
     Actor, CurrentOrder, FollowUps, ItemReply, Mismatch, OperatorReason, Recheck, StoreError, UnmatchedPayment,
     sync_apart,
 };
-use support::retry;
-use trace::Throttle;
 
 use crate::gateway::trade_response::{NO_SUCH_ORDER, payment_of};
 use crate::resolve::shared_store::SharedStore;
@@ -25,23 +24,25 @@ const POLL_EVERY: Duration = Duration::from_secs(2);
 
 const BATCH_MAX: i64 = 256;
 
-impl PaymentFollower {
-    /// Runs until the future is dropped.
-    pub(super) async fn run(&self) {
-        let warnings = Throttle::default();
-        loop {
-            let escalated = self.escalate_undecided().await;
-            let rechecked = self.recheck().await;
-            if let Err(error) = escalated.and(rechecked)
-                && let Some(more) = warnings.lets_through("follow")
-            {
-                tracing::warn!(%error, more, "payments cannot be followed up");
-            }
+impl Periodic for PaymentFollower {
+    type Error = StoreError;
 
-            tokio::time::sleep(retry::jittered(POLL_EVERY)).await;
-        }
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::PaymentFollowUps, POLL_EVERY).jittered()
     }
 
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        let escalated = self.escalate_undecided().await;
+        let rechecked = self.recheck(progress).await;
+        escalated.and(rechecked).map(|()| Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "payments cannot be followed up");
+    }
+}
+
+impl PaymentFollower {
     /// Hands payments that were not processed in time to an operator. Returns the first error.
     async fn escalate_undecided(&self) -> Result<(), StoreError> {
         let mut result = self.follow_ups.query_undecided_soon().await;
@@ -67,7 +68,7 @@ impl PaymentFollower {
 
     /// Loads the orders of payments that are due for another check. A payment that an operator has accepted is passed
     /// to the shop. A refunded one is reported if the shop has marked its order as paid nevertheless.
-    async fn recheck(&self) -> Result<(), StoreError> {
+    async fn recheck(&self, progress: &Progress) -> Result<(), StoreError> {
         let due = self.follow_ups.claim_rechecks(BATCH_MAX).await?;
         let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
         let orders = sync_apart(&*self.store.inner, &Vec::from_iter(ids)).await?;
@@ -83,6 +84,7 @@ impl PaymentFollower {
 
             if recheck.is_accepted {
                 self.pass_to_shop(id, order, recheck).await?;
+                progress.step();
             } else if is_paid && self.follow_ups.report_paid_order(refund_no).await? {
                 tracing::error!(
                     order = %id,

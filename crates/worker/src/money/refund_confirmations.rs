@@ -3,9 +3,8 @@
 
 use std::time::Duration;
 
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{Refunds, StoreError, gateway_of};
-use support::retry;
-use trace::Throttle;
 
 use super::refund_notification::{queried_progress, record_progress};
 use crate::gateway::gateway_client::GatewayClient;
@@ -16,19 +15,33 @@ const POLL_EVERY: Duration = Duration::from_secs(2);
 /// The batch is small, so that these queries leave most of the rate limit to closes.
 const BATCH_MAX: i64 = 4;
 
-/// Runs until the future is dropped.
-pub(super) async fn confirm_refunds(refunds: &Refunds, gateways: &Gateways) {
-    let warnings = Throttle::default();
-    loop {
-        for client in gateways.names().iter().filter_map(|name| gateways.client(name)) {
-            if let Err(error) = confirm_due(refunds, gateways, &client).await
-                && let Some(more) = warnings.lets_through("confirm")
-            {
-                tracing::warn!(%error, more, "refunds that have succeeded cannot be checked again");
-            }
-        }
+/// Loop that queries the refunds whose next confirmation is due.
+pub(super) struct RefundConfirmations<'a> {
+    pub(super) refunds: &'a Refunds,
+    pub(super) gateways: &'a Gateways,
+}
 
-        tokio::time::sleep(retry::jittered(POLL_EVERY)).await;
+impl Periodic for RefundConfirmations<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::RefundConfirmations, POLL_EVERY).jittered()
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        let Self { refunds, gateways } = *self;
+
+        // One failing account must not block the others.
+        let mut result = Ok(());
+        for client in gateways.names().iter().filter_map(|name| gateways.client(name)) {
+            result = result.and(confirm_due(refunds, gateways, &client).await);
+            progress.step();
+        }
+        result.map(|()| Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "refunds that have succeeded cannot be checked again");
     }
 }
 

@@ -4,14 +4,13 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::{OptionFuture, join_all, join3};
 use payment::{GatewayError, Refund, RefundRequest, RefundState};
+use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{DueRefund, OperatorReason, OrderStep, RecordStatus, RefundProgress, RefundStep, Refunds, StoreError};
-use support::retry;
 use support::retry::Policy;
-use tokio_util::sync::CancellationToken;
 
 use super::entry_review::EntryReview;
 use super::payment_follower::PaymentFollower;
-use super::refund_confirmations::confirm_refunds;
+use super::refund_confirmations::RefundConfirmations;
 use super::surplus::situation::Situation;
 use super::surplus::{Surplus, verify};
 use crate::gateway::gateway_client::{CallError, GatewayClient};
@@ -64,9 +63,9 @@ impl Refunder {
     }
 
     /// Follows refunds and payments until shutdown. If no gateway is configured, it only waits for the shutdown.
-    pub async fn run(self, shutdown: CancellationToken) {
+    pub async fn run(self, runner: Runner) {
         if self.gateways.is_empty() {
-            return shutdown.cancelled().await;
+            return runner.shutdown().cancelled().await;
         }
 
         let follower = PaymentFollower {
@@ -78,37 +77,14 @@ impl Refunder {
             store: &self.store,
             gateways: &self.gateways,
         };
+        let confirmations = RefundConfirmations {
+            refunds: &self.refunds,
+            gateways: &self.gateways,
+        };
 
-        let follow_ups = join3(
-            follower.run(),
-            review.run(),
-            confirm_refunds(&self.refunds, &self.gateways),
-        );
-        let following = (!self.gateways.settings.is_watching).then(|| shutdown.run_until_cancelled(follow_ups));
-        tokio::join!(self.follow_refunds(&shutdown), OptionFuture::from(following));
-    }
-
-    async fn follow_refunds(&self, shutdown: &CancellationToken) {
-        let mut delays = Policy::RECONNECT.delays();
-        while !shutdown.is_cancelled() {
-            let wait = match self.refunds.claim(&self.gateways.names(), CLAIM_MAX, LEASE).await {
-                Ok(due) if !due.is_empty() => {
-                    delays.reset();
-                    let steps = join_all(due.iter().map(|refund| self.take_step(refund)));
-                    // A request that is cut off is repeated later under the same refund number.
-                    shutdown.run_until_cancelled(steps).await;
-                    continue;
-                }
-                Ok(_) => retry::jittered(POLL_EVERY),
-                Err(error) => {
-                    let delay = delays.next_delay();
-                    tracing::warn!(%error, retry_in_ms = delay.as_millis(), "refunds cannot be looked up");
-                    delay
-                }
-            };
-
-            shutdown.run_until_cancelled(tokio::time::sleep(wait)).await;
-        }
+        let follow_ups = join3(runner.run(follower), runner.run(review), runner.run(confirmations));
+        let follow_ups = (!self.gateways.settings.is_watching).then_some(follow_ups);
+        tokio::join!(runner.run(&self), OptionFuture::from(follow_ups));
     }
 
     /// Requests one refund, or queries its state, and records the result.
@@ -309,6 +285,34 @@ impl Refunder {
             }
             tokio::time::sleep(delay).await;
         }
+    }
+}
+
+impl Periodic for &Refunder {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Refunds, POLL_EVERY).jittered().back_off()
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        let due = self.refunds.claim(&self.gateways.names(), CLAIM_MAX, LEASE).await?;
+        if due.is_empty() {
+            return Ok(Next::Scheduled);
+        }
+
+        // A request that the shutdown cuts off is repeated later under the same refund number.
+        let steps = due.iter().map(|refund| async {
+            self.take_step(refund).await;
+            progress.step();
+        });
+        join_all(steps).await;
+        Ok(Next::After(Duration::ZERO))
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        let retry_in_ms = warning.retry_in.as_millis();
+        tracing::warn!(%error, retry_in_ms, more = warning.more, "refunds cannot be looked up");
     }
 }
 

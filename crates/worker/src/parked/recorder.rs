@@ -1,12 +1,16 @@
+mod cleanup;
+
 use std::time::{Duration, Instant};
 
 use broker::{Broker, ParkedMessage, ParkedQueue, Publisher};
 use order::TimeoutId;
-use store::{ClearedPage, ParkRecord, ParkedTable, StoreError};
+use periodic::Runner;
+use store::{ParkRecord, ParkedTable, StoreError};
 use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
+use self::cleanup::{ExpiredMessages, SettledMessages};
 use crate::call::retry_until::RetryUntil;
 
 /// Moves messages from the parked queue into the table `parked`, where an operator can read them. In the queue, a
@@ -20,21 +24,7 @@ pub struct ParkedRecorder {
     table: ParkedTable,
     publisher: Publisher,
     retry_until: RetryUntil,
-    /// Time of the last deletion of old rows, or `None` before the first.
-    deleted_at: Option<Instant>,
-    /// Time at which messages with settled orders were last dropped.
-    dropped_at: Instant,
-    /// ID of the message after which the next search for settled orders starts.
-    drop_after: i64,
 }
-
-/// Time between two deletions of old rows.
-const DELETE_INTERVAL: Duration = Duration::from_hours(1);
-
-/// Time between two searches for messages whose orders have settled in another way, and the number of messages per
-/// search.
-const DROP_INTERVAL: Duration = Duration::from_secs(5);
-const DROP_MESSAGES_MAX: i64 = 500;
 
 /// Time without a message after which `record_waiting` treats the queue as empty.
 const QUIET_TIME: Duration = Duration::from_millis(300);
@@ -56,14 +46,17 @@ impl ParkedRecorder {
             table,
             publisher,
             retry_until,
-            deleted_at: None,
-            dropped_at: Instant::now(),
-            drop_after: 0,
         }
     }
 
     /// Records messages until shutdown. While the database is down they stay in the queue.
-    pub async fn run(mut self) {
+    pub async fn run(self, runner: Runner) {
+        let expired = ExpiredMessages(self.table.clone());
+        let settled = SettledMessages::new(self.table.clone());
+        tokio::join!(self.record(), runner.run(expired), runner.run(settled));
+    }
+
+    async fn record(mut self) {
         let mut delays = Policy::RECONNECT.delays();
         while !self.retry_until.shutdown().is_cancelled() {
             let result = self.run_session(&mut delays).await;
@@ -136,12 +129,8 @@ impl ParkedRecorder {
     async fn consume(&mut self, queue: &mut ParkedQueue) -> Result<(), String> {
         let shutdown = self.retry_until.shutdown().clone();
         loop {
-            self.delete_old().await;
-            self.drop_settled().await;
-
             let received = tokio::select! {
                 received = queue.receive() => received,
-                () = tokio::time::sleep(DROP_INTERVAL) => continue,
                 () = shutdown.cancelled() => return Ok(()),
             };
             let messages = received.ok_or("the subscription has ended")?;
@@ -182,37 +171,6 @@ impl ParkedRecorder {
             }
         }
         Ok(())
-    }
-
-    /// Deletes the rows of messages that were requeued or dropped long ago.
-    async fn delete_old(&mut self) {
-        if self.deleted_at.is_none_or(|at| at.elapsed() > DELETE_INTERVAL) {
-            self.deleted_at = Some(Instant::now());
-            if let Err(error) = self.table.delete_expired().await {
-                tracing::warn!(%error, "cannot delete parked messages that were requeued or dropped long ago");
-            }
-        }
-    }
-
-    /// Drops messages whose orders have settled in another way, because they do not need an operator.
-    async fn drop_settled(&mut self) {
-        if self.dropped_at.elapsed() < DROP_INTERVAL {
-            return;
-        }
-
-        self.dropped_at = Instant::now();
-        match self.table.clear_settled(self.drop_after, DROP_MESSAGES_MAX).await {
-            Ok(ClearedPage { dropped, next_after }) => {
-                self.drop_after = next_after.unwrap_or(0);
-                if dropped > 0 {
-                    tracing::info!(
-                        messages = dropped,
-                        "parked messages were dropped, because their orders have settled in another way"
-                    );
-                }
-            }
-            Err(error) => tracing::warn!(%error, "cannot drop parked messages whose orders have settled"),
-        }
     }
 }
 

@@ -5,9 +5,10 @@ mod search;
 mod sender;
 
 use order::ReminderTimes;
+use periodic::Runner;
 use store::Reminders;
-use tokio_util::sync::CancellationToken;
 
+use self::search::{Ahead, Behind};
 use self::sender::ReminderSender;
 use crate::gateway::gateways::Gateways;
 use crate::resolve::shared_store::SharedStore;
@@ -18,20 +19,18 @@ pub async fn send_reminders(
     times: ReminderTimes,
     store: SharedStore,
     gateways: Gateways,
-    shutdown: CancellationToken,
+    runner: Runner,
 ) {
     let sender = ReminderSender {
         reminders: reminders.clone(),
         store,
         gateways,
     };
-
-    let work = async {
-        tokio::join!(
-            search::ahead(&reminders, &times),
-            search::behind(&reminders, &times),
-            sender.run()
-        )
+    let ahead = Ahead::new(&reminders, &times);
+    let behind = Behind {
+        reminders: &reminders,
+        times: &times,
     };
-    shutdown.run_until_cancelled(Box::pin(work)).await;
+
+    tokio::join!(runner.run(ahead), runner.run(behind), runner.run(sender));
 }

@@ -1,13 +1,13 @@
 //! Two loops that add rows to the table of reminders. A reminder time is a configured interval before the deadline,
-//! such as five minutes, and each has its own search. `ahead` moves through the pending orders by deadline, a
-//! little ahead of the clock. `behind` starts over each time, and finds orders that appeared after `ahead` had passed
+//! such as five minutes, and each has its own search. `Ahead` moves through the pending orders by deadline, a
+//! little ahead of the clock. `Behind` starts over each time, and finds orders that appeared after `Ahead` had passed
 //! their deadline.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use order::ReminderTimes;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{ReminderSearch, Reminders, StoreError};
-use trace::Throttle;
 
 /// Time between two steps of the search that runs ahead.
 const AHEAD_EVERY: Duration = Duration::from_secs(1);
@@ -20,46 +20,68 @@ const REST_FACTOR: u32 = 50;
 
 /// Adds reminders shortly before they are due. Each order is read once per reminder time. `find_by_order` handles the
 /// orders that specify their own reminder times.
-pub(super) async fn ahead(reminders: &Reminders, times: &ReminderTimes) {
-    let mut searches = searches(times);
-    let warnings = Throttle::default();
+pub(super) struct Ahead<'a> {
+    reminders: &'a Reminders,
+    searches: Vec<ReminderSearch>,
+}
 
-    loop {
-        let search = async {
-            find(reminders, &mut searches).await?;
-            while reminders.find_by_order().await? {}
-            Ok(())
-        };
-        warn_on_error(search.await, &warnings);
+impl<'a> Ahead<'a> {
+    pub(super) fn new(reminders: &'a Reminders, times: &ReminderTimes) -> Self {
+        Self {
+            reminders,
+            searches: searches(times),
+        }
+    }
+}
 
-        tokio::time::sleep(AHEAD_EVERY).await;
+impl Periodic for Ahead<'_> {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::RemindersAhead, AHEAD_EVERY)
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        find(self.reminders, &mut self.searches, progress).await?;
+        while self.reminders.find_by_order().await? {
+            progress.step();
+        }
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_failure(error, warning);
     }
 }
 
 /// Reads all orders again whose reminder time has come, and deletes old reminders. That finds orders that appeared
 /// behind the other search, for example because they were found late in a shop's tables.
-pub(super) async fn behind(reminders: &Reminders, times: &ReminderTimes) {
-    let mut last_duration = Duration::ZERO;
-    let warnings = Throttle::default();
+pub(super) struct Behind<'a> {
+    pub(super) reminders: &'a Reminders,
+    pub(super) times: &'a ReminderTimes,
+}
 
-    loop {
-        tokio::time::sleep(BEHIND_EVERY.max(last_duration * REST_FACTOR)).await;
+impl Periodic for Behind<'_> {
+    type Error = StoreError;
 
-        let started_at = Instant::now();
-        let search = async {
-            find(reminders, &mut searches(times)).await?;
-            while reminders.delete_old().await? {}
-            Ok(())
-        };
-        let result = search.await;
-
+    fn schedule(&self) -> Schedule {
         // A failure does not lengthen the pause, because its time may have been spent waiting for the server.
-        last_duration = if result.is_ok() {
-            started_at.elapsed()
-        } else {
-            Duration::ZERO
-        };
-        warn_on_error(result, &warnings);
+        Schedule::new(LoopName::RemindersBehind, BEHIND_EVERY)
+            .pause_first()
+            .rest_factor(REST_FACTOR)
+            .retry_after(BEHIND_EVERY)
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        find(self.reminders, &mut searches(self.times), progress).await?;
+        while self.reminders.delete_old().await? {
+            progress.step();
+        }
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        warn_of_failure(error, warning);
     }
 }
 
@@ -70,21 +92,19 @@ fn searches(times: &ReminderTimes) -> Vec<ReminderSearch> {
 }
 
 /// Advances each search until the store reports that no orders are left.
-async fn find(reminders: &Reminders, searches: &mut [ReminderSearch]) -> Result<(), StoreError> {
+async fn find(reminders: &Reminders, searches: &mut [ReminderSearch], progress: &Progress) -> Result<(), StoreError> {
     // The result is not needed: the call fails if the clocks of this process and the database differ. With a wrong
     // clock, a search would skip orders, and the rows of sent reminders could be deleted too early.
     reminders.next_attempt_in().await?;
 
     for search in searches {
-        while reminders.find_by_time(search).await? {}
+        while reminders.find_by_time(search).await? {
+            progress.step();
+        }
     }
     Ok(())
 }
 
-fn warn_on_error(result: Result<(), StoreError>, warnings: &Throttle) {
-    if let Err(error) = result
-        && let Some(more) = warnings.lets_through("search")
-    {
-        tracing::warn!(%error, more, "cannot search for orders that need a reminder");
-    }
+fn warn_of_failure(error: &StoreError, warning: Warning) {
+    tracing::warn!(%error, more = warning.more, "cannot search for orders that need a reminder");
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use order::{OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay, TradeState};
 use payment::{Capabilities, LastRequest, TradeReport};
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{DueReminder, ItemReply, LoadedOrder, ReceivedPayment, ReminderAction, Reminders, StoreError, sync_apart};
 use time::OffsetDateTime;
 use tokio::time::Instant;
-use trace::Throttle;
 
 use crate::gateway::close_protocol::query_trade;
 use crate::gateway::gateways::Gateways;
@@ -47,20 +47,23 @@ const QUERY_TIME_MAX: Duration = Duration::from_secs(10);
 /// calls remain for closes.
 const ORDERS_IN_FLIGHT: usize = 16;
 
-impl ReminderSender {
-    pub(super) async fn run(&self) {
-        let warnings = Throttle::default();
-        loop {
-            let pause = self.send_due().await.unwrap_or_else(|error| {
-                if let Some(more) = warnings.lets_through("send") {
-                    tracing::warn!(%error, more, "cannot send reminders");
-                }
-                PAUSE_MAX
-            });
-            tokio::time::sleep(pause).await;
-        }
+impl Periodic for ReminderSender {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Reminders, PAUSE_MAX)
     }
 
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        self.send_due().await.map(Next::After)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "cannot send reminders");
+    }
+}
+
+impl ReminderSender {
     /// Handles one batch, if any reminder is due. Returns the pause until the next.
     async fn send_due(&self) -> Result<Duration, StoreError> {
         match self.reminders.next_attempt_in().await? {

@@ -5,13 +5,19 @@ use store::StoreError;
 use crate::call::retry_until::Interrupted;
 
 /// Reason why a round of the sweep ended early.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub(crate) enum IncompleteRound {
     /// The program stops, or a server was unavailable for too long.
+    #[error("a server has failed for a minute")]
     Interrupted,
+    /// This process cannot compete for the lock.
+    #[error(transparent)]
+    CannotLead(StoreError),
     /// Another process may run the sweep, because this one has lost the lock, or its clock differs from the database's.
+    #[error(transparent)]
     LockLost(StoreError),
     /// The order store cannot list overdue orders.
+    #[error("the order store cannot list overdue orders")]
     NoPages,
 }
 

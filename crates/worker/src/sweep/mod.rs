@@ -11,9 +11,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use database::Client;
+use periodic::{Lead, LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{StoreError, SweepLock};
-use support::retry;
-use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 
 use self::incomplete_round::IncompleteRound;
@@ -42,7 +41,7 @@ pub struct Sweep {
     settings: SweepSettings,
     metrics: WorkerMetrics,
     warnings: Throttle,
-    shutdown: CancellationToken,
+    runner: Runner,
 }
 
 impl Sweep {
@@ -54,10 +53,10 @@ impl Sweep {
         client: Client,
         gateways: &Gateways,
         settings: SweepSettings,
-        shutdown: CancellationToken,
+        runner: Runner,
     ) -> Self {
         let metrics = gateways.metrics();
-        let orders = OrderSweep::new(store, gateways, shutdown.clone());
+        let orders = OrderSweep::new(store, gateways, runner.shutdown().clone());
         let timers = TimerSweep::new(timers, settings.keep_timers);
         Self {
             client,
@@ -66,66 +65,43 @@ impl Sweep {
             settings,
             metrics,
             warnings: Throttle::default(),
-            shutdown,
+            runner,
         }
     }
 
     /// Runs until shutdown. While another process leads, this one tries to take over.
-    pub async fn run(mut self) {
-        while !self.shutdown.is_cancelled() {
-            match SweepLock::acquire(&self.client).await {
-                Ok(Some(lock)) => {
-                    tracing::info!("sweeping as the leader");
-                    self.metrics.sweep_leader.set(1);
-                    self.run_rounds(&lock).await;
-                    self.metrics.sweep_leader.set(0);
-                }
-                Ok(None) => {}
-                Err(error) => {
-                    if let Some(more) = self.warnings.lets_through("lead") {
-                        tracing::warn!(%error, more, "this process cannot lead the sweep");
-                    }
-                }
-            }
-
-            self.pause().await;
-        }
+    pub async fn run(self) {
+        let runner = self.runner.clone();
+        let stopped = runner
+            .run(Rounds {
+                sweep: self,
+                lead: None,
+            })
+            .await;
+        stopped.sweep.metrics.sweep_leader.set(0);
     }
 
-    async fn run_rounds(&mut self, lock: &SweepLock) {
-        let metrics = self.metrics.clone();
+    /// Takes the lead, unless another process has it.
+    async fn try_to_lead(&self) -> Result<Option<(Lead, SweepLock)>, StoreError> {
+        let Some(lock) = SweepLock::acquire(&self.client).await? else {
+            return Ok(None);
+        };
 
-        while !self.shutdown.is_cancelled() {
-            let result = {
-                let mut round = pin!(self.run_round(lock));
-                tokio::select! {
-                    result = &mut round => result,
-                    error = wait_for_failed_check(lock) => {
-                        report_lost_lead(&error, &metrics);
-
-                        // The round may be in the middle of a close, so it finishes its page.
-                        let _ = tokio::join!(lock.release(), round);
-                        return;
-                    }
-                }
-            };
-
-            match result {
-                Ok(()) => {
-                    self.metrics.sweep_rounds.inc();
-                }
-                Err(IncompleteRound::LockLost(error)) => return report_lost_lead(&error, &metrics),
-                Err(IncompleteRound::Interrupted | IncompleteRound::NoPages) => {}
-            }
-            self.pause().await;
-        }
+        tracing::info!("sweeping as the leader");
+        self.metrics.sweep_leader.set(1);
+        Ok(Some((self.runner.leadership().take(), lock)))
     }
 
     /// Sweeps orders and timers at the same time, so that a problem with orders does not delay timers, or the reverse.
-    async fn run_round(&mut self, lock: &SweepLock) -> Result<(), IncompleteRound> {
+    async fn run_round(&mut self, lock: &SweepLock, progress: &Progress) -> Result<(), IncompleteRound> {
         let SweepSettings { grace, page_orders, .. } = self.settings;
-        let orders = self.orders.run_round(grace, page_orders, || lock.check());
-        let timers = self.timers.run_round(grace, page_orders, || lock.check());
+        let before_page = || {
+            progress.step();
+            lock.check()
+        };
+
+        let orders = self.orders.run_round(grace, page_orders, before_page);
+        let timers = self.timers.run_round(grace, page_orders, before_page);
         let (orders, timers) = tokio::join!(orders, timers);
 
         if matches!(orders, Err(IncompleteRound::NoPages)) {
@@ -136,11 +112,61 @@ impl Sweep {
         }
         timers.and(orders)
     }
+}
 
-    async fn pause(&self) {
-        self.shutdown
-            .run_until_cancelled(tokio::time::sleep(retry::jittered(self.settings.every)))
-            .await;
+/// Loop of the sweep. Without the lead, a round first competes for it.
+struct Rounds {
+    sweep: Sweep,
+    lead: Option<(Lead, SweepLock)>,
+}
+
+impl Periodic for Rounds {
+    type Error = IncompleteRound;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Sweep, self.sweep.settings.every)
+            .jittered()
+            .finish_round()
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, IncompleteRound> {
+        if self.lead.is_none() {
+            self.lead = self.sweep.try_to_lead().await.map_err(IncompleteRound::CannotLead)?;
+        }
+        let Some((lead, lock)) = self.lead.take() else {
+            return Ok(Next::Standby);
+        };
+
+        let metrics = self.sweep.metrics.clone();
+        let result = {
+            let mut round = pin!(self.sweep.run_round(&lock, progress));
+            tokio::select! {
+                result = &mut round => result,
+                error = wait_for_failed_check(&lock) => {
+                    give_up(lead, &error, &metrics);
+
+                    // The round may be in the middle of a close, so it finishes its page.
+                    let _ = tokio::join!(lock.release(), round);
+                    return Err(IncompleteRound::LockLost(error));
+                }
+            }
+        };
+
+        match &result {
+            Err(IncompleteRound::LockLost(error)) => give_up(lead, error, &metrics),
+            _ => self.lead = Some((lead, lock)),
+        }
+        result?;
+
+        metrics.sweep_rounds.inc();
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &IncompleteRound, warning: Warning) {
+        // The other errors are logged when they occur, which may be a minute before the round ends.
+        if let IncompleteRound::CannotLead(error) = error {
+            tracing::warn!(%error, more = warning.more, "this process cannot lead the sweep");
+        }
     }
 }
 
@@ -154,7 +180,8 @@ async fn wait_for_failed_check(lock: &SweepLock) -> StoreError {
     }
 }
 
-fn report_lost_lead(error: &StoreError, metrics: &WorkerMetrics) {
+fn give_up(lead: Lead, error: &StoreError, metrics: &WorkerMetrics) {
+    drop(lead);
     tracing::warn!(%error, "this process stops leading the sweep; another one may take over");
     metrics.sweep_leader.set(0);
 }

@@ -1,11 +1,10 @@
-//! Background task that reads which merchant accounts at payment gateways are registered in the database.
+//! Loop that reads which merchant accounts at payment gateways are registered in the database.
 
 use std::time::Duration;
 
 use database::Client;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{StoreError, TablePlace};
-use tokio_util::sync::CancellationToken;
-use trace::Throttle;
 use worker::Gateways;
 
 /// Interval between readings of the registered accounts. An order whose trade is missing closes only after two reports
@@ -15,32 +14,43 @@ const INTERVAL: Duration = Duration::from_secs(5);
 
 /// Keeps the gateways of this process in line with the registered accounts, which operators and other processes may
 /// change while it runs.
-pub(super) async fn follow(client: Client, gateways: Gateways, shutdown: CancellationToken) {
-    let warnings = Throttle::default();
-    let mut places = None;
+pub(super) struct Accounts {
+    client: Client,
+    gateways: Gateways,
+    /// Identity of this database, so that the gateways can recognise an account that another database registered, of
+    /// which this one is a copy. It is read once, because it does not change.
+    places: Option<Vec<TablePlace>>,
+}
 
-    while shutdown
-        .run_until_cancelled(tokio::time::sleep(INTERVAL))
-        .await
-        .is_some()
-    {
-        if let Err(error) = assign(&client, &gateways, &mut places).await
-            && let Some(more) = warnings.lets_through("accounts")
-        {
-            tracing::warn!(%error, more, "cannot read the accounts at payment gateways");
+impl Accounts {
+    pub(super) fn new(client: Client, gateways: Gateways) -> Self {
+        Self {
+            client,
+            gateways,
+            places: None,
         }
     }
 }
 
-/// Passes the registered accounts to the gateways. `places` identify this database, so that the gateways can recognise
-/// an account that another database registered, of which this one is a copy. They are read once, because the identity
-/// of this database does not change.
-async fn assign(client: &Client, gateways: &Gateways, places: &mut Option<Vec<TablePlace>>) -> Result<(), StoreError> {
-    let places = match places {
-        Some(places) => places,
-        None => places.insert(store::table_places(client).await?),
-    };
+impl Periodic for Accounts {
+    type Error = StoreError;
 
-    gateways.assign(&store::registered_gateways(client).await?, places);
-    Ok(())
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Accounts, INTERVAL).pause_first()
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        let places = match &mut self.places {
+            Some(places) => places,
+            unknown => unknown.insert(store::table_places(&self.client).await?),
+        };
+
+        let registered = store::registered_gateways(&self.client).await?;
+        self.gateways.assign(&registered, places);
+        Ok(Next::Scheduled)
+    }
+
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "cannot read the accounts at payment gateways");
+    }
 }

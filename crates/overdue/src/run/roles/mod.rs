@@ -20,12 +20,13 @@ use database::{Client, Purpose};
 use futures_util::FutureExt as _;
 use store::{Mode, Reminders};
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::{AbortOnDropHandle, TaskTracker};
+use tokio_util::task::TaskTracker;
 
+use self::accounts::Accounts;
 use self::own_tables::warn_of_findings;
 use super::background_task::BackgroundTask;
 use super::context::Context;
-use super::heartbeat::{HeartbeatSource, HeartbeatWriter};
+use super::heartbeat::{HeartbeatSource, HeartbeatWriter, MinuteTotals};
 use super::http::{self, Pages};
 use super::late_payments;
 use super::metrics::RoleMetrics;
@@ -54,8 +55,6 @@ pub(crate) struct Roles {
     metrics: RoleMetrics,
     heartbeat: BackgroundTask,
     step_log: Option<BackgroundTask>,
-    /// Deletes old rows until it is dropped.
-    _tidying: Option<AbortOnDropHandle<()>>,
 }
 
 /// Connections for the step log (the history of each order that the console shows), for reminders, and for deleting old
@@ -120,22 +119,22 @@ impl Roles {
             }
         }
 
-        let mut tidying = None;
         if context.runs(Role::Sweep)
             && let Some(stores) = &stores
         {
-            tidying = Some(sweep::start(&context, stores, step_log_client.clone(), &mut tasks));
+            sweep::start(&context, stores, &step_log_client, &mut tasks);
         }
 
         let address = port.as_ref().map(|port| port.address);
         if let Some(port) = port {
-            tasks.spawn(serve(&mut context, port, stores, &metrics, monitoring.clone())?.map(Ok));
+            serve(&mut context, port, stores, &metrics, monitoring.clone(), &mut tasks)?;
         }
 
         let Context {
             roles,
             gateways,
             process_mode,
+            runner,
             ..
         } = context;
         let names: Vec<&'static str> = roles.into_iter().map(Role::name).collect();
@@ -151,7 +150,8 @@ impl Roles {
             gateways: gateways.clone(),
             endpoints,
         };
-        let heartbeat = BackgroundTask::spawn(|stop| HeartbeatWriter::new(monitoring, source).run(stop));
+        let heartbeat =
+            BackgroundTask::spawn(|stop| HeartbeatWriter::new(monitoring, source, runner.until(stop)).run());
 
         Ok(Self {
             names,
@@ -164,7 +164,6 @@ impl Roles {
             metrics,
             heartbeat,
             step_log,
-            _tidying: tidying,
         })
     }
 
@@ -208,7 +207,7 @@ impl Roles {
     }
 }
 
-/// Spawns the tasks that belong to no single role: following the deployment's shared settings, and sending reminders.
+/// Spawns the tasks that belong to no single role: following shared settings, recording totals, and sending reminders.
 fn spawn_side_tasks(
     context: &Context<'_>,
     stores: Option<&Stores>,
@@ -219,18 +218,19 @@ fn spawn_side_tasks(
     let Context {
         settings,
         gateways,
-        shutdown,
+        runner,
         ..
     } = context;
-    tasks.spawn(context.process_mode.follow(monitoring.clone(), shutdown.clone()));
+    tasks.spawn(context.process_mode.follow(monitoring.clone(), runner.clone()));
+    tasks.repeat(MinuteTotals(monitoring.clone()));
 
     if context.settles() {
         tasks.spawn(warn_of_findings(servers::client(&settings.database, 1, Purpose::Settle)?).map(Ok));
-        tasks.spawn(accounts::follow(monitoring.clone(), gateways.clone(), shutdown.clone()).map(Ok));
+        tasks.repeat(Accounts::new(monitoring.clone(), gateways.clone()));
         tasks.spawn(late_payments::follow(
             monitoring.clone(),
             settings.late_payments,
-            shutdown.clone(),
+            runner.clone(),
         ));
     }
 
@@ -240,7 +240,7 @@ fn spawn_side_tasks(
         let times = settings.reminders.times()?;
         let reminders = Reminders::new(reminder_client.clone());
         let orders = stores.orders.clone();
-        tasks.spawn(send_reminders(reminders, times, orders, gateways.clone(), shutdown.clone()).map(Ok));
+        tasks.spawn(send_reminders(reminders, times, orders, gateways.clone(), runner.clone()).map(Ok));
     }
     Ok(())
 }
@@ -261,14 +261,15 @@ async fn wait_for_broker(
     Ok(())
 }
 
-/// Prepares the roles `api` and `console`, and returns a future that serves them with health and metrics.
+/// Prepares the roles `api` and `console`, and serves them with health and metrics.
 fn serve(
     context: &mut Context<'_>,
     mut port: Port,
     mut stores: Option<Stores>,
     metrics: &RoleMetrics,
     monitoring: Client,
-) -> Result<impl Future<Output = ()> + Send + 'static, Failure> {
+    tasks: &mut Tasks,
+) -> Result<(), Failure> {
     let mut orders = None;
     if context.runs(Role::Api) {
         let api_stores = Stores::of_api(context, stores.as_ref())?;
@@ -288,5 +289,5 @@ fn serve(
         console,
         actions,
     };
-    http::serve(context, port, pages, stores, metrics, monitoring)
+    http::serve(context, port, pages, stores, metrics, monitoring, tasks)
 }

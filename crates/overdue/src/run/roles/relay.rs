@@ -20,6 +20,6 @@ pub(super) fn start(context: &Context<'_>, pool: SqlxPool, broker: Broker, tasks
     let relay = Relay::new(pool, broker, context.lanes.clone(), settings).with_management(management);
 
     let metrics = relay.metrics();
-    tasks.spawn_with_broker(relay.run(context.shutdown.clone()).map(Ok));
+    tasks.spawn_with_broker(relay.run(context.runner.clone()).map(Ok));
     metrics
 }

@@ -32,6 +32,6 @@ pub(super) fn start(
 
     let metrics = webhooks.metrics();
     let states = webhooks.states();
-    tasks.spawn_with_broker(webhooks.run(context.shutdown.clone()).map(Ok));
+    tasks.spawn_with_broker(webhooks.run(context.runner.clone()).map(Ok));
     Ok((metrics, states))
 }

@@ -38,8 +38,8 @@ pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tas
         confirm_timeout,
         shutdown.clone(),
     );
-    tasks.spawn_with_broker(parked.run().map(Ok));
+    tasks.spawn_with_broker(parked.run(context.runner.clone()).map(Ok));
 
     // Refunds need no broker.
-    tasks.spawn(refunder.run(shutdown.clone()).map(Ok));
+    tasks.spawn(refunder.run(context.runner.clone()).map(Ok));
 }

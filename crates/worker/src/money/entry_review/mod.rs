@@ -6,10 +6,9 @@ mod rules;
 use std::time::Duration;
 
 use payment::RefundState;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{CurrentOrder, EntryChange, OperatorReason, RefundKind, RefundProgress, RefundRecord, Refunds, StoreError};
-use support::retry;
 use time::OffsetDateTime;
-use trace::Throttle;
 
 use self::rules::{OpenEntry, review_payment};
 use super::refund_notification::{query_recorded, record_progress};
@@ -31,35 +30,31 @@ const POLL_EVERY: Duration = Duration::from_secs(2);
 /// The batch is small, so that these queries leave most of the rate limit to closes.
 const BATCH_MAX: i64 = 8;
 
-impl EntryReview<'_> {
-    /// Runs until the future is dropped.
-    pub(super) async fn run(&self) {
-        let warnings = Throttle::default();
-        loop {
-            if let Err(error) = self.review_due().await
-                && let Some(more) = warnings.lets_through("review")
-            {
-                tracing::warn!(%error, more, "entries for an operator cannot be reviewed");
-            }
+impl Periodic for EntryReview<'_> {
+    type Error = StoreError;
 
-            tokio::time::sleep(retry::jittered(POLL_EVERY)).await;
-        }
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::EntryReview, POLL_EVERY).jittered()
     }
 
-    /// Returns the first error. One failing entry does not block the others.
-    async fn review_due(&self) -> Result<(), StoreError> {
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        let gateways = self.gateways.names();
+        let due = self.refunds.entries().claim_reviews(&gateways, BATCH_MAX).await?;
+
+        // One failing entry must not block the others.
         let mut result = Ok(());
-        for entry in self
-            .refunds
-            .entries()
-            .claim_reviews(&self.gateways.names(), BATCH_MAX)
-            .await?
-        {
-            result = result.and(self.review(&entry).await);
+        for entry in due {
+            result = result.and(self.review(&entry).await.inspect(|()| progress.step()));
         }
-        result
+        result.map(|()| Next::Scheduled)
     }
 
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "entries for an operator cannot be reviewed");
+    }
+}
+
+impl EntryReview<'_> {
     async fn review(&self, entry: &RefundRecord) -> Result<(), StoreError> {
         let situation = Situation::read(self.refunds, self.store, entry).await?;
 

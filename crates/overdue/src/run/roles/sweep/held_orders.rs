@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use database::Client;
+use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
+use store::StoreError;
 use support::finding::Finding;
 
 /// The pause between two counts grows by `PAUSE_MIN` each time, up to `PAUSE_MAX`.
@@ -10,21 +12,44 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(30);
 
 /// Logs the number of orders on hold whenever it or the advice changes, while this process leads the sweep.
-pub(super) async fn report(client: &Client, is_leader: impl Fn() -> bool) {
-    let mut reported: Option<Finding> = None;
-    let mut pause = PAUSE_MIN;
+pub(super) struct HeldOrders {
+    client: Client,
+    reported: Option<Finding>,
+    pause: Duration,
+}
 
-    loop {
-        tokio::time::sleep(pause).await;
-        pause = PAUSE_MAX.min(pause + PAUSE_MIN);
-
-        // Errors are not logged, because the sweep reports a database that fails.
-        if is_leader()
-            && let Ok(Some(finding)) = store::held_orders_finding(client).await
-            && reported.as_ref() != Some(&finding)
-        {
-            tracing::warn!(advice = finding.advice, "{}: {}", finding.object, finding.problem);
-            reported = Some(finding);
+impl HeldOrders {
+    pub(super) fn new(client: Client) -> Self {
+        Self {
+            client,
+            reported: None,
+            pause: PAUSE_MIN,
         }
     }
+}
+
+impl Periodic for HeldOrders {
+    type Error = StoreError;
+
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::HeldOrders, PAUSE_MIN)
+            .on_leader()
+            .pause_first()
+            .retry_after(PAUSE_MAX)
+    }
+
+    async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
+        if let Some(finding) = store::held_orders_finding(&self.client).await?
+            && self.reported.as_ref() != Some(&finding)
+        {
+            tracing::warn!(advice = finding.advice, "{}: {}", finding.object, finding.problem);
+            self.reported = Some(finding);
+        }
+
+        self.pause = PAUSE_MAX.min(self.pause + PAUSE_MIN);
+        Ok(Next::After(self.pause))
+    }
+
+    /// Logs nothing, because other loops report a database that does not respond.
+    fn warn(_: &StoreError, _: Warning) {}
 }

@@ -9,22 +9,17 @@ mod tidy;
 use database::Client;
 use futures_util::FutureExt as _;
 use store::Mode;
-use tokio_util::task::AbortOnDropHandle;
 use watch::WatchingStore;
 use worker::Sweep;
 
+use self::prune::Prune;
+use self::tidy::{StockRepairs, Tidy};
 use crate::run::context::Context;
 use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
 
-/// Starts the sweep and its background work. `cleanup_client` serves [`prune`] and [`tidy`]. The latter runs until the
-/// returned handle is dropped.
-pub(super) fn start(
-    context: &Context<'_>,
-    stores: &Stores,
-    cleanup_client: Client,
-    tasks: &mut Tasks,
-) -> AbortOnDropHandle<()> {
+/// Starts the sweep and its background work. `cleanup_client` serves [`prune`] and [`tidy`].
+pub(super) fn start(context: &Context<'_>, stores: &Stores, cleanup_client: &Client, tasks: &mut Tasks) {
     let gateways = &context.gateways;
     let Stores {
         client,
@@ -47,21 +42,33 @@ pub(super) fn start(
     let search = search::run(
         context.orders.clone(),
         client.clone(),
-        gateways.metrics(),
+        context.runner.clone(),
         context.mode(),
         remind_before,
     );
+    tasks.spawn(
+        context
+            .shutdown
+            .clone()
+            .run_until_cancelled_owned(search)
+            .map(|_| Ok(())),
+    );
 
-    if context.mode() == Mode::Closing
-        && let Some(keep) = context.settings.retention.keep_orders
-    {
-        tasks.spawn_until_shutdown(prune::run(cleanup_client.clone(), keep.0, gateways.metrics()));
+    tasks.repeat(Tidy(cleanup_client.clone()));
+    if context.mode() == Mode::Closing {
+        tasks.repeat(StockRepairs(cleanup_client.clone()));
+
+        if let Some(keep) = context.settings.retention.keep_orders {
+            tasks.repeat(Prune {
+                client: cleanup_client.clone(),
+                keep: keep.0,
+                metrics: gateways.metrics(),
+                leadership: context.runner.leadership().clone(),
+            });
+        }
     }
-    tasks.spawn_until_shutdown(search);
 
     let settings = context.settings.sweep();
-    let sweep = Sweep::new(orders, timers, client, gateways, settings, context.shutdown.clone());
+    let sweep = Sweep::new(orders, timers, client, gateways, settings, context.runner.clone());
     tasks.spawn(sweep.run().map(Ok));
-
-    tidy::start(cleanup_client, gateways.metrics(), context.mode())
 }

@@ -1,13 +1,11 @@
 //! Deletion of settled orders after `OVERDUE_KEEP_ORDERS`, by the leader of the sweep.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use database::Client;
+use periodic::{Leadership, LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{Pruning, StoreError};
 use worker::WorkerMetrics;
-
-/// Interval between checks whether this process leads.
-const LEADER_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The pause after a run is `REST_FACTOR` times as long as the run took, within these limits. It grows with the run
 /// because each run reads all orders, which loads the database.
@@ -15,55 +13,54 @@ const PAUSE_MIN: Duration = Duration::from_mins(1);
 const PAUSE_MAX: Duration = Duration::from_hours(12);
 const REST_FACTOR: u32 = 20;
 
-/// Outcome of one pass over the orders.
-enum Pass {
-    Completed,
-    LostLeadership,
+/// Loop that deletes, page by page, the orders that were settled longer ago than `keep`.
+pub(super) struct Prune {
+    pub(super) client: Client,
+    pub(super) keep: Duration,
+    pub(super) metrics: WorkerMetrics,
+    pub(super) leadership: Leadership,
 }
 
-/// Deletes old orders periodically. `metrics` show whether this process leads the sweep.
-pub(super) async fn run(client: Client, keep: Duration, metrics: WorkerMetrics) {
-    loop {
-        while metrics.sweep_leader.get() == 0 {
-            tokio::time::sleep(LEADER_POLL_INTERVAL).await;
-        }
+impl Periodic for Prune {
+    type Error = StoreError;
 
-        let started = Instant::now();
-        let pause = match prune(&client, keep, &metrics).await {
-            Ok(Pass::Completed) => (started.elapsed() * REST_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX),
-            Ok(Pass::LostLeadership) => Duration::ZERO,
-            Err(error) => {
-                tracing::warn!(%error, "cannot delete old orders");
-                PAUSE_MIN
+    fn schedule(&self) -> Schedule {
+        Schedule::new(LoopName::Prune, PAUSE_MIN)
+            .on_leader()
+            .rest_factor(REST_FACTOR)
+            .pause_max(PAUSE_MAX)
+            .retry_after(PAUSE_MIN)
+    }
+
+    async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
+        let is_dry_run = false;
+        let mut pruning = Pruning::begin(&self.client, self.keep, is_dry_run).await?;
+
+        while let Some(rows) = pruning.next_page(|| progress.step()).await? {
+            self.metrics.pruned.inc_by(rows);
+            if !self.leadership.is_leader() {
+                return Ok(Next::Standby);
             }
-        };
-        tokio::time::sleep(pause).await;
-    }
-}
-
-/// Deletes, page by page, the orders that were settled longer ago than `keep`.
-async fn prune(client: &Client, keep: Duration, metrics: &WorkerMetrics) -> Result<Pass, StoreError> {
-    let is_dry_run = false;
-    let mut pruning = Pruning::begin(client, keep, is_dry_run).await?;
-
-    while let Some(rows) = pruning.next_page().await? {
-        metrics.pruned.inc_by(rows);
-        if metrics.sweep_leader.get() == 0 {
-            return Ok(Pass::LostLeadership);
+            progress.step();
         }
+
+        let report = pruning.report();
+        if report.rows.values().any(|rows| *rows > 0) {
+            let ended_before = report.ended_before;
+            tracing::info!(rows = ?report.rows, %ended_before, "deleted the records of old orders");
+        }
+        if let Some(error) = &report.refusal {
+            tracing::warn!(
+                orders = report.refused,
+                error,
+                "old orders stay, because the database rejects their deletion"
+            );
+        }
+
+        Ok(Next::Scheduled)
     }
 
-    let report = pruning.report();
-    if report.rows.values().any(|rows| *rows > 0) {
-        tracing::info!(rows = ?report.rows, ended_before = %report.ended_before, "deleted the records of old orders");
+    fn warn(error: &StoreError, warning: Warning) {
+        tracing::warn!(%error, more = warning.more, "cannot delete old orders");
     }
-    if let Some(error) = &report.refusal {
-        tracing::warn!(
-            orders = report.refused,
-            error,
-            "old orders stay, because the database rejects their deletion"
-        );
-    }
-
-    Ok(Pass::Completed)
 }

@@ -3,30 +3,29 @@
 //! - `OrderSearch` finds new orders in the shop's tables.
 //! - `UpcomingOrders` finds orders in the shop's service that need a reminder soon.
 //! - `Follower` reads the shop's orders during a watch, and arms the pending ones when a watch starts or ends.
-//! - `held_orders::report` logs the orders that are on hold.
+//! - `HeldOrders` logs the orders that are on hold.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use database::Client;
 use futures_util::future::OptionFuture;
+use periodic::Runner;
 use remote::{OrderSearch, UpcomingOrders};
 use store::{Mode, WatchLog};
 use watch::{Follower, OrderDiscovery};
-use worker::WorkerMetrics;
 
-use super::held_orders;
+use super::held_orders::HeldOrders;
 use crate::order_location::OrderLocation;
 
 /// Interval between attempts to read the mode. Errors are not logged, because the sweep reports them itself.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
-/// Runs the searches that this deployment needs. `metrics` show whether this process leads the sweep.
-/// `remind_before` is the time of the first reminder.
+/// Runs the searches that this deployment needs. `remind_before` is the time of the first reminder.
 pub(super) async fn run(
     orders: OrderLocation,
     client: Client,
-    metrics: WorkerMetrics,
+    runner: Runner,
     mode: Mode,
     remind_before: Option<Duration>,
 ) {
@@ -43,38 +42,35 @@ pub(super) async fn run(
         return;
     }
 
-    let is_leader = move || metrics.sweep_leader.get() == 1;
     let search = match &orders {
-        OrderLocation::ShopTables(database, _) => {
-            Some(OrderSearch::new(Arc::clone(database), &client, is_leader.clone()))
-        }
+        OrderLocation::ShopTables(database, _) => Some(OrderSearch::new(Arc::clone(database), &client)),
         OrderLocation::Database | OrderLocation::ShopService(_) => None,
     };
 
     let upcoming = match (&orders, mode, remind_before) {
-        (OrderLocation::ShopService(service), Mode::Closing, Some(time)) => Some(Box::pin(
-            UpcomingOrders::new(Arc::clone(service), &client, time).run(is_leader.clone()),
-        )),
+        (OrderLocation::ShopService(service), Mode::Closing, Some(time)) => {
+            Some(runner.run(UpcomingOrders::new(Arc::clone(service), &client, time)))
+        }
         _ => None,
     };
 
     let is_closing_remote_orders = mode == Mode::Closing && orders.registered().is_remote();
-    let on_hold = is_closing_remote_orders.then(|| Box::pin(held_orders::report(&client, is_leader.clone())));
+    let on_hold = is_closing_remote_orders.then(|| runner.run(HeldOrders::new(client.clone())));
 
     let discovery = if search.is_some() {
         OrderDiscovery::Search
     } else {
         OrderDiscovery::Follower
     };
-    let follower = Follower::new(orders.reader(&client), discovery, is_leader);
+    let follower = Follower::new(orders.reader(&client), discovery);
 
     let search = search.map(|search| match &period {
         Some(period) if mode == Mode::Watching => search
             .watching(WatchLog::new(client.clone()), period.first_deadline())
-            .run(),
-        _ => search.run(),
+            .run(&runner),
+        _ => search.run(&runner),
     });
-    let following = period.map(|period| Box::pin(follower.run(period)));
+    let following = period.map(|period| follower.run(period, &runner));
 
     // Each task is `None` if this deployment does not need it.
     tokio::join!(
