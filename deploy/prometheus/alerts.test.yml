@@ -258,6 +258,21 @@ tests:
               description: '5 orders are past their deadline, but the sweep can neither close them nor mark them as paid: their payment gateway does not answer, or the database rejects the change. The log names some of them.'
   - interval: 1m
     input_series:
+      - series: 'overdue_loop_delay_seconds{instance="a",loop="refunds"}'
+        values: '0+60x10'
+      - series: 'overdue_loop_delay_seconds{instance="a",loop="prune"}'
+        values: '0x10'
+    alert_rule_test:
+      - { eval_time: 5m, alertname: OverdueLoopStopped, exp_alerts: [] }
+      - eval_time: 8m
+        alertname: OverdueLoopStopped
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a, loop: refunds }
+            exp_annotations:
+              summary: 'A periodic loop has stopped'
+              description: 'The loop refunds of a has been failing or hanging for more than five minutes. `overdue doctor` shows its error. Fix the cause, or restart the process if the loop hangs.'
+  - interval: 1m
+    input_series:
       - series: 'overdue_gateway_calls_total'
         values: '0+10x20'
       - series: 'overdue_gateway_faults_total'

@@ -111,6 +111,13 @@ groups:
         annotations:
           summary: 'The sweep cannot settle some orders'
           description: '{{ $value }} orders are past their deadline, but the sweep can neither close them nor mark them as paid: their payment gateway does not answer, or the database rejects the change. The log names some of them.'
+      - alert: OverdueLoopStopped
+        expr: 'overdue_loop_delay_seconds > 300'
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A periodic loop has stopped'
+          description: 'The loop {{ $labels.loop }} of {{ $labels.instance }} has been failing or hanging for more than five minutes. `overdue doctor` shows its error. Fix the cause, or restart the process if the loop hangs.'
       - alert: OverdueGatewayFaults
         expr: 'sum(rate(overdue_gateway_faults_total[5m])) / sum(rate(overdue_gateway_calls_total[5m])) > 0.5'
         for: 5m

@@ -43,6 +43,7 @@ mod helpers;
 mod hostile_clients;
 mod installed_settings;
 mod late_payments;
+mod loops;
 mod money;
 mod notify;
 mod outages;

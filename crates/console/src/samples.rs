@@ -40,6 +40,7 @@ pub(crate) fn process() -> ProcessRow {
         started_at: now(),
         is_first: false,
         follows_mode: false,
+        delayed_loops: Some(Vec::new()),
         sweep_leader: true,
         held_orders: 318,
         counters: BTreeMap::new(),

@@ -2,7 +2,9 @@
 
 use broker::{Broker, Management, RejectedEvents, Topology};
 use futures_util::FutureExt as _;
+use store::Processes;
 use support::finding::{Code, Diagnosis, Finding};
+use support::text::escape;
 
 use crate::clock::DatabaseClock;
 use crate::deployment::Deployment;
@@ -43,6 +45,7 @@ impl<'a> Examination<'a> {
         };
         if clock.is_some() {
             examination.report.notes.extend(notes::of_deployment(deployment).await);
+            examination.list_unchecked_loops().await;
             examination.examine_payments().await;
         }
         examination.examine_shop().await;
@@ -88,6 +91,14 @@ impl<'a> Examination<'a> {
         let reason = "RabbitMQ: OVERDUE_AMQP_URL is not set for this process";
         self.report.unchecked.push(reason.to_owned());
         self.report
+    }
+
+    /// Errors are ignored, because `postgresql.rs` reports them as findings.
+    async fn list_unchecked_loops(&mut self) {
+        if let Ok(processes) = Processes::new(self.deployment.client.clone()).all().await {
+            let lines = store::unchecked_loops(&processes);
+            self.report.unchecked.extend(lines.iter().map(|line| escape(line)));
+        }
     }
 
     async fn examine_payments(&mut self) {

@@ -42,6 +42,7 @@ fn heartbeat(id: &str, work: Work) -> Heartbeat {
         started_at: OffsetDateTime::now_utc(),
         is_first: true,
         follows_mode: false,
+        delayed_loops: Some(Vec::new()),
         sweep_leader: false,
         held_orders: 3,
         counters: [("closed".to_owned(), closed)].into(),

@@ -1,13 +1,13 @@
-//! The heartbeat of a process: every five seconds it stores its counters and circuit breakers in the database, for the
-//! console and `overdue doctor`. It also reads which open circuit breakers operators want to be probed now.
-//! Once a minute it records the totals for the console's charts.
+//! The heartbeat of a process: every five seconds it stores its counters, circuit breakers and delayed loops in the
+//! database, for the console and `overdue doctor`. It also reads which open circuit breakers operators want to be
+//! probed now. A second loop records the totals for the console's charts.
 
 use std::collections::HashMap;
 use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{CircuitTarget, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes, StoreError};
+use store::{CircuitTarget, DelayedLoop, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes, StoreError};
 use support::retry;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -144,11 +144,24 @@ impl HeartbeatWriter {
                 .map(|(name, count)| (name.to_owned(), count))
                 .collect(),
             circuits: gateways.circuits().into_iter().chain(endpoints.circuits()).collect(),
+            delayed_loops: Some(self.delayed_loops()),
             lateness,
             paid: metrics.paid(),
             fired: worker.map_or(0, |worker| worker.timers(OutcomeKind::Fired)),
             rescued: worker.map_or(0, |worker| worker.rescued.get() + worker.timers_rescued.get()),
         }
+    }
+
+    /// Returns the loops that fail or are slow, so that a healthy process stores an empty list. The heartbeat's own
+    /// loop is left out, because it has recovered if the list arrives.
+    fn delayed_loops(&self) -> Vec<DelayedLoop> {
+        self.runner
+            .statuses()
+            .into_iter()
+            .filter(|status| status.name != LoopName::Heartbeat)
+            .filter(|status| status.error.is_some() || status.delay > HEARTBEAT_EVERY)
+            .map(|status| DelayedLoop::new(status.name.as_str(), status.delay, status.error.as_deref()))
+            .collect()
     }
 
     /// Makes an open circuit breaker send a probe now, unless an earlier heartbeat has returned the same request.

@@ -11,6 +11,7 @@ use prometheus_client::registry::Registry;
 use tokio_util::task::TaskTracker;
 
 use super::context::Context;
+use super::loop_metrics::LoopMetrics;
 use super::metrics::RoleMetrics;
 use super::paid_order_metrics::{PaidOrderCount, PaidOrderMetrics};
 use super::port::Port;
@@ -53,6 +54,7 @@ pub(super) fn serve(
 
     let mut registry = Registry::with_prefix("overdue");
     metrics.register(&mut registry);
+    registry.register_collector(Box::new(LoopMetrics(context.runner.clone())));
     registry.register_collector(Box::new(samples.clone()));
 
     if context.runs(Role::Sweep) {

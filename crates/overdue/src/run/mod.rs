@@ -9,6 +9,7 @@ mod context;
 mod heartbeat;
 mod http;
 mod late_payments;
+mod loop_metrics;
 mod metrics;
 mod mode;
 mod other_processes;

@@ -38,7 +38,7 @@ pub use self::health::{
 pub use self::held_orders::{held_orders_finding, is_time_zone_in_doubt};
 pub use self::last_checks::{CheckRow, Checks};
 pub use self::privileges::{grant_roles, remote_order_findings, role_names, uses_roles};
-pub use self::processes::{WebhooksRole, process_findings};
+pub use self::processes::{WebhooksRole, process_findings, unchecked_loops};
 pub use self::setup::setup_findings;
 pub use self::slow_lookups::{list_index_advice, slow_lookups};
 pub use self::trial_close::try_closing;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use support::finding::{Code, Finding};
 
-use crate::ProcessRow;
+use crate::{DelayedLoop, LOOP_DELAY_MAX, ProcessRow};
 
 /// Whether a deployment needs a process with the role `webhooks`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -17,8 +17,8 @@ pub enum WebhooksRole {
 }
 
 /// Returns a finding for each needed role without a running process, for each silent process (one whose heartbeats have
-/// stopped) that was not replaced, for each process that drops log lines, and for different versions. The sweep is not
-/// among the roles, because [`crate::has_sweep_leader()`] checks it by its lock.
+/// stopped) that was not replaced, for each process that drops log lines, for each stopped loop, and for different
+/// versions. The sweep is not among the roles, because [`crate::has_sweep_leader()`] checks it by its lock.
 #[must_use]
 pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> {
     let alive: Vec<&ProcessRow> = processes.iter().filter(|process| !process.is_silent()).collect();
@@ -26,6 +26,7 @@ pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec
     let mut findings = missing_roles(&alive, webhooks);
     findings.extend(mixed_versions(&alive));
     findings.extend(alive.iter().copied().filter_map(dropped_log_lines));
+    findings.extend(alive.iter().copied().flat_map(stopped_loops));
 
     for process in processes {
         if process.is_silent() && !is_replaced(process, &alive) {
@@ -34,6 +35,16 @@ pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec
     }
 
     findings
+}
+
+/// Returns a line for each running process whose loops cannot be checked.
+#[must_use]
+pub fn unchecked_loops(processes: &[ProcessRow]) -> Vec<String> {
+    processes
+        .iter()
+        .filter(|process| !process.is_silent() && process.heartbeat.delayed_loops.is_none())
+        .map(|process| format!("loops of {}: its version does not report them", name(process)))
+        .collect()
 }
 
 fn missing_roles(alive: &[&ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> {
@@ -77,6 +88,31 @@ fn dropped_log_lines(process: &ProcessRow) -> Option<Finding> {
     let problem = format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
     let advice = "check that the program that collects the logs runs and reaches its server, then restart the process";
     Some(Finding::new(Code::LogLinesDropped, name(process), problem, advice))
+}
+
+fn stopped_loops(process: &ProcessRow) -> impl Iterator<Item = Finding> {
+    let loops = process.heartbeat.delayed_loops.iter().flatten();
+    loops
+        .filter(|delayed| delayed.delay_s > LOOP_DELAY_MAX.as_secs())
+        .map(|stopped| stopped_loop(process, stopped))
+}
+
+fn stopped_loop(process: &ProcessRow, stopped: &DelayedLoop) -> Finding {
+    let delay = format_duration(Duration::from_secs(stopped.delay_s));
+    let (problem, fix) = match &stopped.error {
+        Some(error) => (
+            format!("has been failing for {delay}: {error}"),
+            "fix the cause, and the loop continues by itself",
+        ),
+        None => (
+            format!("has made no progress for {delay}"),
+            "check the servers that it uses, then restart the process",
+        ),
+    };
+
+    let object = format!("loop {} of {}", stopped.name, name(process));
+    let advice = format!("{fix}; docs/loops.md describes its work");
+    Finding::new(Code::LoopStopped, object, problem, advice)
 }
 
 fn missing_heartbeat(process: &ProcessRow) -> Finding {
@@ -129,6 +165,7 @@ pub(crate) mod tests {
             started_at: now + Duration::from_secs(pid.into()),
             is_first: false,
             follows_mode: false,
+            delayed_loops: Some(Vec::new()),
             sweep_leader: false,
             held_orders: 0,
             counters: BTreeMap::new(),
@@ -196,6 +233,40 @@ pub(crate) mod tests {
         assert_eq!(
             problems(&[process(1, ROLES), upgraded], WebhooksRole::Optional),
             ["processes: run in different versions: 1, 2"]
+        );
+    }
+
+    #[test]
+    fn only_loops_with_a_long_delay_are_reported() {
+        let mut delayed = process(1, ROLES);
+        delayed.heartbeat.delayed_loops = Some(vec![
+            DelayedLoop::new("tidy", LOOP_DELAY_MAX, Some("down")),
+            DelayedLoop::new("refunds", Duration::from_mins(6), Some("down\0")),
+            DelayedLoop::new("sweep", Duration::from_mins(7), None),
+        ]);
+
+        assert_eq!(
+            problems(&[delayed.clone()], WebhooksRole::Optional),
+            [
+                "loop refunds of process 1 on a: has been failing for 6 min: down",
+                "loop sweep of process 1 on a: has made no progress for 7 min"
+            ]
+        );
+
+        let restarted = [silent_for(60, delayed), process(2, ROLES)];
+        assert_eq!(problems(&restarted, WebhooksRole::Optional), NO_PROBLEMS);
+    }
+
+    #[test]
+    fn a_process_that_does_not_report_its_loops_is_unchecked() {
+        let mut older = process(1, ROLES);
+        older.heartbeat.delayed_loops = None;
+        let processes = [older.clone(), silent_for(60, older), process(2, ROLES)];
+
+        assert_eq!(problems(&processes, WebhooksRole::Optional), NO_PROBLEMS);
+        assert_eq!(
+            unchecked_loops(&processes),
+            ["loops of process 1 on a: its version does not report them"]
         );
     }
 

@@ -3,6 +3,7 @@
 //! depends on it.
 
 mod circuit_state;
+mod delayed_loop;
 mod lateness;
 mod operator_actions;
 mod overview;
@@ -11,6 +12,7 @@ mod step_log;
 mod totals;
 
 pub use self::circuit_state::{CircuitState, CircuitTarget};
+pub use self::delayed_loop::{DelayedLoop, LOOP_DELAY_MAX};
 pub use self::lateness::{LATENESS_BOUNDS_S, Lateness};
 pub use self::operator_actions::{ACTION_DEAD_AFTER, ActionEnd, ActionRow, ActionStart, NewAction, OperatorActions};
 pub use self::overview::{COUNT_MAX, Count, OutboxCounts, Overview, Waiting, overview, waiting_in_outbox};

@@ -11,7 +11,7 @@ use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
 use crate::sql::{bigint, seconds, unsigned};
-use crate::{CircuitState, CircuitTarget, Lateness, StoreError, TOTALS_RETENTION};
+use crate::{CircuitState, CircuitTarget, DelayedLoop, Lateness, StoreError, TOTALS_RETENTION};
 
 /// Processes that use a database.
 #[derive(Clone)]
@@ -48,6 +48,8 @@ pub struct Heartbeat {
     pub counters: BTreeMap<String, u64>,
     /// Circuit breakers of the process.
     pub circuits: Vec<CircuitState>,
+    /// Loops that fail or make no progress. `None` if the version of the process does not report them.
+    pub delayed_loops: Option<Vec<DelayedLoop>>,
     /// Lateness of the closes since the start, with the greatest since the last heartbeat.
     pub lateness: Lateness,
     /// Number of paid orders that the process has counted since the start.
@@ -96,6 +98,7 @@ const MINUTES_RETENTION: &str = "25 hours";
 
 const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, follows_mode, sweep_leader,
     held_orders, counters::text as counters, circuits::text as circuits, late, paid, fired, rescued,
+    delayed_loops::text as delayed_loops,
     extract(epoch from clock_timestamp() - seen_at)::float8 as silent_s,
     extract(epoch from clock_timestamp() - started_at)::float8 as up_s";
 
@@ -120,9 +123,13 @@ impl Processes {
         }
         let circuits = serde_json::json!(circuits).to_string();
 
+        let delayed_loops = beat
+            .delayed_loops
+            .as_ref()
+            .map(|loops| serde_json::json!(loops).to_string());
         let late: Vec<i64> = beat.lateness.counts.iter().copied().map(bigint).collect();
 
-        let values: [&(dyn ToSql + Sync); 17] = [
+        let values: [&(dyn ToSql + Sync); 18] = [
             &beat.id,
             &beat.host,
             &i64::from(beat.pid),
@@ -140,6 +147,7 @@ impl Processes {
             &beat.is_first,
             &bigint(beat.paid),
             &beat.follows_mode,
+            &delayed_loops,
         ];
 
         let rows = self.client.query(include_str!("record_heartbeat.sql"), &values).await?;
@@ -222,6 +230,7 @@ fn probe(row: &Row) -> Result<Option<ProbeRequest>, StoreError> {
 }
 
 fn process(row: &Row) -> Result<ProcessRow, StoreError> {
+    let delayed_loops: Option<&str> = row.try_get("delayed_loops")?;
     let heartbeat = Heartbeat {
         id: row.try_get("id")?,
         host: row.try_get("host")?,
@@ -236,6 +245,7 @@ fn process(row: &Row) -> Result<ProcessRow, StoreError> {
         // A newer version may write another format.
         counters: serde_json::from_str(row.try_get("counters")?).unwrap_or_default(),
         circuits: serde_json::from_str(row.try_get("circuits")?).unwrap_or_default(),
+        delayed_loops: delayed_loops.and_then(|loops| serde_json::from_str(loops).ok()),
         lateness: Lateness::from_columns(row.try_get("late")?, 0),
         paid: unsigned(row.try_get("paid")?),
         fired: unsigned(row.try_get("fired")?),

@@ -18,19 +18,21 @@
 -- $15: true for the first heartbeat.
 -- $16: paid orders.
 -- $17: true if the process watches without --watch.
+-- $18: loops that fail or make no progress.
 with before as (
     select late, paid, fired, rescued from processes where id = $1::text::uuid
 ),
 
 heartbeat as (
     insert into processes (id, host, pid, version, roles, started_at, sweep_leader, held_orders, counters, circuits,
-                           late, fired, rescued, paid, follows_mode)
-    values ($1::text::uuid, $2, $3, $4, $5, $6, $7, $8, $9::text::jsonb, $10::text::jsonb, $11, $13, $14, $16, $17)
+                           late, fired, rescued, paid, follows_mode, delayed_loops)
+    values ($1::text::uuid, $2, $3, $4, $5, $6, $7, $8, $9::text::jsonb, $10::text::jsonb, $11, $13, $14, $16, $17,
+            $18::text::jsonb)
     on conflict (id) do update
     set seen_at = clock_timestamp(), roles = excluded.roles, sweep_leader = excluded.sweep_leader,
         held_orders = excluded.held_orders,
         counters = excluded.counters, circuits = excluded.circuits, late = excluded.late, fired = excluded.fired,
-        rescued = excluded.rescued, paid = excluded.paid
+        rescued = excluded.rescued, paid = excluded.paid, delayed_loops = excluded.delayed_loops
 ),
 
 -- $11, $13, $14 and $16 count since the start of the process, so the stored values are subtracted. Without a stored

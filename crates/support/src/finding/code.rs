@@ -142,6 +142,8 @@ pub enum Code {
     HeartbeatMissing,
     /// A process has dropped lines of its log.
     LogLinesDropped,
+    /// A periodic loop of a process hangs, or fails in every round.
+    LoopStopped,
     /// Two clocks of the deployment differ.
     ClockSkew,
     /// No process leads the sweep.
