@@ -64,7 +64,7 @@ type Labels = Vec<(&'static str, String)>;
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 
 impl Periodic for Sampler {
-    type Error = &'static str;
+    type Error = String;
 
     fn schedule(&self) -> Schedule {
         Schedule::new(LoopName::Samples, SAMPLE_INTERVAL)
@@ -72,30 +72,27 @@ impl Periodic for Sampler {
 
     async fn round(&mut self, _: &Progress) -> Result<Next, Self::Error> {
         let started = Instant::now();
-        let backlog = with_timeout(self.backlog()).await;
-        let counts = self.counts().await;
-        let shop_clock = with_timeout(Sightings::new(self.client.clone()).clock()).await;
+        let mut queries = Queries::default();
+        let backlog = queries.run(self.backlog()).await;
+        let counts = self.counts(&mut queries).await;
+        let shop_clock = queries.run(Sightings::new(self.client.clone()).clock()).await;
         let queues = match &self.management {
             None => Some(Vec::new()),
-            Some((management, vhost)) => with_timeout(management.queues(vhost)).await,
-        };
-
-        let result = if backlog.is_none() || shop_clock.is_none() || counts.iter().any(|count| count.value.is_none()) {
-            Err("a query to the database has failed")
-        } else if queues.is_none() {
-            Err("a query to RabbitMQ's management API has failed")
-        } else {
-            Ok(Next::After(SAMPLE_INTERVAL.saturating_sub(started.elapsed())))
+            Some((management, vhost)) => queries.run(management.queues(vhost)).await,
         };
 
         let mut latest = self.samples.latest.lock();
-        latest.failures += u64::from(result.is_err());
+        latest.failures += u64::from(queries.first_error.is_some());
         latest.backlog = backlog;
         latest.counts = counts;
         latest.shop_clock = shop_clock;
         latest.queues = queues.unwrap_or_default();
         latest.queues.retain(|queue| queue.name.starts_with("overdue."));
-        result
+
+        match queries.first_error {
+            Some(error) => Err(error),
+            None => Ok(Next::After(SAMPLE_INTERVAL.saturating_sub(started.elapsed()))),
+        }
     }
 
     /// Logs nothing, because `overdue_sample_failures_total` counts the failures.
@@ -108,11 +105,13 @@ impl Sampler {
         Ok(relay::backlog(&mut connection).await?)
     }
 
-    async fn counts(&self) -> Vec<Count> {
-        let orders = with_timeout(store::overdue_counts(&self.client, store::REPORTING_GRACE)).await;
-        let timers = with_timeout(store::timers_past_due(&self.client)).await;
-        let refunds = with_timeout(store::refunds_needing_operator(&self.client)).await;
-        let parked = with_timeout(store::parked_messages(&self.client)).await;
+    async fn counts(&self, queries: &mut Queries) -> Vec<Count> {
+        let orders = queries
+            .run(store::overdue_counts(&self.client, store::REPORTING_GRACE))
+            .await;
+        let timers = queries.run(store::timers_past_due(&self.client)).await;
+        let refunds = queries.run(store::refunds_needing_operator(&self.client)).await;
+        let parked = queries.run(store::parked_messages(&self.client)).await;
 
         vec![
             Count {
@@ -144,9 +143,24 @@ impl Sampler {
     }
 }
 
-/// Returns the result of a query, or `None` if it fails or times out.
-async fn with_timeout<T, E>(query: impl Future<Output = Result<T, E>>) -> Option<T> {
-    timeout(SAMPLE_INTERVAL, query).await.ok()?.ok()
+/// The queries of one round.
+#[derive(Default)]
+struct Queries {
+    first_error: Option<String>,
+}
+
+impl Queries {
+    /// Returns the result of a query, or `None` if it fails or times out.
+    async fn run<T, E: fmt::Display>(&mut self, query: impl Future<Output = Result<T, E>>) -> Option<T> {
+        let error = match timeout(SAMPLE_INTERVAL, query).await {
+            Ok(Ok(value)) => return Some(value),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => format!("a query has taken more than {} s", SAMPLE_INTERVAL.as_secs()),
+        };
+
+        self.first_error.get_or_insert(error);
+        None
+    }
 }
 
 impl Samples {
