@@ -32,7 +32,7 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
     // A mere query, as for a notification before the deadline, does not wait behind a backlog of closes.
     let _entry = query.closes.then(|| client.backlog.enter());
     let _permit = if query.closes {
-        client.acquire_protocol_permit().await
+        client.permits.acquire_close().await
     } else {
         None
     };

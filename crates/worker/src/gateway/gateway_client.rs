@@ -1,22 +1,19 @@
-//! The limits around every call to a payment gateway. A call passes, in this order: the limit on simultaneous calls,
-//! the circuit breaker, the pause after a "rate limited" response, and the rate limiter. It then runs with a timeout.
+//! Makes the calls to one payment gateway. A call waits for a permit (`permits.rs`), passes the circuit breaker, waits
+//! for the rate limit (`rate_limit.rs`), and then runs with a timeout.
 
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use order::{CloseRules, OrderId};
-use parking_lot::Mutex;
 use payment::{GatewayError, PaymentGateway};
 use store::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
-use support::retry::{Delays, Policy};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 
 use super::backlog::Backlog;
 use super::circuit_breaker::CircuitBreaker;
 use super::gateway_settings::GatewaySettings;
+use super::permits::Permits;
+use super::rate_limit::RateLimit;
 use crate::metrics::WorkerMetrics;
 
 /// `GatewayClient` makes all calls to one gateway. It limits simultaneous calls and calls per second, and makes none
@@ -28,15 +25,10 @@ pub(crate) struct GatewayClient {
     pub(crate) rules: CloseRules,
     pub(crate) settings: GatewaySettings,
     pub(crate) backlog: Backlog,
-    in_flight: Semaphore,
-    /// Permits for runs of the close protocol.
-    protocols: Semaphore,
-    /// Permits for trades that bypass the gateway queue.
-    bypasses: Arc<Semaphore>,
-    limiter: Option<DefaultDirectRateLimiter>,
+    pub(crate) permits: Permits,
+    rate_limit: RateLimit,
     /// Circuit breakers in the order of [`CallKind`].
     circuit_breakers: Vec<CircuitBreaker>,
-    pause: Mutex<Pause>,
     metrics: WorkerMetrics,
     step_log: StepLog,
 }
@@ -60,30 +52,6 @@ pub(crate) enum CallError {
     Unavailable(String),
 }
 
-/// Pause of all calls to a gateway that limits requests.
-struct Pause {
-    until: Instant,
-    delays: Delays,
-}
-
-/// Back-off for a gateway that limits requests.
-const PAUSES: Policy = Policy {
-    initial: Duration::from_secs(1),
-    max: Duration::from_secs(30),
-};
-
-/// Returns the number of calls that may start together: a fifth of the rate, between 1 and 10. Gateways reject calls if
-/// a whole second's quota arrives in one burst.
-fn burst(rate: NonZeroU32) -> NonZeroU32 {
-    NonZeroU32::new((rate.get() / 5).min(10)).unwrap_or(NonZeroU32::MIN)
-}
-
-/// Returns the number of trades that may bypass the gateway queue at the same time: at most a batch, and what the rate
-/// limit serves in nine seconds, at three calls each. Their messages follow after ten.
-fn bypasses_max(calls_per_second: usize) -> usize {
-    calls_per_second.saturating_mul(3).min(1024)
-}
-
 impl GatewayClient {
     pub(crate) fn new(
         name: &str,
@@ -101,8 +69,7 @@ impl GatewayClient {
             .into_iter()
             .chain(gateway.capabilities().calls_per_second_max)
             .min();
-        let quota = rate.map(|rate| Quota::per_second(rate).allow_burst(burst(rate)));
-        let calls_per_second = rate.map_or(Semaphore::MAX_PERMITS, |rate| rate.get() as usize);
+        let permits = Permits::new(settings.calls_in_flight_max, rate);
 
         let circuit_breaker =
             |kind: &CallKind| CircuitBreaker::new(name, kind.into(), metrics.gateway_circuits_open.clone());
@@ -115,30 +82,13 @@ impl GatewayClient {
                 ..settings.rules
             },
             settings: settings.clone(),
-            backlog: Backlog::new(settings.calls_in_flight_max.min(calls_per_second)),
-            in_flight: Semaphore::new(settings.calls_in_flight_max),
-            protocols: Semaphore::new(calls_per_second),
-            bypasses: Arc::new(Semaphore::new(bypasses_max(calls_per_second))),
-            limiter: quota.map(RateLimiter::direct),
+            backlog: Backlog::new(permits.simultaneous_closes_max()),
+            permits,
+            rate_limit: RateLimit::new(rate),
             circuit_breakers: CallKind::VARIANTS.iter().map(circuit_breaker).collect(),
-            pause: Mutex::new(Pause {
-                until: Instant::now(),
-                delays: PAUSES.delays(),
-            }),
             metrics,
             step_log,
         }
-    }
-
-    /// Waits until another run of the close protocol may start. Only as many run as the rate limit serves in a second.
-    /// Otherwise each close would wait behind the queries of a whole backlog, and act on an outdated response.
-    pub(crate) async fn acquire_protocol_permit(&self) -> Option<SemaphorePermit<'_>> {
-        self.protocols.acquire().await.ok()
-    }
-
-    /// Returns a permit for a trade to bypass the gateway queue, unless too many do so already.
-    pub(crate) fn try_bypass_permit(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.bypasses).try_acquire_owned().ok()
     }
 
     /// Makes `call` as soon as the limits permit. `reference` is the number of its trade or refund.
@@ -148,18 +98,17 @@ impl GatewayClient {
         reference: &str,
         call: impl Future<Output = Result<T, GatewayError>>,
     ) -> Result<T, CallError> {
-        // `acquire` cannot fail, because the semaphore is never closed.
-        let _slot = self.in_flight.acquire().await;
+        let _permit = self.permits.acquire_call().await;
         let circuit_breaker = self.circuit_breaker(kind);
-        let permit = circuit_breaker.admit(reference).map_err(CallError::Unavailable)?;
+        let admission = circuit_breaker.admit(reference).map_err(CallError::Unavailable)?;
 
-        self.wait_out_pause().await;
-        if let Some(limiter) = &self.limiter {
-            limiter.until_ready().await;
-        }
-
+        self.rate_limit.wait().await;
         let result = self.call_within_timeout(call).await;
-        self.update_pause(result.as_ref().err());
+
+        if let Some(pause) = self.rate_limit.record(result.as_ref().err()) {
+            let pause_ms = pause.as_millis();
+            tracing::warn!(pause_ms, "the payment gateway limits requests; all calls to it pause");
+        }
 
         let is_refund_call = matches!(kind, CallKind::Refund | CallKind::RefundQuery);
         let affects_only_this_call = match &result {
@@ -167,7 +116,7 @@ impl GatewayClient {
             // refunded by hand. That error therefore must not open the circuit breaker.
             Err(GatewayError::Misconfigured(_)) if is_refund_call => true,
             Err(GatewayError::MissingCredential(_)) => true,
-            result => circuit_breaker.record(&permit, reference, result.as_ref().err()),
+            result => circuit_breaker.record(&admission, reference, result.as_ref().err()),
         };
 
         result.map_err(|error| {
@@ -216,10 +165,7 @@ impl GatewayClient {
 
     /// Returns the states of the circuit breakers, one for each kind of call.
     pub(crate) fn circuits(&self) -> impl Iterator<Item = CircuitState> {
-        let in_flight = self
-            .settings
-            .calls_in_flight_max
-            .saturating_sub(self.in_flight.available_permits());
+        let in_flight = self.permits.calls_in_flight();
         self.circuit_breakers
             .iter()
             .map(move |circuit_breaker| circuit_breaker.report(in_flight as u64))
@@ -232,30 +178,5 @@ impl GatewayClient {
 
     fn circuit_breaker(&self, kind: CallKind) -> &CircuitBreaker {
         &self.circuit_breakers[kind as usize]
-    }
-
-    async fn wait_out_pause(&self) {
-        loop {
-            let until = self.pause.lock().until;
-            if until <= Instant::now() {
-                return;
-            }
-            tokio::time::sleep_until(until.into()).await;
-        }
-    }
-
-    /// Pauses all calls if the gateway limits requests, each time for longer. A success resets the back-off.
-    fn update_pause(&self, error: Option<&GatewayError>) {
-        let mut pause = self.pause.lock();
-        match error {
-            Some(GatewayError::RateLimited(_)) if pause.until <= Instant::now() => {
-                let delay = pause.delays.next_delay();
-                let pause_ms = delay.as_millis();
-                tracing::warn!(pause_ms, "the payment gateway limits requests; all calls to it pause");
-                pause.until = Instant::now() + delay;
-            }
-            None => pause.delays.reset(),
-            Some(_) => {}
-        }
     }
 }

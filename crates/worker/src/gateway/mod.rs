@@ -10,5 +10,7 @@ pub(crate) mod gateway_client;
 pub(crate) mod gateway_queries;
 pub(crate) mod gateway_settings;
 pub(crate) mod gateways;
+pub(crate) mod permits;
+mod rate_limit;
 pub(crate) mod refund_calls;
 pub(crate) mod trade_response;

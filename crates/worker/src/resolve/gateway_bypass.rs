@@ -21,6 +21,7 @@ use super::handler::{Context, Handler};
 use super::resolver::Resolver;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
+use crate::gateway::permits::BYPASS_MESSAGE_DELAY;
 use crate::outcome::{BatchOutcome, Outcome, Recheck, RetryTime};
 
 /// Handler of the payment queue, which lets orders bypass the gateway queue.
@@ -31,9 +32,6 @@ pub(crate) struct GatewayBypass {
     /// Dropping the handler cancels these tasks.
     tasks: Mutex<JoinSet<()>>,
 }
-
-/// Delay of the message of an order that bypasses the queue. Without it, task and message could make the same calls.
-const MESSAGE_DELAY: Duration = Duration::from_secs(10);
 
 #[async_trait]
 impl Handler for GatewayBypass {
@@ -92,7 +90,7 @@ impl GatewayBypass {
 
     /// Starts to settle the orders that would wait for a gateway that they do not need, and delays their messages.
     fn bypass(&self, behind: &[String], batch: &mut BatchOutcome<TimeoutId>, context: &Context) {
-        let when = RetryTime::at(batch.time.now() + MESSAGE_DELAY);
+        let when = RetryTime::at(batch.time.now() + BYPASS_MESSAGE_DELAY);
         let mut orders = BTreeMap::new();
         let mut permits = Vec::new();
 
@@ -126,7 +124,7 @@ impl GatewayBypass {
     fn acquire_permits(&self, gateways: &[String]) -> Option<Vec<OwnedSemaphorePermit>> {
         gateways
             .iter()
-            .map(|name| self.gateways.client(name)?.try_bypass_permit())
+            .map(|name| self.gateways.client(name)?.permits.try_bypass())
             .collect()
     }
 

@@ -82,7 +82,7 @@ async fn an_order_bypasses_the_backlog_of_another_gateway_and_keeps_a_message() 
         panic!("{batch:?}")
     };
     assert_eq!(message.id, id("0"));
-    assert!(message.when.not_before >= now() + MESSAGE_DELAY);
+    assert!(message.when.not_before >= now() + BYPASS_MESSAGE_DELAY);
 }
 
 #[tokio::test]

@@ -1,0 +1,84 @@
+//! Spaces the calls to one gateway: by the configured rate, and by pauses after its "rate limited" responses.
+
+use std::num::NonZeroU32;
+use std::time::{Duration, Instant};
+
+use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
+use parking_lot::Mutex;
+use payment::GatewayError;
+use support::retry::{Delays, Policy};
+
+/// Back-off for a gateway that limits requests.
+const PAUSES: Policy = Policy {
+    initial: Duration::from_secs(1),
+    max: Duration::from_secs(30),
+};
+
+/// Rate limit that all kinds of calls to a gateway share.
+pub(super) struct RateLimit {
+    /// `None` if no rate is configured.
+    limiter: Option<DefaultDirectRateLimiter>,
+    pause: Mutex<Pause>,
+}
+
+/// End of the current or last pause, and the lengths of the next ones.
+struct Pause {
+    until: Instant,
+    delays: Delays,
+}
+
+impl RateLimit {
+    pub(super) fn new(calls_per_second: Option<NonZeroU32>) -> Self {
+        let quota = calls_per_second.map(|rate| Quota::per_second(rate).allow_burst(burst(rate)));
+
+        Self {
+            limiter: quota.map(RateLimiter::direct),
+            pause: Mutex::new(Pause {
+                until: Instant::now(),
+                delays: PAUSES.delays(),
+            }),
+        }
+    }
+
+    /// Waits until the next call may start.
+    pub(super) async fn wait(&self) {
+        // Another call may start a new pause while this one sleeps.
+        while let Some(until) = self.paused_until() {
+            tokio::time::sleep_until(until.into()).await;
+        }
+
+        if let Some(limiter) = &self.limiter {
+            limiter.until_ready().await;
+        }
+    }
+
+    /// Records the result of a call, and returns the length of the pause that it starts, if any. Pauses grow until a
+    /// call succeeds.
+    pub(super) fn record(&self, error: Option<&GatewayError>) -> Option<Duration> {
+        let mut pause = self.pause.lock();
+
+        match error {
+            Some(GatewayError::RateLimited(_)) if pause.until <= Instant::now() => {
+                let delay = pause.delays.next_delay();
+                pause.until = Instant::now() + delay;
+                Some(delay)
+            }
+            Some(_) => None,
+            None => {
+                pause.delays.reset();
+                None
+            }
+        }
+    }
+
+    fn paused_until(&self) -> Option<Instant> {
+        let until = self.pause.lock().until;
+        (until > Instant::now()).then_some(until)
+    }
+}
+
+/// Returns the number of calls that may start together: a fifth of the rate, between 1 and 10. Gateways reject calls if
+/// a whole second's quota arrives in one burst.
+fn burst(rate: NonZeroU32) -> NonZeroU32 {
+    NonZeroU32::new((rate.get() / 5).min(10)).unwrap_or(NonZeroU32::MIN)
+}
