@@ -20,15 +20,15 @@ async fn paid_orders(world: &World, mode: Mode) -> Vec<String> {
 }
 
 fn describe(order: &PaidOrder) -> String {
-    assert_eq!(order.denied_by.len(), order.denied_trades.len());
+    let unpaid_trades = order.unpaid_trades().count();
 
     let id = &order.id;
-    if order.confirmed_by.is_some() {
+    if order.payment_gateway.is_some() {
         format!("{id}: confirmed")
-    } else if order.denied_by.is_empty() {
+    } else if unpaid_trades == 0 {
         format!("{id}: undecided")
     } else {
-        format!("{id}: denied by {} gateway", order.denied_by.len())
+        format!("{id}: denied by {unpaid_trades} gateway")
     }
 }
 

@@ -12,11 +12,17 @@ pub struct PaidOrder {
     /// ID of the order.
     pub id: String,
     /// Gateway that has its payment.
-    pub confirmed_by: Option<String>,
-    /// Gateways that have reported a trade of the order as unknown or unpaid.
-    pub denied_by: Vec<String>,
-    /// Numbers of those trades.
-    pub denied_trades: Vec<String>,
+    pub payment_gateway: Option<String>,
+    /// Gateway of each trade in `unpaid_trade_nos`.
+    unpaid_gateways: Vec<String>,
+    unpaid_trade_nos: Vec<String>,
+}
+
+impl PaidOrder {
+    /// Returns gateway and number of each trade that its gateway has reported as unpaid or unknown.
+    pub fn unpaid_trades(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.unpaid_gateways.iter().zip(&self.unpaid_trade_nos)
+    }
 }
 
 /// Returns the latest paid orders, from the records of this mode. Orders that were due before `since` are left out.

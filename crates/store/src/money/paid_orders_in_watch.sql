@@ -11,10 +11,11 @@ with paid as materialized (
     limit $2
 )
 
-select paid.order_id as id, paid.gateway as confirmed_by, trades.*
+select paid.order_id as id, paid.gateway as payment_gateway, trades.*
 from paid,
 lateral (
-    select coalesce(array_agg(t.gateway), '{}') as denied_by, coalesce(array_agg(t.trade_no), '{}') as denied_trades
+    select coalesce(array_agg(t.gateway), '{}') as unpaid_gateways,
+           coalesce(array_agg(t.trade_no), '{}') as unpaid_trade_nos
     from watched_trades t
     -- A response that led to a decision is older than the payment.
     where t.order_id = paid.order_id and (paid.decision is null or t.answered_at >= paid.ended_at)

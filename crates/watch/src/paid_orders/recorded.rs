@@ -1,4 +1,15 @@
 //! Counts recent paid orders by the gateway responses that workers have stored. It calls no gateway.
+//!
+//! | Stored responses about the order's trades | The payment is |
+//! | --- | --- |
+//! | one has a payment | found |
+//! | "unpaid" or "no such trade" | missing |
+//! | none | not counted |
+//!
+//! With a shop file, the orders of the last two rows are read again from the shop's table, so that a correction of the
+//! file also applies to earlier orders.
+
+use std::collections::BTreeMap;
 
 use connector::{Connector, Profile, ShopOrder, ShopStatus};
 use database::Client;
@@ -14,10 +25,10 @@ const ORDERS_MAX: i64 = 200;
 /// Default age of the oldest order after going live, so that an alert ends even in a shop with few orders.
 const LIVE_WINDOW: Duration = Duration::WEEK;
 
-/// Counts the latest paid orders. `tables` is the shop's database, if it has the orders.
+/// Counts the latest paid orders. `shop_database` is `None` without a shop file.
 pub async fn recorded_payments(
     client: &Client,
-    tables: Option<&dyn Connector>,
+    shop_database: Option<&dyn Connector>,
     since: Option<OffsetDateTime>,
 ) -> Result<PaymentTally, StoreError> {
     let mode = Mode::of(client).await?;
@@ -27,68 +38,74 @@ pub async fn recorded_payments(
     });
 
     let mut tally = PaymentTally::default();
-    let mut unconfirmed = Vec::new();
+    let mut without_payment = Vec::new();
     for order in store::recent_paid_orders(client, mode, since, ORDERS_MAX).await? {
-        if let Some(gateway) = &order.confirmed_by {
-            tally.add(&order.id, PaymentLookup::Found(gateway.clone()));
-        } else if tables.is_some() {
-            if let Ok(id) = OrderId::new(&order.id) {
-                unconfirmed.push((id, order));
-            }
-        } else if !order.denied_by.is_empty() {
-            tally.add(&order.id, missing(&order));
+        match &order.payment_gateway {
+            Some(gateway) => tally.add(&order.id, PaymentLookup::Found(gateway.clone())),
+            None => without_payment.push(order),
         }
     }
 
-    if let Some(tables) = tables {
-        add_unconfirmed(&mut tally, tables, &unconfirmed).await?;
+    match shop_database {
+        Some(shop_database) => count_by_current_trades(&mut tally, &without_payment, shop_database).await?,
+        None => count_by_stored_trades(&mut tally, &without_payment),
     }
 
     Ok(tally)
 }
 
-/// Counts orders whose payment no gateway has confirmed. They are reloaded with the current shop file, so that a
-/// correction of that file also applies to earlier orders.
-async fn add_unconfirmed(
+/// Counts a payment as missing if a gateway has reported a trade of its order as unpaid.
+fn count_by_stored_trades(tally: &mut PaymentTally, without_payment: &[PaidOrder]) {
+    for order in without_payment {
+        let unpaid_trades: BTreeMap<_, _> = order
+            .unpaid_trades()
+            .map(|(gateway, trade_no)| (gateway.clone(), trade_no.clone()))
+            .collect();
+
+        if !unpaid_trades.is_empty() {
+            tally.add(&order.id, PaymentLookup::Missing(unpaid_trades));
+        }
+    }
+}
+
+/// Counts the orders that the shop file still classifies as paid, by the trades that it returns now.
+async fn count_by_current_trades(
     tally: &mut PaymentTally,
-    tables: &dyn Connector,
-    unconfirmed: &[(OrderId, PaidOrder)],
+    without_payment: &[PaidOrder],
+    shop_database: &dyn Connector,
 ) -> Result<(), StoreError> {
-    if !tables.profile().has_trades || unconfirmed.is_empty() {
+    let (ids, stored_orders): (Vec<_>, Vec<_>) = without_payment
+        .iter()
+        .filter_map(|order| Some((OrderId::new(&order.id).ok()?, order)))
+        .unzip();
+    if !shop_database.profile().has_trades || ids.is_empty() {
         return Ok(());
     }
 
-    let ids: Vec<_> = unconfirmed.iter().map(|(id, _)| id.clone()).collect();
-    let (_, current) = tables
+    let (_, current) = shop_database
         .load(&ids)
         .await
         .map_err(|error| StoreError::Unavailable(error.text))?;
 
-    for (id, recorded) in unconfirmed {
+    for (id, stored) in ids.iter().zip(stored_orders) {
         if let Some(Ok(order)) = current.get(id)
             && order.status == ShopStatus::Paid
         {
-            tally.add(id.as_str(), reassess(recorded, order, tables.profile()));
+            tally.add(id.as_str(), classify(stored, order, shop_database.profile()));
         }
     }
 
     Ok(())
 }
 
-/// Classifies an order without a recorded payment by its current trades.
-fn reassess(recorded: &PaidOrder, order: &ShopOrder, profile: &Profile) -> PaymentLookup {
+/// Classifies an order without a stored payment. The payment is missing only if each current trade was queried.
+fn classify(stored: &PaidOrder, order: &ShopOrder, profile: &Profile) -> PaymentLookup {
     let was_queried = order
         .trades()
-        .all(|trade| recorded.denied_trades.contains(&trade.trade_no));
+        .all(|trade| stored.unpaid_trades().any(|(_, trade_no)| *trade_no == trade.trade_no));
 
     match PaymentLookup::without_payment(order, profile) {
         PaymentLookup::Missing(_) if !was_queried => PaymentLookup::Unanswered,
         lookup => lookup,
     }
-}
-
-fn missing(order: &PaidOrder) -> PaymentLookup {
-    let gateways = order.denied_by.iter().cloned();
-    let trade_nos = order.denied_trades.iter().cloned();
-    PaymentLookup::Missing(gateways.zip(trade_nos).collect())
 }
