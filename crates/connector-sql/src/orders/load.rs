@@ -186,7 +186,7 @@ async fn order_rows(connection: &mut Connection, schema: Schema<'_>, ids: &[Valu
     let orders = &schema.file.orders;
 
     select_orders(schema)
-        .text(&format!("{}\n in (", orders.id.text))
+        .text(&format!(" where {}\n in (", orders.id.text))
         .values(ids)
         .text(")")
         .rows(connection)

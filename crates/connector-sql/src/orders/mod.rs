@@ -12,6 +12,6 @@ mod trades;
 pub(crate) use self::columns::{Columns, Schema, padded};
 pub(crate) use self::load::{Snapshot, ids_meeting, lock_orders, newest_ids, now, read};
 pub(crate) use self::revision::GroupState;
-pub(crate) use self::row::{OrderRow, creation_time, meets_waiting, select_orders};
+pub(crate) use self::row::{OrderRow, creation_time, meets_waiting, select_order_ids, select_orders};
 pub(crate) use self::sample::sample;
 pub(crate) use self::trades::{paid_with, trades};

@@ -11,9 +11,10 @@ use super::columns::Schema;
 /// Upper bound of `minutes`: ten years.
 const MINUTES_MAX: f64 = 10.0 * 365.0 * 24.0 * 60.0;
 
-/// Positions of the columns that follow the ID in [`select_orders`]. They have no aliases, because an alias could
-/// shadow one of the shop's own columns in `order by`.
+/// Positions of the columns in [`select_orders`]. They have no aliases, because an alias could shadow one of
+/// the shop's own columns in `order by`.
 mod column {
+    pub(super) const ID: usize = 0;
     pub(super) const WAITING: usize = 1;
     pub(super) const PAID: usize = 2;
     pub(super) const CREATED: usize = 3;
@@ -27,8 +28,8 @@ mod column {
     pub(super) const FURTHER: usize = 10;
 }
 
-/// Returns the start of a query for orders, up to `where`. A line break follows each expression of the shop file,
-/// because the expression may end with a comment.
+/// Returns a query for all orders, to which the caller appends `where`. A line break follows each expression of the
+/// shop file, because the expression may end with a comment.
 pub(crate) fn select_orders(schema: Schema<'_>) -> Query {
     select_orders_with(schema, &[])
 }
@@ -47,7 +48,7 @@ pub(super) fn select_orders_with(Schema { file, columns }: Schema<'_>, further: 
     Query::new(&format!(
         "select {id}\n, ({waiting}\n) is true, ({paid}\n) is true, {created}\n, ({minutes}\n), ({amount}\n), \
          ({currency}\n), {repeated}, ({cancelled}\n) is true, ({may_be_closed}\n) is true{further} \
-         from {table}\n where ",
+         from {table}\n",
         id = orders.id.text,
         waiting = orders.waiting.text,
         paid = orders.paid.text,
@@ -58,6 +59,17 @@ pub(super) fn select_orders_with(Schema { file, columns }: Schema<'_>, further: 
         repeated = columns.repeated(&orders.created),
         table = orders.table.text,
     ))
+}
+
+/// As [`select_orders`], but evaluates only the ID. Each row reads as a waiting order whose other values are null.
+pub(crate) fn select_order_ids(file: &ShopFile) -> Query {
+    let mut columns = ["null"; column::FURTHER];
+    columns[column::ID] = &file.orders.id.text;
+    columns[column::WAITING] = "1";
+
+    let columns = columns.join("\n, ");
+    let table = &file.orders.table.text;
+    Query::new(&format!("select {columns} from {table}\n"))
 }
 
 /// Returns true if a row of [`select_orders`] meets `waiting`, even if it is otherwise invalid.

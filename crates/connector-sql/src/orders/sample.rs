@@ -40,7 +40,7 @@ pub(crate) async fn sample(
 
     let (columns, expressions) = status_columns(connection, file, detail).await?;
     let rows = row::select_orders_with(schema, &expressions)
-        .text(&format!("{}\n in (", file.orders.id.text))
+        .text(&format!(" where {}\n in (", file.orders.id.text))
         .values(&schema.columns.padded_ids(&ids))
         .text(")")
         .rows(connection)

@@ -35,13 +35,13 @@ pub(super) struct Carts {
 }
 
 impl Carts {
-    /// Adds former carts to the `rows` that the cursor has found. `select_where` is the query up to its condition.
+    /// Adds former carts to the `rows` that the cursor has found. `select` is the query without `where`.
     pub(super) async fn add_to(
         &mut self,
         rows: &mut Vec<Row>,
         connection: &mut Connection,
         schema: Schema<'_>,
-        select_where: Query,
+        select: Query,
         is_thorough: bool,
     ) -> Result<(), SqlError> {
         if !self.is_enabled(connection, schema).await? {
@@ -62,7 +62,7 @@ impl Carts {
             COMMIT_DELAY_USUAL
         };
         let since = previous - overlap;
-        let mut placed = waiting_since(select_where, schema, since).rows(connection).await?;
+        let mut placed = waiting_since(select, schema, since).rows(connection).await?;
 
         placed.retain(|row| {
             let Some((id, created_at)) = waiting_order(row) else {
@@ -111,9 +111,9 @@ pub(crate) async fn is_created_indexed(connection: &mut Connection, schema: Sche
         return Ok(false);
     }
 
-    let select_where = Query::new(&format!("select 1 from {}\n where ", orders.table.text));
+    let select = Query::new(&format!("select 1 from {}\n", orders.table.text));
     let reads = connection
-        .full_reads(&waiting_since(select_where, schema, OffsetDateTime::now_utc()))
+        .full_reads(&waiting_since(select, schema, OffsetDateTime::now_utc()))
         .await;
 
     match reads {
@@ -125,7 +125,7 @@ pub(crate) async fn is_created_indexed(connection: &mut Connection, schema: Sche
 }
 
 fn waiting_since(mut query: Query, Schema { file, columns }: Schema<'_>, since: OffsetDateTime) -> Query {
-    query.text(&format!("({}\n) and ", file.orders.waiting.text));
+    query.text(&format!(" where ({}\n) and ", file.orders.waiting.text));
     columns.add_created_since(&file.orders.created, since, &mut query);
     query
 }

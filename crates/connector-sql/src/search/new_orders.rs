@@ -11,10 +11,11 @@ use time::format_description::well_known::Rfc3339;
 
 use super::carts::Carts;
 use super::id_gaps::{GAPS_MAX, IdGaps};
-use super::{IDS_MAX, Select, found_order, is_row_error, select_ids};
+use super::projection::{Projection, found_order, is_row_error};
+use super::table::IDS_MAX;
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Columns, OrderRow, creation_time, now, padded, select_orders};
+use crate::orders::{Columns, OrderRow, creation_time, now, padded};
 
 /// Progress of a search for new orders.
 #[derive(Debug, Clone)]
@@ -112,15 +113,15 @@ impl Database {
 
     /// Returns orders that are new since the last poll. Some may be found twice. An error leaves `search` unchanged.
     pub(crate) async fn find_new(&self, search: &mut NewOrders) -> Result<FoundOrders, SqlError> {
-        let result = self.poll(search, select_orders).await;
+        let result = self.poll(search, Projection::Full).await;
         if is_row_error(&result) {
-            self.poll(search, select_ids).await
+            self.poll(search, Projection::IdOnly).await
         } else {
             result
         }
     }
 
-    async fn poll(&self, search: &mut NewOrders, select: Select) -> Result<FoundOrders, SqlError> {
+    async fn poll(&self, search: &mut NewOrders, projection: Projection) -> Result<FoundOrders, SqlError> {
         // The poll advances a copy, so that an error leaves the search unchanged.
         let mut next = search.clone();
         next.polls = next.polls.wrapping_add(1);
@@ -128,24 +129,22 @@ impl Database {
 
         let (rows, now) = self
             .read_orders(async |connection, schema| {
-                let select_where = select(schema);
+                let select = projection.select(schema);
                 let mut rows = match &mut next.cursor {
                     Cursor::Ids { last, skipped } => {
-                        let rows = self
-                            .rows_by_id(connection, &select_where, last, skipped, is_thorough)
-                            .await?;
+                        let rows = self.rows_by_id(connection, &select, last, skipped, is_thorough).await?;
                         next.is_full = rows.len() >= ORDERS_MAX;
                         rows
                     }
                     Cursor::Times { last } => {
                         next.is_full = catch_up_end(*last).is_some();
-                        self.rows_by_time(connection, schema.columns, select_where.clone(), last)
+                        self.rows_by_time(connection, schema.columns, select.clone(), last)
                             .await?
                     }
                 };
 
                 next.carts
-                    .add_to(&mut rows, connection, schema, select_where, is_thorough)
+                    .add_to(&mut rows, connection, schema, select, is_thorough)
                     .await?;
                 Ok((rows, now(connection).await?))
             })
@@ -173,19 +172,19 @@ impl Database {
     }
 
     /// Returns the rows with IDs above `last`, and those of `skipped` IDs that have appeared meanwhile. Advances
-    /// `last`, and adds the gaps below it to `skipped`. `select_where` is the query up to its condition.
+    /// `last`, and adds the gaps below it to `skipped`. `select` is the query without `where`.
     async fn rows_by_id(
         &self,
         connection: &mut Connection,
-        select_where: &Query,
+        select: &Query,
         last: &mut u64,
         skipped: &mut IdGaps,
         is_thorough: bool,
     ) -> Result<Vec<Row>, SqlError> {
         let id = &self.file.orders.id.text;
-        let mut rows = select_where
+        let mut rows = select
             .clone()
-            .text(&format!("{id}\n > "))
+            .text(&format!(" where {id}\n > "))
             .values(&[id_value(*last)])
             .text(&format!(" order by {id}\n limit {ORDERS_MAX}"))
             .rows(connection)
@@ -201,7 +200,7 @@ impl Database {
                 .map(id_value)
                 .collect();
 
-            rows.extend(self.rows_with_ids(connection, select_where, &late).await?);
+            rows.extend(self.rows_with_ids(connection, select, &late).await?);
         }
 
         // Advance the cursor, and remember the IDs that it skips.
@@ -227,16 +226,16 @@ impl Database {
     async fn rows_with_ids(
         &self,
         connection: &mut Connection,
-        select_where: &Query,
+        select: &Query,
         ids: &[Value],
     ) -> Result<Vec<Row>, SqlError> {
         let id = &self.file.orders.id.text;
         let mut rows = Vec::new();
 
         for chunk in ids.chunks(IDS_MAX) {
-            let mut query = select_where.clone();
+            let mut query = select.clone();
             query
-                .text(&format!("{id}\n in ("))
+                .text(&format!(" where {id}\n in ("))
                 .values(&padded(chunk.to_vec()))
                 .text(")");
             rows.extend(query.rows(connection).await?);
@@ -256,6 +255,7 @@ impl Database {
         let created = &self.file.orders.created;
         let end = catch_up_end(*last);
 
+        query.text(" where ");
         columns.add_created_since(created, *last - COMMIT_DELAY_MAX, &mut query);
         if let Some(end) = end {
             query.text(" and not (");

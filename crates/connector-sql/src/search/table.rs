@@ -6,6 +6,9 @@ use crate::database::Database;
 use crate::driver::{Connection, SqlError};
 use crate::orders::Schema;
 
+/// Maximum number of IDs in a query.
+pub(super) const IDS_MAX: usize = 512;
+
 impl Database {
     /// Returns true if the server generates the order IDs, as with `auto_increment`.
     pub(super) async fn has_ascending_ids(&self, connection: &mut Connection) -> Result<bool, SqlError> {

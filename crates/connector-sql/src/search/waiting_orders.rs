@@ -1,8 +1,5 @@
 //! Finds unpaid orders, which meet the shop file's condition `waiting`, for the search in the crate `remote`: in the
 //! whole table, which is read in parts by ID, or among given IDs.
-//!
-//! One bad row can fail a whole query, for example by a discount above an unsigned price. Such a row is returned with
-//! only its ID, and loading it later reports the problem.
 
 use std::collections::HashSet;
 
@@ -10,10 +7,11 @@ use connector::{FoundOrder, FoundOrders, TablePart};
 use order::OrderId;
 use shop_file::Query;
 
-use super::{IDS_MAX, Select, found_order, is_row_error, select_ids};
+use super::projection::{Projection, found_order, is_row_error};
+use super::table::IDS_MAX;
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{now, select_orders};
+use crate::orders::now;
 
 /// Number of rows that are read at a time. It takes the server some ten milliseconds.
 const PART_ROWS: usize = 20_000;
@@ -21,12 +19,12 @@ const PART_ROWS: usize = 20_000;
 impl Database {
     /// Returns the waiting orders of the part of the table after `previous`, or of the first part.
     pub(crate) async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, SqlError> {
-        let result = self.part_after(previous, select_orders).await;
+        let result = self.part_after(previous, Projection::Full).await;
         if !is_row_error(&result) {
             return result;
         }
 
-        let part = self.part_after(previous, select_ids).await?;
+        let part = self.part_after(previous, Projection::IdOnly).await?;
 
         Ok(TablePart {
             orders: self.with_terms(part.orders).await?,
@@ -41,7 +39,7 @@ impl Database {
         let mut batches: Vec<&[OrderId]> = ids.chunks(IDS_MAX).collect();
 
         while let Some(batch) = batches.pop() {
-            let result = self.waiting_among(batch, select_orders).await;
+            let result = self.waiting_among(batch, Projection::Full).await;
             if !is_row_error(&result) {
                 let found = result?;
                 orders.waiting.extend(found.waiting);
@@ -59,7 +57,7 @@ impl Database {
         Ok(orders)
     }
 
-    async fn part_after(&self, previous: Option<&TablePart>, select: Select) -> Result<TablePart, SqlError> {
+    async fn part_after(&self, previous: Option<&TablePart>, projection: Projection) -> Result<TablePart, SqlError> {
         let orders = &self.file.orders;
         let id = &orders.id.text;
         let table = &orders.table.text;
@@ -77,8 +75,8 @@ impl Database {
             let end = end_query.rows(connection).await?.first().map(|row| row.at(0).clone());
 
             // Read the waiting orders up to that ID.
-            let mut query = select(schema);
-            query.text(&format!("({}\n)", orders.waiting.text));
+            let mut query = projection.select(schema);
+            query.text(&format!(" where ({}\n)", orders.waiting.text));
             if let Some(start) = &start {
                 query.text(&format!(" and {id}\n > ")).value(start);
             }
@@ -100,15 +98,15 @@ impl Database {
 
     /// Returns those of these orders that still wait.
     pub(crate) async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, SqlError> {
-        let result = self.waiting_among(ids, select_orders).await;
+        let result = self.waiting_among(ids, Projection::Full).await;
         if is_row_error(&result) {
-            self.waiting_among(ids, select_ids).await
+            self.waiting_among(ids, Projection::IdOnly).await
         } else {
             result
         }
     }
 
-    async fn waiting_among(&self, ids: &[OrderId], select: Select) -> Result<FoundOrders, SqlError> {
+    async fn waiting_among(&self, ids: &[OrderId], projection: Projection) -> Result<FoundOrders, SqlError> {
         let wanted: HashSet<&OrderId> = ids.iter().collect();
 
         self.read_orders(async |connection, schema| {
@@ -119,8 +117,9 @@ impl Database {
 
             let id = &self.file.orders.id.text;
             let waiting = &self.file.orders.waiting.text;
-            let rows = select(schema)
-                .text(&format!("({waiting}\n) and {id}\n in ("))
+            let rows = projection
+                .select(schema)
+                .text(&format!(" where ({waiting}\n) and {id}\n in ("))
                 .values(&values)
                 .text(")")
                 .rows(connection)
