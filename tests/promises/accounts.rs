@@ -234,7 +234,10 @@ async fn register_gateways(database: &database::Client, gateways: &Gateways) {
     let conflicts = store::register_gateways(database, &gateways.entries(), Some("http")).await;
     assert_eq!(conflicts.unwrap(), []);
 
-    gateways.assign(&store::registered_gateways(database).await.unwrap(), &[]);
+    gateways.assign(
+        &store::registered_gateways(database).await.unwrap(),
+        &store::DeploymentIdentity::default(),
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,7 +4,7 @@
 
 use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
-use store::{Processes, TablePlace};
+use store::{DeploymentIdentity, Neighbour, Processes, SchemaId};
 
 use crate::error::DoctorError;
 
@@ -22,10 +22,10 @@ pub enum Ownership {
 }
 
 /// Returns the owner that the mark names. The mark cannot be read directly: `broker::compare_owner` only tests whether
-/// it matches given identities. A `TablePlace` is such an identity: a server, a database and a schema.
+/// it matches given identities.
 pub async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, DoctorError> {
-    let places = store::table_places(client).await?;
-    let Some(ours) = places.first() else {
+    let deployment = DeploymentIdentity::of(client).await?;
+    let Some(ours) = &deployment.own else {
         return Ok(Ownership::Unknown(
             "PostgreSQL does not report its system identifier".to_owned(),
         ));
@@ -35,13 +35,13 @@ pub async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Do
         // The mark names this server, but another database or schema. It is compared with all others on the server, to
         // find out whether its owner still exists.
         Ok(Some(own)) if matches!(own[..], [VhostOwner::OtherDatabase | VhostOwner::OtherSchema]) => {
-            broker::compare_owner(broker, &places.iter().map(identity).collect::<Vec<_>>()).await
+            broker::compare_owner(broker, &candidates(ours, &deployment.neighbours)).await
         }
         own => own,
     };
 
     Ok(match owners {
-        Ok(Some(owners)) => resolve_owner(&places, &owners),
+        Ok(Some(owners)) => resolve_owner(&deployment.neighbours, &owners),
         Ok(None) => Ownership::Unknown(
             "a queue is bound to overdue.lanes for every message, so that the mark cannot be read".to_owned(),
         ),
@@ -83,30 +83,44 @@ pub async fn others_consume(client: &Client, broker: &Broker, topology: &Topolog
 pub const OTHERS_CONSUME: &str = "the due queues of this virtual host have consumers, and no worker of this \
     database runs. If this database is a copy, stop its processes, and give it a virtual host of its own";
 
-/// Returns the owner. `places` are this process's schema and then the server's other schemas and databases; `owners`
-/// has the result of comparing the mark with each.
-fn resolve_owner(places: &[TablePlace], owners: &[VhostOwner]) -> Ownership {
-    let found = places.iter().zip(owners).find_map(|(place, owner)| match owner {
-        VhostOwner::Same => Some(place),
-        // Schema 0 represents another database, whose schemas cannot be listed. The mark names that database.
-        VhostOwner::OtherSchema if place.schema == 0 => Some(place),
-        _ => None,
-    });
+/// Returns the identities with which the mark is compared: ours, and then one per neighbour.
+fn candidates(ours: &SchemaId, neighbours: &[Neighbour]) -> Vec<DatabaseIdentity> {
+    /// PostgreSQL assigns this OID to no object.
+    const INVALID_OID: i64 = 0;
 
-    match (found, owners.first()) {
-        (Some(place), _) if place == &places[0] => Ownership::Ours,
-        (Some(place), _) => Ownership::Foreign(format!("{} of the same server", place.name)),
-        (None, Some(VhostOwner::OtherServer)) => Ownership::Foreign("a database on another server".to_owned()),
-        // The mark names a database or schema that this server does not have.
-        _ => Ownership::Free,
+    let others = neighbours.iter().map(|neighbour| DatabaseIdentity {
+        server: ours.server.clone(),
+        database: neighbour.database,
+        schema: neighbour.schema.unwrap_or(INVALID_OID),
+    });
+    std::iter::once(identity(ours)).chain(others).collect()
+}
+
+/// Returns the owner, from the results of comparing the mark with the [`candidates`].
+fn resolve_owner(neighbours: &[Neighbour], comparisons: &[VhostOwner]) -> Ownership {
+    let with_neighbours = match comparisons {
+        [] => return Ownership::Free,
+        [VhostOwner::Same, ..] => return Ownership::Ours,
+        [VhostOwner::OtherServer, ..] => return Ownership::Foreign("a database on another server".to_owned()),
+        [_, with_neighbours @ ..] => with_neighbours,
+    };
+
+    for (neighbour, comparison) in neighbours.iter().zip(with_neighbours) {
+        // The schemas of another database are unknown, so any of them counts.
+        if let (VhostOwner::Same, _) | (VhostOwner::OtherSchema, None) = (comparison, neighbour.schema) {
+            return Ownership::Foreign(neighbour.to_string());
+        }
     }
+
+    // There is no mark, or it names a database or schema that this server does not have.
+    Ownership::Free
 }
 
 /// Marks the virtual host as owned by this database. Returns false if PostgreSQL does not report its system
 /// identifier.
 pub async fn claim(client: &Client, broker: &Broker) -> Result<bool, DoctorError> {
-    let places = store::table_places(client).await?;
-    let Some(ours) = places.first() else {
+    let deployment = DeploymentIdentity::of(client).await?;
+    let Some(ours) = &deployment.own else {
         return Ok(false);
     };
 
@@ -114,11 +128,11 @@ pub async fn claim(client: &Client, broker: &Broker) -> Result<bool, DoctorError
     Ok(true)
 }
 
-fn identity(place: &TablePlace) -> DatabaseIdentity {
+fn identity(id: &SchemaId) -> DatabaseIdentity {
     DatabaseIdentity {
-        server: place.server.clone(),
-        database: place.database,
-        schema: place.schema,
+        server: id.server.clone(),
+        database: id.database,
+        schema: id.schema,
     }
 }
 
@@ -169,19 +183,14 @@ mod tests {
 
     /// Resolves the results of comparing the mark with our schema, a sibling schema, and another database.
     fn resolve(comparisons: [VhostOwner; 3]) -> Ownership {
-        let place = |database, schema, name: &str| TablePlace {
-            server: "7".to_owned(),
+        let neighbour = |database, schema, name: &str| Neighbour {
             database,
             schema,
             name: name.to_owned(),
         };
-        let places = [
-            place(1, 10, "this database"),
-            place(1, 11, "the schema b"),
-            place(2, 0, "the database shop"),
-        ];
+        let neighbours = [neighbour(1, Some(11), "b"), neighbour(2, None, "shop")];
 
-        resolve_owner(&places, &comparisons)
+        resolve_owner(&neighbours, &comparisons)
     }
 
     #[test]

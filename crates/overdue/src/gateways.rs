@@ -130,7 +130,7 @@ pub(crate) async fn register_gateways(
     }
 
     let registered = store::registered_gateways(client).await?;
-    gateways.assign(&registered, &store::table_places(client).await?);
+    gateways.assign(&registered, &store::DeploymentIdentity::of(client).await?);
 
     let default_without_settings = registered
         .iter()

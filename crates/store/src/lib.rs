@@ -15,7 +15,7 @@
 //! | `watch` | what Overdue would have done with orders during a watch |
 //! | `check` | checks for doctor, audit and metrics |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
-//! | `registered_services`, `table_places` | detection of a copied database, so that it uses no live service |
+//! | `registered_services`, `deployment_identity` | detection of a copied database, so that it uses no live service |
 //! | `stopped_endpoints` | webhook endpoints that get no events |
 //! | `sql` | errors, and helpers for all statements |
 //!
@@ -28,6 +28,7 @@
 //! - `split_part(gateway, '@', 1)` is a gateway's name without the suffix of a replaced merchant account.
 
 mod check;
+mod deployment_identity;
 mod mode;
 mod money;
 mod monitoring;
@@ -37,12 +38,12 @@ mod registered_services;
 mod reminders;
 mod sql;
 mod stopped_endpoints;
-mod table_places;
 mod timers;
 mod watch;
 
 pub use check::*;
 pub use database::ServerTime;
+pub use deployment_identity::{DeploymentIdentity, Neighbour, SchemaId};
 pub use mode::*;
 pub use money::*;
 pub use monitoring::*;
@@ -52,6 +53,5 @@ pub use registered_services::{ServiceKind, claim_registrations, register_service
 pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
 pub use sql::{REPORTING_GRACE, StoreError};
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
-pub use table_places::{TablePlace, foreign_owner, table_places};
 pub use timers::*;
 pub use watch::*;

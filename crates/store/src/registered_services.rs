@@ -5,7 +5,7 @@ use data_encoding::HEXLOWER;
 use database::Client;
 use sha2::{Digest, Sha256};
 
-use crate::{StoreError, TablePlace, foreign_owner, table_places};
+use crate::{DeploymentIdentity, StoreError};
 
 /// Kind of a service that processes call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,8 +33,8 @@ pub async fn register_services(
     kind: ServiceKind,
     services: &[(&str, &str)],
 ) -> Result<Vec<(String, String)>, StoreError> {
-    let places = table_places(client).await?;
-    let Some(here) = places.first().map(TablePlace::mark) else {
+    let identity = DeploymentIdentity::of(client).await?;
+    let Some(here) = identity.as_owner() else {
         return Ok(Vec::new());
     };
 
@@ -56,7 +56,7 @@ pub async fn register_services(
                 join registered_services r on r.kind = $1 and r.fingerprint = s.fingerprint";
     let mut foreign = Vec::new();
     for row in client.query(find, &[&kind.as_str(), &fingerprints, &names]).await? {
-        if let Some(owner) = foreign_owner(&places, row.try_get("owner")?) {
+        if let Some(owner) = identity.foreign_owner(row.try_get("owner")?) {
             foreign.push((row.try_get("name")?, owner));
         }
     }
@@ -74,7 +74,7 @@ pub async fn registered_service_names(client: &Client, kind: ServiceKind) -> Res
 /// Makes this database the owner of all gateway accounts and services that it has on record. This is for a copy that
 /// has replaced the original, for example after a move to another server.
 pub async fn claim_registrations(client: &Client) -> Result<(), StoreError> {
-    let Some(here) = table_places(client).await?.first().map(TablePlace::mark) else {
+    let Some(here) = DeploymentIdentity::of(client).await?.as_owner() else {
         return Ok(());
     };
 

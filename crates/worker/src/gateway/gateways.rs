@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use payment::PaymentGateway;
-use store::{CircuitState, GatewayEntry, RegisteredGateway, StepLog, TablePlace, gateway_of, replaced_gateway};
+use store::{CircuitState, DeploymentIdentity, GatewayEntry, RegisteredGateway, StepLog, gateway_of, replaced_gateway};
 
 use super::gateway_client::GatewayClient;
 use super::gateway_settings::GatewaySettings;
@@ -96,9 +96,9 @@ impl Gateways {
     }
 
     /// Assigns each account that is registered in the database to the client that has its settings. If this process
-    /// lacks the settings of a registered account, it has no client for that name, and the orders there wait. `places`
-    /// identify the database, so that a copy of it does not use the accounts of the original.
-    pub fn assign(&self, registered: &[RegisteredGateway], places: &[TablePlace]) {
+    /// lacks the settings of a registered account, it has no client for that name, and the orders there wait.
+    /// `identity` keeps a copy of the database from using the accounts of the original.
+    pub fn assign(&self, registered: &[RegisteredGateway], identity: &DeploymentIdentity) {
         let before = self.routes.read().clone();
         let mut routes = Routes {
             clients: before.clients.clone(),
@@ -116,7 +116,7 @@ impl Gateways {
             routes.clients.remove(&gateway.name);
             if gateway.is_gone {
                 routes.gone.insert(gateway.name.clone());
-            } else if gateway.foreign_owner(places).is_none()
+            } else if gateway.foreign_owner(identity).is_none()
                 && let Some(account) = self.account(&gateway.name, registered_account)
             {
                 // An existing client is reused, so that its circuit breakers and rate limit keep their state.
@@ -317,17 +317,17 @@ mod tests {
         let owned = |name: &str, account: &str| (name.to_owned(), account.to_owned());
         let settings = GatewaySettings::default();
         let old = Gateways::new(HashMap::from([("wechat".to_owned(), gateway("a"))]), settings.clone());
-        old.assign(&[registered("wechat", "a")], &[]);
+        old.assign(&[registered("wechat", "a")], &DeploymentIdentity::default());
         assert_eq!(accounts(&old), [owned("wechat", "a")]);
 
         // The process with the settings of the previous account goes on with its trades, and leaves the others alone.
         let after = [registered("wechat", "b"), registered("wechat@a", "a")];
-        old.assign(&after, &[]);
+        old.assign(&after, &DeploymentIdentity::default());
         assert_eq!(accounts(&old), [owned("wechat@a", "a")]);
 
         let previous = vec![("wechat".to_owned(), gateway("a"))];
         let new = Gateways::with_previous(HashMap::from([("wechat".to_owned(), gateway("b"))]), previous, settings);
-        new.assign(&after, &[]);
+        new.assign(&after, &DeploymentIdentity::default());
         assert_eq!(accounts(&new), [owned("wechat", "b"), owned("wechat@a", "a")]);
 
         new.assign(
@@ -338,7 +338,7 @@ mod tests {
                     ..registered("wechat@a", "a")
                 },
             ],
-            &[],
+            &DeploymentIdentity::default(),
         );
         assert_eq!(accounts(&new), vec![owned("wechat", "b")]);
         assert!(new.is_gone("wechat@a"));

@@ -46,7 +46,7 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keep_trades:
         .iter()
         .find(|gateway| gateway.is_default && gateway.name != name);
     if let Some(previous) = previous {
-        if let Some(owner) = previous.foreign_owner(&store::table_places(client).await?) {
+        if let Some(owner) = previous.foreign_owner(&store::DeploymentIdentity::of(client).await?) {
             return Err(copied_database_error(&previous.name, &owner));
         }
 
@@ -98,7 +98,7 @@ pub(super) async fn forget(client: &Client, name: &str, flags: OpenTradeFlags) -
         return Err(Failure::negative(format!("the gateway {name} is not registered")));
     };
 
-    let foreign_owner = gateway.foreign_owner(&store::table_places(client).await?);
+    let foreign_owner = gateway.foreign_owner(&store::DeploymentIdentity::of(client).await?);
     if flags.copy {
         // A snapshot of a whole server has the identity of the original, so `--copy` is also accepted for a database
         // that seems to be the original, unless processes are running on it.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{StoreError, TablePlace};
+use store::{DeploymentIdentity, StoreError};
 use worker::Gateways;
 
 /// Interval between readings of the registered accounts. An order whose trade is missing closes only after two reports
@@ -19,7 +19,7 @@ pub(super) struct Accounts {
     gateways: Gateways,
     /// Identity of this database, so that the gateways can recognise an account that another database registered, of
     /// which this one is a copy. It is read once, because it does not change.
-    places: Option<Vec<TablePlace>>,
+    identity: Option<DeploymentIdentity>,
 }
 
 impl Accounts {
@@ -27,7 +27,7 @@ impl Accounts {
         Self {
             client,
             gateways,
-            places: None,
+            identity: None,
         }
     }
 }
@@ -40,13 +40,13 @@ impl Periodic for Accounts {
     }
 
     async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
-        let places = match &mut self.places {
-            Some(places) => places,
-            unknown => unknown.insert(store::table_places(&self.client).await?),
+        let identity = match &mut self.identity {
+            Some(identity) => identity,
+            unknown => unknown.insert(DeploymentIdentity::of(&self.client).await?),
         };
 
         let registered = store::registered_gateways(&self.client).await?;
-        self.gateways.assign(&registered, places);
+        self.gateways.assign(&registered, identity);
         Ok(Next::Scheduled)
     }
 

@@ -20,7 +20,7 @@ pub use self::change::{
 pub use self::register::{
     GatewayConflict, GatewayEntry, gateway_conflicts, lasting_gateway_conflicts, register_gateways,
 };
-use crate::{CircuitTarget, ProcessRow, StoreError, TablePlace, foreign_owner};
+use crate::{CircuitTarget, DeploymentIdentity, ProcessRow, StoreError};
 
 /// Placeholder name for "no gateway".
 const NONE: &str = "none";
@@ -46,16 +46,16 @@ pub struct RegisteredGateway {
     pub replaced_at: Option<OffsetDateTime>,
     /// True if the account cannot be queried, so that an operator decides about its trades.
     pub is_gone: bool,
-    /// Database that registered the account, as [`TablePlace::mark`] returns it. `None` if it is unknown.
+    /// Database that registered the account, as the text of a [`crate::SchemaId`]. `None` if it is unknown.
     pub owner: Option<String>,
 }
 
 impl RegisteredGateway {
     /// Returns the database that registered the account, unless that is this database. If there is one, this database
-    /// is a copy and must not use the account. `places` comes from `table_places`, which lists this database first.
+    /// is a copy and must not use the account.
     #[must_use]
-    pub fn foreign_owner(&self, places: &[TablePlace]) -> Option<String> {
-        foreign_owner(places, self.owner.as_deref()?)
+    pub fn foreign_owner(&self, identity: &DeploymentIdentity) -> Option<String> {
+        identity.foreign_owner(self.owner.as_deref()?)
     }
 }
 

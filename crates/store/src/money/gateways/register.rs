@@ -4,7 +4,7 @@
 use database::{Arguments, Client};
 
 use super::{NONE, RegisteredGateway, gateway_of, registered_gateways};
-use crate::{StoreError, TablePlace, table_places};
+use crate::{DeploymentIdentity, StoreError};
 
 /// Gateway in the settings of a process.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,18 +82,18 @@ pub async fn register_gateways(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Result<Vec<GatewayConflict>, StoreError> {
-    let places = table_places(client).await?;
+    let identity = DeploymentIdentity::of(client).await?;
     let registered = registered_gateways(client).await?;
 
     for entry in entries {
         let is_owned_elsewhere = registered
             .iter()
-            .any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&places).is_some());
+            .any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&identity).is_some());
         if entry.is_previous() || is_owned_elsewhere {
             continue;
         }
 
-        register(client, entry, &previous_accounts(entries, &entry.name), places.first()).await?;
+        register(client, entry, &previous_accounts(entries, &entry.name), &identity).await?;
     }
 
     if let Some(name) = default.filter(|name| *name != NONE) {
@@ -104,14 +104,14 @@ pub async fn register_gateways(
     }
 
     let registered = registered_gateways(client).await?;
-    Ok(conflicts(&registered, &places, entries, default))
+    Ok(conflicts(&registered, &identity, entries, default))
 }
 
 async fn register(
     client: &Client,
     entry: &GatewayEntry,
     previous: &[&String],
-    place: Option<&TablePlace>,
+    identity: &DeploymentIdentity,
 ) -> Result<(), StoreError> {
     let GatewayEntry {
         name,
@@ -120,7 +120,7 @@ async fn register(
         currencies,
     } = entry;
     let (pattern, rule) = trade_numbers.clone().unzip();
-    let owner = place.map(TablePlace::mark);
+    let owner = identity.as_owner();
 
     let register = "select overdue_register_account($1, $2, $3, $4, $5, $6, $7)";
     let arguments: Arguments<'_> = &[name, accounts, &previous, &owner, &pattern, &rule, currencies];
@@ -137,9 +137,9 @@ pub async fn gateway_conflicts(
     default: Option<&str>,
 ) -> Result<Vec<GatewayConflict>, StoreError> {
     let registered = registered_gateways(client).await?;
-    let places = table_places(client).await?;
+    let identity = DeploymentIdentity::of(client).await?;
 
-    Ok(conflicts(&registered, &places, entries, default))
+    Ok(conflicts(&registered, &identity, entries, default))
 }
 
 /// Returns the conflicts that [`register_gateways`] would leave, so that a process could not start. Changes nothing.
@@ -176,7 +176,7 @@ fn previous_accounts<'a>(entries: &'a [GatewayEntry], gateway: &str) -> Vec<&'a 
 
 fn conflicts(
     registered: &[RegisteredGateway],
-    places: &[TablePlace],
+    identity: &DeploymentIdentity,
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Vec<GatewayConflict> {
@@ -191,7 +191,7 @@ fn conflicts(
             continue;
         };
 
-        if let Some(owner) = gateway.foreign_owner(places) {
+        if let Some(owner) = gateway.foreign_owner(identity) {
             copied_names.push(gateway.name.as_str());
             copied_from = Some(owner);
         } else if !here.accounts.contains(account) {
