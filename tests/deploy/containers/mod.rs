@@ -1,6 +1,7 @@
 //! The shop examples of docs/containers.md. Compose and Helm render them, and the program runs with the arguments,
 //! variables and files of each container.
 
+mod chart;
 pub(crate) mod compose;
 pub(crate) mod helm;
 mod shop;
