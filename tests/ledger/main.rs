@@ -16,6 +16,7 @@ mod shop_code;
 mod shops;
 mod staff;
 mod stage;
+mod totals;
 mod transaction;
 
 use std::time::{Duration, Instant};
@@ -26,12 +27,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::customers::sell;
 use crate::ledger::{differences, history, load_orders};
-use crate::money::{imbalance, misreported_refunds, unsettled};
+use crate::money::unsettled;
 use crate::outages::{Kills, assert_running, cause_outages};
 use crate::sale::{Action, Sale};
 use crate::shop_code::{End, ShopCode};
 use crate::shops::{Litemall, Mall, Mall4j, Yudao};
 use crate::stage::{SHOP, Stage, TIMEOUT_S};
+use crate::totals::{imbalance, misreported_refunds};
 
 /// Time without progress after which unsettled orders count as lost.
 const STALL_TIMEOUT: Duration = Duration::from_mins(3);

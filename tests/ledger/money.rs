@@ -3,7 +3,6 @@
 use std::collections::{HashMap, HashSet};
 
 use gateway_sim::State;
-use serde_json::Value;
 use sqlx::Row as _;
 use tests::shop_file_text;
 
@@ -11,6 +10,24 @@ use crate::ledger::{OrderState, load_orders};
 use crate::sale::{Action, Payment, Sale};
 use crate::shop_code::ShopCode;
 use crate::stage::{SHOP, Stage};
+
+/// Outcome that a payment must have.
+#[derive(Debug, Clone, Copy)]
+enum Expectation {
+    /// The shop has recorded the payment on time.
+    PaysOrder,
+    /// The payment is certainly surplus: it is a second one, or came after the close.
+    Refund,
+    /// The shop has missed the payment, and its order still waits.
+    Operator,
+    /// The order has ended, but Overdue may be unable to prove that the payment is surplus.
+    RefundOrOperator,
+    /// The shop has accepted the payment after the order had ended, and will ship it.
+    OperatorEvenIfRefunded {
+        /// If the customer cancels and then pays between two polls, Overdue never sees the cancellation.
+        may_look_on_time: bool,
+    },
+}
 
 /// Overdue's records about a trade.
 #[derive(Debug, Clone, Copy, Default)]
@@ -69,8 +86,9 @@ pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec
             continue;
         }
 
-        if let Some(problem) = trade_problem::<S>(sale, order, &trade_no, trade.state, records) {
-            let report = format!("trade {trade_no} {problem}: {records:?}, {order:?}, {sale:?}");
+        let expectation = expectation::<S>(sale, order, &trade_no);
+        if let Some(problem) = trade_problem(trade.state, expectation, records) {
+            let report = format!("trade {trade_no} {problem}: {expectation:?}, {records:?}, {order:?}, {sale:?}");
             problems.push((order.id, report));
         }
     }
@@ -89,32 +107,64 @@ fn order_problem(sale: &Sale, order: OrderState) -> Option<&'static str> {
     }
 }
 
-/// Checks that a trade is closed, has paid its order, was refunded or waits for an operator, as its sale requires.
-fn trade_problem<S: ShopCode>(
-    sale: &Sale,
-    order: OrderState,
-    trade_no: &str,
-    state: State,
-    records: Records,
-) -> Option<&'static str> {
-    let is_first = trade_no == S::trade_no(&sale.order);
-    let is_on_time = order.end.is_none() && sale.action == Action::Paid;
-    let is_accepted_late = order.end.is_some() && sale.action == Action::Paid && S::ACCEPTS_CLOSED;
-    // Only a joint payment, or one that the shop has taken, may wait for an operator after a close.
-    let must_be_refunded = order.end.is_some() && !sale.has_cancelled_first && !S::ACCEPTS_CLOSED;
+/// Derives the required outcome of a trade's payment from the shop's and the customer's view alone.
+fn expectation<S: ShopCode>(sale: &Sale, order: OrderState, trade_no: &str) -> Expectation {
+    let was_shop_notified = sale.action == Action::Paid;
 
-    match state {
+    if order.end.is_none() {
+        return if !was_shop_notified {
+            Expectation::Operator
+        } else if trade_no == S::trade_no(&sale.order) {
+            Expectation::PaysOrder
+        } else {
+            Expectation::Refund
+        };
+    }
+
+    if S::ACCEPTS_CLOSED && was_shop_notified {
+        Expectation::OperatorEvenIfRefunded {
+            may_look_on_time: sale.has_cancelled_first,
+        }
+    } else if S::ACCEPTS_CLOSED || sale.has_cancelled_first {
+        Expectation::RefundOrOperator
+    } else {
+        Expectation::Refund
+    }
+}
+
+/// Checks that a trade is closed, or that its payment has the expected outcome.
+fn trade_problem(state: State, expectation: Expectation, records: Records) -> Option<&'static str> {
+    let problem = match state {
         State::NotPaid => Some("is open"),
+        State::Closed => None,
         State::Paid | State::Refunded if !records.is_decided => Some("has no recorded outcome"),
-        State::Paid if is_on_time && is_first => records.has_refund_entry.then_some("was on time, but raised an alarm"),
-        State::Paid if is_on_time || must_be_refunded => Some("is surplus, but was not refunded"),
-        // If the order is cancelled and then paid between two polls, Overdue never sees the cancellation.
-        State::Paid if is_accepted_late && sale.has_cancelled_first && records.is_applied => None,
-        State::Paid if !records.needs_operator => Some("pays no order, and is not listed for an operator"),
-        State::Refunded if order.end.is_none() && (is_first || !is_on_time) => Some("was refunded, but is not surplus"),
-        State::Refunded if is_accepted_late && !records.needs_operator => Some("was refunded, but its order ships"),
-        _ if records.is_refunding => Some("has an unfinished refund"),
-        _ => None,
+        State::Paid => kept_payment_problem(expectation, records),
+        State::Refunded => refunded_payment_problem(expectation, records),
+    };
+
+    problem.or(records.is_refunding.then_some("has an unfinished refund"))
+}
+
+/// Checks a payment whose money the shop still has.
+fn kept_payment_problem(expectation: Expectation, records: Records) -> Option<&'static str> {
+    match expectation {
+        Expectation::PaysOrder => records.has_refund_entry.then_some("was on time, but raised an alarm"),
+        Expectation::Refund => Some("is surplus, but was not refunded"),
+        Expectation::OperatorEvenIfRefunded { may_look_on_time: true } if records.is_applied => None,
+        Expectation::Operator | Expectation::RefundOrOperator | Expectation::OperatorEvenIfRefunded { .. } => {
+            (!records.needs_operator).then_some("pays no order, and is not listed for an operator")
+        }
+    }
+}
+
+/// Checks a payment whose money the customer has back.
+fn refunded_payment_problem(expectation: Expectation, records: Records) -> Option<&'static str> {
+    match expectation {
+        Expectation::Refund | Expectation::RefundOrOperator => None,
+        Expectation::PaysOrder | Expectation::Operator => Some("was refunded, but is not surplus"),
+        Expectation::OperatorEvenIfRefunded { .. } => {
+            (!records.needs_operator).then_some("was refunded, but its order ships")
+        }
     }
 }
 
@@ -141,50 +191,4 @@ async fn load_records(stage: &Stage) -> HashMap<String, Records> {
         records_by_trade.insert(row.get("trade_no"), records);
     }
     records_by_trade
-}
-
-/// Returns the difference between the audit's balance and the money at the gateway, if there is one.
-pub(crate) async fn imbalance(stage: &Stage) -> Option<String> {
-    let trades = stage.gateway.ledger().trades().into_values();
-    let paid = trades.filter(|trade| matches!(trade.state, State::Paid | State::Refunded));
-    let at_gateway: i64 = paid.map(|trade| trade.amount_minor).sum();
-
-    let balances = stage.world.audit_report().await.balances;
-    let received: i64 = balances.iter().map(|balance| balance.received_minor).sum();
-    let is_explained = balances
-        .iter()
-        .all(|balance| balance.unexplained == 0 && balance.deciding_minor == 0);
-
-    if received == at_gateway && is_explained {
-        return None;
-    }
-    Some(format!("the gateway has {at_gateway}, the audit {balances:?}"))
-}
-
-/// Returns the difference between the refunds that are listed as succeeded and those that Overdue has made at the
-/// gateway, if there is one.
-pub(crate) async fn misreported_refunds(stage: &Stage) -> Option<String> {
-    let list = [
-        "refunds",
-        "list",
-        "--state",
-        "succeeded",
-        "--json",
-        "--limit",
-        "1000000",
-    ];
-    let listed: Vec<Value> = serde_json::from_slice(&stage.run_cli(&list).await).unwrap();
-    let listed_minor: i64 = listed.iter().filter_map(|refund| refund["amount_minor"].as_i64()).sum();
-
-    let made = stage.gateway.ledger().refunds();
-    let made_minor: i64 = made.values().map(|refund| refund.amount_minor).sum();
-
-    if (listed.len(), listed_minor) == (made.len(), made_minor) {
-        return None;
-    }
-    Some(format!(
-        "the gateway has {} refunds of {made_minor}, the list {} of {listed_minor}",
-        made.len(),
-        listed.len()
-    ))
 }

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::process::Output;
 use std::time::Duration;
 
+use serde_json::Value;
 use tokio::process::Command;
 
 use super::World;
@@ -44,6 +45,15 @@ impl World {
             .await
             .unwrap_or_else(|_| panic!("`overdue {}` did not exit", arguments.join(" ")))
             .expect("the program runs")
+    }
+
+    /// Returns all refunds that `overdue refunds list` shows as succeeded.
+    pub async fn succeeded_refunds(&self) -> Vec<Value> {
+        let list = ["refunds", "list", "--state=succeeded", "--json", "--limit=1000000"];
+        let output = self.run_cli(&list).await;
+
+        assert!(output.status.success(), "{output:?}");
+        serde_json::from_slice(&output.stdout).expect("a JSON array")
     }
 
     /// Starts `overdue` in the background.
