@@ -9,6 +9,7 @@ use tests::{Stock, World};
 
 use super::manual_refunds;
 use super::schedule::{Schedule, ShopAction};
+use super::setup::INITIAL_STOCK;
 use super::simulators::Simulators;
 use crate::schedules::{OrderRecords, WITHOUT_INTERIM_ENTRIES, load_order_records};
 
@@ -113,14 +114,35 @@ fn is_accounted_for(trade: &TradeEntry, order: &OrderRecords, refund_state: Opti
     }
 }
 
+/// Asserts that gateways and books have the same sums, and that only paid orders have taken stock.
+pub(super) async fn assert_totals_and_stock(world: &World, simulators: &Simulators, schedules: &[Schedule], seed: u64) {
+    let paid_orders = "select count(*) from orders where status = 'paid'";
+    let paid = world.query_i64(paid_orders).await;
+    let at_gateways = totals_at_gateways(simulators, schedules);
+    let in_books = totals_in_books(world, schedules).await;
+
+    let attempts: usize = schedules.iter().map(|schedule| schedule.attempts.len()).sum();
+    println!(
+        "{} schedules, {attempts} attempts to pay: {paid} paid; cents: {in_books:?}",
+        schedules.len(),
+    );
+
+    assert_eq!(at_gateways, in_books, "OVERDUE_TEST_SEED={seed}");
+    assert_eq!(
+        world.stock_levels("tea").await,
+        Stock::available(INITIAL_STOCK - paid),
+        "OVERDUE_TEST_SEED={seed}"
+    );
+}
+
 /// All that customers have paid, in minor units, by outcome.
 #[derive(Debug, Default, PartialEq)]
-pub(super) struct Totals {
+struct Totals {
     kept: i64,
     refunded: i64,
 }
 
-pub(super) fn totals_at_gateways(simulators: &Simulators, schedules: &[Schedule]) -> Totals {
+fn totals_at_gateways(simulators: &Simulators, schedules: &[Schedule]) -> Totals {
     let mut totals = Totals::default();
 
     for attempt in without_manual_refund(schedules).flat_map(|schedule| &schedule.attempts) {
@@ -144,7 +166,7 @@ pub(super) fn totals_at_gateways(simulators: &Simulators, schedules: &[Schedule]
     totals
 }
 
-pub(super) async fn totals_in_books(world: &World, schedules: &[Schedule]) -> Totals {
+async fn totals_in_books(world: &World, schedules: &[Schedule]) -> Totals {
     let is_accepted = "coalesce(problem, '') like '%accepted by hand%'";
     let is_returned_manually = "coalesce(problem, '') like '%returned by hand%'";
     let needs_operator = "state = 'needs_person' and cause is distinct from 'authorization_cancelled'";
@@ -204,19 +226,7 @@ pub(super) async fn assert_only_surplus_is_refunded(world: &World, simulators: &
 
 /// Asserts that `overdue refunds list` shows as succeeded exactly the refunds that Overdue has made at the gateways.
 pub(super) async fn assert_listed_refunds(world: &World, simulators: &Simulators) {
-    let list = [
-        "refunds",
-        "list",
-        "--state",
-        "succeeded",
-        "--json",
-        "--limit",
-        "1000000",
-    ];
-    let output = world.run_cli(&list).await;
-    assert!(output.status.success(), "{output:?}");
-
-    let rows: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap();
+    let rows = world.succeeded_refunds().await;
     let amount = |row: &Value| row["amount_minor"].as_i64().unwrap_or_default();
     let listed: BTreeSet<(String, i64)> = rows
         .iter()
@@ -237,4 +247,14 @@ pub(super) async fn assert_listed_refunds(world: &World, simulators: &Simulators
         Vec::from_iter(listed.difference(&made)),
         Vec::from_iter(made.difference(&listed))
     );
+}
+
+pub(super) async fn assert_audit_passes(world: &World) {
+    // `refunds_arrive` may fail: orders that were paid both in cash and online wait for an operator.
+    let audit = world.audit_report().await;
+    let failed_checks = audit
+        .checks
+        .iter()
+        .filter(|check| check.violations > 0 && check.name != "refunds_arrive");
+    assert_eq!(failed_checks.count(), 0, "{audit:#?}");
 }

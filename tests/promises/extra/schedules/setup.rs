@@ -7,6 +7,9 @@ use super::manual_refunds::Occasion;
 use super::schedule::{Attempt, PRICE, Schedule, ShopAction};
 use super::simulators::Simulators;
 
+/// Stock of tea, of which every order has one piece.
+pub(super) const INITIAL_STOCK: i64 = 1_000_000;
+
 /// Writes the orders as a shop would, opens their trades, and applies the shop's actions.
 pub(super) async fn create_orders_and_trades(world: &World, simulators: &Simulators, schedules: &[Schedule]) {
     world.execute(&orders_sql(schedules.len())).await;
@@ -165,4 +168,12 @@ fn cups_sql(schedules: &[Schedule]) -> String {
 fn quoted_ids<'a>(schedules: impl Iterator<Item = &'a Schedule>) -> String {
     let ids: Vec<&str> = schedules.map(|schedule| schedule.id.as_str()).collect();
     format!("'{}'", ids.join("','"))
+}
+
+/// Keeps the pause between queries for ended orders at its minimum. It grows with a payment's age, so on a slow machine
+/// a few faults in a row would delay a trade for minutes.
+pub(super) async fn shorten_query_pauses(world: &World) {
+    let shorten = "create or replace function overdue_next_query(begun_at timestamptz) returns timestamptz
+                   language sql as $$ select clock_timestamp() + interval '5 seconds' $$";
+    world.execute(shorten).await;
 }
