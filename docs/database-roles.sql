@@ -75,7 +75,7 @@ grant update (searched_to, old_before, old_orders, shop_away_since, shop_problem
     on order_book to overdue_mirror;
 grant select on replaced_orders to overdue_mirror;
 grant execute on function overdue_replace_order to overdue_mirror;
--- Workers record when they first see a row of the shop, also during a watch.
+-- Workers record when they first see a row of the shop, also during a dry run.
 grant select, insert, update on shop_sightings to overdue_worker;
 grant update (clock_settings, clock_lags_s, fitting_time_zone) on order_book to overdue_worker;
 grant select on shop_sightings, shop_closes, replaced_orders to overdue_operator;
@@ -145,7 +145,7 @@ grant update (due_at) on timers to overdue_console;
 grant insert, update on processes, process_minutes, minute_totals, probes, operator_actions, checks to overdue_console;
 grant delete on processes to overdue_console;
 
--- Watch: every process compares its mode with that of the deployment. Operators switch it, and so does a start with --watch.
+-- Dry run: every process compares its mode with that of the deployment. Operators switch it, and so does a start with --watch.
 grant select on watch_mode to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
 grant execute on function overdue_switch_mode to overdue_relay, overdue_worker, overdue_webhooks, overdue_console;
 grant select, insert, update on watched_orders to overdue_relay, overdue_worker;

@@ -168,7 +168,7 @@ async fn check_and_doctor_name_rejected_credentials_without_any_paid_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_payments_block_a_watch_until_they_are_declared_as_wallet_payments() {
     let setup = Setup::new().await;
-    assert_output(setup.command(&["watch", "start"]), 0, "only watches").await;
+    assert_output(setup.command(&["watch", "start"]), 0, "is in a dry run").await;
     let process = setup.start().await;
     setup.add_paid_orders(GATEWAY_CUSTOMER).await;
     setup.add_paid_orders(WALLET_CUSTOMER).await;
@@ -223,7 +223,7 @@ async fn invalid_and_unpaid_trades_of_paid_orders_block_a_watch_but_refunded_one
         setup.simulator.ledger().refund_manually(&refunded);
     }
 
-    assert_output(setup.command(&["watch", "start"]), 0, "only watches").await;
+    assert_output(setup.command(&["watch", "start"]), 0, "is in a dry run").await;
     let process = setup.start().await;
     for customer in 1..=4 {
         setup.add_paid_orders(customer).await;

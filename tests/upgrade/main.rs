@@ -169,7 +169,10 @@ async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
         .await
         .publish_due(order.id.as_str().as_bytes())
         .await;
-    old.wait_for_log("only watches").await;
+
+    // All versions have these words in their message.
+    let rejection = "changes no order, stock, payment or refund";
+    old.wait_for_log(rejection).await;
     drop(old);
 
     assert_eq!(world.status(&order.id).await, "pending");
@@ -187,7 +190,7 @@ async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
     let cancelled = output_of(&["order", "cancel", order.id.as_str()]).await;
     if output_of(&["watch", "--help"]).await.status.success() {
         assert!(
-            String::from_utf8_lossy(&cancelled.stderr).contains(store::WATCHING),
+            String::from_utf8_lossy(&cancelled.stderr).contains(rejection),
             "{cancelled:?}"
         );
     } else {

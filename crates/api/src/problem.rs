@@ -131,10 +131,10 @@ impl From<SqlError> for Problem {
                 "another transaction holds a lock on the order, its stock or the timer; try again",
             ),
             // Overdue's SQL functions raise these codes, with a message for clients: an invalid timer (OV004), a view
-            // with two rows for one key (OV006), a change during a watch (OV007), and unwritten stock (OV008).
+            // with two rows for one key (OV006), and unwritten stock (OV008).
             _ if code == "OV004" => Self::new(ProblemKind::InvalidRequest, message),
             _ if code == "OV006" || code == "OV008" => Self::new(ProblemKind::Refused, message),
-            _ if code == "OV007" => Self::new(ProblemKind::Watching, message),
+            _ if code == "OV007" => Self::new(ProblemKind::Watching, store::WATCHING),
             // The statement got no response (no code), the transaction is read-only or aborted (25), or the database
             // (3D), the schema (3F), or a privilege, table or column (42) is missing.
             None | Some("25" | "3D" | "3F" | "42") => database_unavailable(&error),

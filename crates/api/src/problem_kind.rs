@@ -107,6 +107,6 @@ problem_kinds! {
     PreconditionFailed: PRECONDITION_FAILED, "precondition-failed";
     /// The order has no payment that needs a decision, or several, or its gateway reported too little about it.
     PaymentNotDecidable: CONFLICT, "payment-not-decidable";
-    /// Overdue only watches, and changes no order.
+    /// Overdue is in a dry run, and changes no order.
     Watching: SERVICE_UNAVAILABLE, "watching";
 }

@@ -46,7 +46,7 @@ pub async fn reject_watch(client: &Client) -> Result<(), DemoError> {
         return Ok(());
     }
 
-    let advice = "Overdue watches a shop on this database: use a separate database and virtual host for the demo";
+    let advice = "this database has a shop's dry run: use a separate database and virtual host for the demo";
     Err(DemoError::Settings(advice.to_owned()))
 }
 

@@ -17,7 +17,7 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
         notes.push(Finding::new(
             Code::DryRun,
             "deployment",
-            "only watches, and closes no order",
+            "is in a dry run, and closes no order",
             "see `overdue watch`",
         ));
     }

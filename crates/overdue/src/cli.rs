@@ -94,9 +94,9 @@ pub(crate) enum Command {
     Audit(audit::Args),
     /// Run `doctor` and `audit`, and pass their findings to a command if they have changed
     Notify(notify::Args),
-    /// Start a watch, or report what Overdue would have done during it; exit 1 if something blocks going live
+    /// Start a dry run, or report what Overdue would have done during it; exit 1 if something blocks going live
     Watch(Box<watch::Args>),
-    /// End the watch, so that Overdue closes orders. Shows what will close; exit 1 if there are blockers
+    /// End the dry run, so that Overdue closes orders. Shows what will close; exit 1 if there are blockers
     GoLive(Box<watch::go_live::Args>),
     /// Print test vectors (JSON) for publishers, services and receivers in other languages
     Vectors(vectors::Args),

@@ -212,8 +212,10 @@ impl From<SqlError> for Failure {
             // A privilege is missing.
             Some("42501") => Self::new(Kind::Unreachable, message),
             // Overdue's SQL functions raise these with a message for users: an invalid timer (OV004), a view with two
-            // rows for one key (OV006), a change during a watch (OV007), unwritten stock (OV008).
-            Some("OV004" | "OV006" | "OV007" | "OV008") => Self::negative(server_error.message()),
+            // rows for one key (OV006), unwritten stock (OV008).
+            Some("OV004" | "OV006" | "OV008") => Self::negative(server_error.message()),
+            // A dry run rejects the change.
+            Some("OV007") => Self::negative(store::WATCHING),
             _ => Self {
                 is_outage,
                 ..Self::other(message)

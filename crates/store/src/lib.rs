@@ -51,7 +51,7 @@ pub use orders::*;
 pub use parked::*;
 pub use registered_services::{ServiceKind, claim_registrations, register_services, registered_service_names};
 pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
-pub use sql::{REPORTING_GRACE, StoreError};
+pub use sql::{REPORTING_GRACE, StoreError, WATCHING};
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 pub use timers::*;
 pub use watch::*;

@@ -57,11 +57,6 @@ pub struct WatchPeriod {
 /// The SQL function `overdue_end_watch` has the same value.
 pub const CATCH_UP: Duration = Duration::from_hours(1);
 
-/// Message with which a change is rejected during a watch. The SQL function `overdue_refuse_while_watching` has the
-/// same text.
-pub const WATCHING: &str =
-    "Overdue only watches, and changes no order, stock, payment or refund: docs/deploy.md describes how to switch over";
-
 /// Statement that lets its transaction change orders during a watch. The trigger function `overdue_watch_guard` rejects
 /// changes by sessions in which `overdue.is_program` is on, as it is in all of Overdue's.
 pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";

@@ -76,7 +76,7 @@ impl Orders for WatchingStore {
         // workers that close, and must not record their closes as the shop's.
         let period = store::watch_period(self.reader.client()).await?;
         if period.is_some_and(|period| period.ended_at.is_some()) {
-            return Err(StoreError::Unavailable("the watch has ended".to_owned()));
+            return Err(StoreError::Unavailable("the dry run has ended".to_owned()));
         }
 
         let mut readings = HashMap::with_capacity(ids.len());

@@ -27,7 +27,7 @@ async fn invalid_invocations_are_rejected(machine: &Machine) {
 
     for (command, expected) in [
         ("overdue setup --shop-file wrong.toml", "overdue shop check"),
-        ("overdue setup --shop-file other.toml", "without a watch"),
+        ("overdue setup --shop-file other.toml", "without a dry run"),
         ("overdue setup --shop-file socket.toml", "instead of a socket"),
         ("overdue setup --database-url postgres://127.0.0.1/other", "another URL"),
         ("overdue setup --console-listen 127.0.0.1:5432", "in use"),

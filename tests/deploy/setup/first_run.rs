@@ -27,7 +27,7 @@ pub(crate) async fn five_commands() -> String {
 
     let output = machine.run(setup).await;
     check_console(&machine, &output).await;
-    check_second_run(&machine, setup, "watching").await;
+    check_second_run(&machine, setup, "dry run").await;
     add_alipay(&machine).await;
     check_permissions(&machine).await;
     machine.assert_prints(doctor, "no problems found").await;
@@ -41,7 +41,7 @@ pub(crate) async fn five_commands() -> String {
     assert_eq!(
         machine.run(&mall::query("select status from oms_order")).await,
         "0",
-        "a watch closes nothing"
+        "a dry run closes nothing"
     );
 
     machine.run(go_live).await;

@@ -29,7 +29,7 @@ pub(crate) async fn interrupted() -> String {
 
     let output = machine.run("overdue setup").await;
     assert!(
-        output.contains("Nothing needed to change") && output.contains(" watching."),
+        output.contains("Nothing needed to change") && output.contains(" dry run."),
         "{output}"
     );
     machine
@@ -43,10 +43,10 @@ pub(crate) async fn interrupted() -> String {
 
     backup_is_restored_on_new_servers(&machine).await;
     machine
-        .assert_prints(&documented_commands("Start again"), " watching.")
+        .assert_prints(&documented_commands("Start again"), " dry run.")
         .await;
     format!(
-        "killed at {} steps, and completed as a watch; reboot; restore",
+        "killed at {} steps, and completed as a dry run; reboot; restore",
         steps.lines().count()
     )
 }

@@ -54,7 +54,7 @@ pub(crate) async fn shared_servers() -> String {
         .assert_rejected("overdue setup --shop-file shop.toml", "overdue shop forget")
         .await;
     machine
-        .assert_prints(&documented_commands("The mode"), " watching.")
+        .assert_prints(&documented_commands("The mode"), " dry run.")
         .await;
     "name conflicts rejected; a given database used; no server reconfigured or restarted".to_owned()
 }

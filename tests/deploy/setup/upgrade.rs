@@ -83,12 +83,12 @@ async fn watch_by_variable_continues(machine: &Machine) {
         echo OVERDUE_WATCH=true >>/etc/overdue/overdue.env
         systemctl restart overdue.target";
     machine.run(start).await;
-    machine.wait_until("overdue doctor 2>&1 | grep 'only watches'").await;
+    machine.wait_until("overdue doctor 2>&1 | grep 'is in a dry run'").await;
 
     machine
         .assert_prints(
             "sed -i /OVERDUE_WATCH/d /etc/overdue/overdue.env; overdue setup",
-            " watching.",
+            " dry run.",
         )
         .await;
 }

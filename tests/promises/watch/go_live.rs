@@ -175,7 +175,7 @@ async fn the_report_of_an_earlier_watch_stays_available() {
     assert!(
         run_failing(&world, &["watch", "--number", "3"])
             .await
-            .contains("no watch 3")
+            .contains("no dry run 3")
     );
     world.close().await;
 }

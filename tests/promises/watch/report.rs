@@ -65,7 +65,7 @@ async fn report_lists_each_order_on_which_overdue_and_the_shops_job_differ() {
     world.add_stock("tea", 100).await;
     let (code, text) = run_watch_command(&world).await;
     assert_eq!(code, Some(1));
-    assert!(text.contains("never watched"), "{text}");
+    assert!(text.contains("has had no dry run"), "{text}");
 
     let orders = Orders::create(&world, &simulator).await;
     set_all_deadlines(&world, "1 hour").await;
@@ -190,7 +190,7 @@ async fn assert_console_report(world: &World, transaction: &str) {
 
     let page = stage.page("/console/watch").await;
     for part in [
-        "Overdue only watches",
+        "Dry run: Overdue changes no order",
         "Never closed by your job: 1",
         transaction,
         "97 -&#62; 98",

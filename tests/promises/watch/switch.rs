@@ -29,7 +29,7 @@ async fn process_does_not_start_while_another_runs_in_the_other_mode() {
 
     let process = start_watching(&world, &[]).await;
     wait_for_heartbeats(&world, 1).await;
-    assert_start_is_rejected(&world, &["run", "--only", "relay"], "only watches").await;
+    assert_start_is_rejected(&world, &["run", "--only", "relay"], "is in a dry run").await;
     assert_start_is_rejected(&world, &["run", "--watch=maybe"], "not a boolean").await;
 
     // A killed process delays the switch only until its heartbeat is stale.
@@ -72,7 +72,7 @@ async fn a_start_that_fails_does_not_end_the_watch() {
         Some(4),
         "the topology is missing"
     );
-    assert_start_is_rejected(&world, &["demo"], "watches a shop").await;
+    assert_start_is_rejected(&world, &["demo"], "a shop's dry run").await;
     assert_eq!(world.query_i64("select count(ended_at) from watch_mode").await, 0);
     world.close().await;
 }

@@ -463,10 +463,10 @@ texts! {
         "Actions that were started or refused in the console. They are kept for a year.",
         "通过控制台执行或被拒绝的操作，保留一年。";
 
-    // Watch.
-    watch: "Watch", "观察";
+    // Dry run.
+    watch: "Dry run", "试运行";
     watching_banner:
-        "Overdue only watches and changes no order. Closes and payments on these pages are those that it would \
+        "Dry run: Overdue changes no order. Closes and payments on these pages are those that it would \
          make. Timers still fire.",
-        "Overdue 仅在观察，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。定时器仍会触发。";
+        "Overdue 正在试运行，不更改任何订单。页面上的关闭和支付均为其将会执行的操作。定时器仍会触发。";
 }

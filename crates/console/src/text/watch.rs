@@ -1,4 +1,4 @@
-//! Texts of the watch report.
+//! Texts of the dry run's report.
 
 texts! {
     help:
@@ -6,9 +6,9 @@ texts! {
          orders.",
         "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
     never:
-        "Overdue has never watched here. Run `overdue watch start`.",
-        "Overdue 从未在此观察。请运行 `overdue watch start`。";
-    started: "Start of the watch:", "观察开始：";
+        "This deployment has had no dry run. Run `overdue watch start`.",
+        "此部署尚未试运行过。请运行 `overdue watch start`。";
+    started: "Start of the dry run:", "试运行开始：";
     ended: "Switch to closing:", "切换为关闭订单：";
 
     finds: "Does it find all orders?", "能否找到所有订单？";

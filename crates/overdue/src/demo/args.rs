@@ -19,7 +19,7 @@ pub(crate) struct Args {
     /// Shop with separate tables; default: a shop whose orders are in Overdue's tables
     #[arg(long, value_name = "SHOP")]
     pub(super) shop: Option<KnownShop>,
-    /// Let a cron job of the shop close the orders while Overdue watches, and compare its report with the shop's
+    /// Let a cron job of the shop close the orders during a dry run, and compare its report with the shop's
     /// tables. The shop is `mall`
     #[arg(long)]
     pub(super) watch: bool,

@@ -106,7 +106,7 @@ impl Deployment {
             print(format_args!("Console: http://{address}/console (until the demo ends)"));
         }
         if args.watch {
-            print("Customers place orders. The shop's own job closes unpaid ones, and Overdue only watches.");
+            print("Customers place orders. The shop's own job closes unpaid ones, and Overdue makes a dry run.");
         } else {
             print("Customers place orders. Some pay, some cancel, and Overdue closes the other orders.");
         }

@@ -115,5 +115,5 @@ async fn report_of_watch(deployment: &Deployment, orders_max: u32) -> Result<wat
 
     watch_report::make(&deployment.scope, extent)
         .await?
-        .ok_or_else(|| Failure::other("Overdue has not watched"))
+        .ok_or_else(|| Failure::other("the dry run has not started"))
 }

@@ -19,7 +19,7 @@ pub(crate) struct Args {
     /// Directory for the data of both servers. Delete it to start from scratch
     #[arg(long, global = true, default_value = DEFAULT_DIRECTORY, value_name = "DIRECTORY")]
     pub(super) data_dir: PathBuf,
-    /// Close the orders of --shop-file or --shop-url. Without this flag they are watched until `overdue go-live`
+    /// Close the orders of --shop-file or --shop-url. Without this flag a dry run lasts until `overdue go-live`
     #[arg(long)]
     pub(super) close: bool,
     #[command(flatten)]

@@ -17,7 +17,7 @@ pub(super) fn summary(args: &Args, mode: Mode, address: SocketAddr, ports: Ports
     let settings = &args.run.roles;
     let (mode, commands) = if mode == Mode::Watching {
         (
-            "only watches: it changes no order until `overdue go-live`. Timers still fire.",
+            "is in a dry run: it changes no order until `overdue go-live`. Timers still fire.",
             "overdue watch",
         )
     } else if settings.shop.is_set() {

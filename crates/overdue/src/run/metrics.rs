@@ -20,7 +20,7 @@ pub(super) struct RoleMetrics {
 impl RoleMetrics {
     /// Adds all metrics to those that Prometheus reads.
     pub(super) fn register(&self, registry: &mut Registry) {
-        let help = "1 if Overdue only watches; its counters of orders then show what it would do";
+        let help = "1 during a dry run; the counters of orders then show what Overdue would do";
         registry.register("watching", help, ConstGauge::new(i64::from(self.is_watching)));
 
         if let Some(worker) = &self.worker {
@@ -85,7 +85,7 @@ impl RoleMetrics {
     pub(super) fn summary(&self) -> String {
         let mut parts = Vec::new();
         if self.is_watching {
-            parts.push("only watching, so no order was changed".to_owned());
+            parts.push("dry run, so no order was changed".to_owned());
         }
         parts.extend(self.relay.as_ref().map(relay_line));
         parts.extend(self.worker.as_ref().map(worker_line));

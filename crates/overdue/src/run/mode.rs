@@ -65,7 +65,7 @@ impl ProcessMode {
 
         if mode == Mode::Watching {
             tracing::info!(
-                "watching: no order is changed, but timers still fire; `overdue watch` reports what would happen"
+                "dry run: no order is changed, but timers still fire; `overdue watch` reports what would happen"
             );
         }
 
@@ -164,7 +164,7 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
             let recent = period.closed_at_once.unwrap_or_default();
             let on_hold = period.held.unwrap_or_default();
             tracing::warn!(
-                "switching from watching to closing: {recent} orders were due in the last hour and close immediately; \
+                "ending the dry run: {recent} orders were due in the last hour and close immediately; \
                  {on_hold} are older and wait for your decision"
             );
         }
@@ -190,8 +190,8 @@ fn conflict(mode: Mode, other: &str) -> Failure {
             format!("OVERDUE_WATCH is set here, but {other} closes orders: unset it, or run `overdue watch start`")
         }
         Mode::Closing => format!(
-            "OVERDUE_WATCH is not set here, but {other} only watches: run `overdue watch start`, so that all processes \
-             watch until `overdue go-live`"
+            "OVERDUE_WATCH is not set here, but {other} is in a dry run: run `overdue watch start`, so that all \
+             processes stay in it until `overdue go-live`"
         ),
     })
 }

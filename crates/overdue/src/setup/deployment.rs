@@ -23,7 +23,7 @@ const DOCTOR_PAUSE: Duration = Duration::from_secs(2);
 
 /// Migrates, starts the first watch and declares the topology, before any new process runs.
 pub(super) async fn prepare(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
-    // In a dry run, the database and its tables may be missing.
+    // With `--dry-run`, the database and its tables may be missing.
     let assume_in_dry_run = |result: Result<bool, Failure>, assumed| match result {
         Err(_) if steps.is_dry_run => Ok(assumed),
         result => result,
@@ -100,7 +100,7 @@ pub(super) async fn run_doctor() -> Result<(), Failure> {
 
 pub(super) async fn describe_mode() -> Result<&'static str, Failure> {
     Ok(match Mode::of(&client()?).await? {
-        Mode::Watching => "Mode:     watching. Keep the shop's own timeout on, and run `overdue watch` in some days.",
+        Mode::Watching => "Mode:     dry run. Keep the shop's own timeout on, and run `overdue watch` in some days.",
         Mode::Closing => "Mode:     live. Overdue closes orders.",
     })
 }

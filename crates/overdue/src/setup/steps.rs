@@ -1,4 +1,4 @@
-//! `Steps` applies every change that setup makes to the machine, and prints it. A dry run only prints it.
+//! `Steps` applies every change that setup makes to the machine, and prints it. `--dry-run` only prints it.
 
 use std::cell::{Cell, RefCell};
 use std::fmt::Display;
@@ -18,7 +18,7 @@ use crate::settings::env::Variable;
 pub(super) struct Steps {
     pub(super) is_dry_run: bool,
     has_changes: Cell<bool>,
-    /// Requirements that a dry run found unmet.
+    /// Requirements that `--dry-run` found unmet.
     blockers: RefCell<Vec<String>>,
     /// Tasks that are left to the operator.
     notes: RefCell<Vec<String>>,
@@ -32,7 +32,7 @@ impl Steps {
         }
     }
 
-    /// Fails if a requirement is not met. A dry run continues as on a new machine, and fails at its end.
+    /// Fails if a requirement is not met. `--dry-run` continues as on a new machine, and fails at its end.
     pub(super) fn require<T: Default>(&self, state: Result<T>) -> Result<T, Failure> {
         state.or_else(|error| {
             let message = format!("{error:#}");

@@ -120,7 +120,8 @@ async fn check_mode(client: &Client, settings: &RoleSettings, orders: &OrderLoca
     }
 
     Err(Failure::settings(format!(
-        "Overdue is live, and would close orders in {place} at {address} without a watch. Run `overdue watch start` \
-         first. After a trial with a copy of the shop, start with an empty database (docs/server.md#start-again)"
+        "Overdue is live, and would close orders in {place} at {address} without a dry run. Run \
+         `overdue watch start` first. After a trial with a copy of the shop, start with an empty database \
+         (docs/server.md#start-again)"
     )))
 }

@@ -4,7 +4,12 @@ use database::{CallError, DatabaseError, is_conversion_error, is_rejected_by_row
 use tokio_postgres::error::SqlState;
 use trace::causes;
 
-/// SQLSTATE with which the guard trigger of a watch rejects a change.
+/// Message with which a change is rejected during a dry run. It replaces the message of the SQL function
+/// `overdue_refuse_while_watching`, which must keep its wording because released programs compare it.
+pub const WATCHING: &str = "Overdue is in a dry run, and changes no order, stock, payment or refund until \
+    `overdue go-live` (docs/go-live.md#switch-over)";
+
+/// SQLSTATE with which the guard trigger of a dry run rejects a change.
 const WATCH_GUARD: &str = "OV007";
 
 /// Failure of a whole call to an order store. A change that has failed may still have been committed. All changes are
@@ -133,7 +138,7 @@ fn classify(error: &tokio_postgres::Error) -> Failure {
         code if *code == SqlState::INSUFFICIENT_PRIVILEGE => Failure::Rejected(format!(
             "{text}; docs/database-roles.sql lists the privileges that each role needs"
         )),
-        code if code.code() == WATCH_GUARD => Failure::Watching(db.message().to_owned()),
+        code if code.code() == WATCH_GUARD => Failure::Watching(WATCHING.to_owned()),
         code if *code == SqlState::LOCK_NOT_AVAILABLE => Failure::Locked(text),
         code if *code == SqlState::QUERY_CANCELED => Failure::Slow(text),
         code if means_busy(code.code()) => Failure::Busy(text),

@@ -9,7 +9,7 @@ mod values;
 
 pub(crate) use self::database_clock::{DatabaseClock, accepted_clock_range};
 pub(crate) use self::error::Failure;
-pub use self::error::StoreError;
+pub use self::error::{StoreError, WATCHING};
 pub use self::overdue_orders::REPORTING_GRACE;
 pub(crate) use self::overdue_orders::with_overdue_orders;
 pub(crate) use self::snapshot::begin_snapshot;

@@ -1,4 +1,4 @@
-//! Finds blockers in the watch's report: problems to fix before Overdue is allowed to close orders.
+//! Finds blockers in the dry run's report: problems to fix before Overdue is allowed to close orders.
 
 use store::{Comparison, OrderGroup};
 use support::finding::{Code, Finding};
@@ -19,10 +19,11 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
         ..
     } = &report.comparison;
     if would_close.count == 0 {
-        let advice = "let it watch longer. If the shop's own job always comes first, make that later than the deadline";
+        let advice =
+            "continue the dry run. If the shop's own job always comes first, make that later than the deadline";
         blockers.push(Finding::new(
             Code::DryRunWithoutCloses,
-            "the watch",
+            "the dry run",
             "has not seen an order that it would close",
             advice,
         ));
@@ -57,7 +58,7 @@ pub(super) fn has_blocking_orders(comparison: &Comparison) -> bool {
     is_slow || !group_blockers(comparison).is_empty()
 }
 
-/// Returns a blocker if the watch has not found all pending orders of the shop.
+/// Returns a blocker if the dry run has not found all pending orders of the shop.
 fn search_blockers(report: &Report) -> Vec<Finding> {
     let advice = "start a process with the role sweep; if one runs, its log has the cause";
     match &report.pending {
@@ -65,14 +66,14 @@ fn search_blockers(report: &Report) -> Vec<Finding> {
             vec![Finding::new(
                 Code::OrdersMissed,
                 "overdue orders",
-                format!("{} were not found by the watch", pending.missed),
+                format!("{} were not found by the dry run", pending.missed),
                 advice,
             )]
         }
         Some(pending) if pending.in_shop.is_some() && !report.period.is_listed => {
             vec![Finding::new(
                 Code::DryRunListIncomplete,
-                "the watch",
+                "the dry run",
                 "has not listed all pending orders yet",
                 advice,
             )]
@@ -209,7 +210,7 @@ mod tests {
             ("cannot close", |report| {
                 report.period.closing_problem = Some("permission denied".to_owned())
             }),
-            ("not found by the watch", |report| {
+            ("not found by the dry run", |report| {
                 report.pending.as_mut().unwrap().missed = 1
             }),
             ("not listed", |report| report.period.is_listed = false),

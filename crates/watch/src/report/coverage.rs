@@ -1,4 +1,4 @@
-//! States what the figures of a watch prove, and what a watch cannot prove.
+//! States what the figures of a dry run prove, and what a dry run cannot prove.
 
 use connector::{Connector, SampleDetail};
 use database::Client;
@@ -26,7 +26,7 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
         Some(pending) if pending.missed == 0 && report.period.is_listed => {
             evidence
                 .verified
-                .push("no overdue order of the shop is missing from the watch".to_owned());
+                .push("no overdue order of the shop is missing from the dry run".to_owned());
         }
         _ => {}
     }
@@ -56,7 +56,7 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
     evidence.not_verified.push(Finding::new(
         Code::CloseNotCompared,
         "the changes of a close",
-        "a watch does not compare them with the shop's",
+        "a dry run does not compare them with the shop's",
         advice,
     ));
     evidence

@@ -179,7 +179,7 @@ impl Run<'_> {
                     why: RetryReason::TooEarly,
                 }),
                 Step::Close if client.settings.is_watching => {
-                    let step = format!("close {trade_no}: not sent, because Overdue only watches");
+                    let step = format!("close {trade_no}: not sent during a dry run");
                     client.log_step(OrderStep::GatewayQueried, &query.id, &step);
                     Step::Conclude(Verdict::Unpaid)
                 }

@@ -1,7 +1,7 @@
 {{- range $role, $of := .Values.roles }}
 {{- if gt (int $of.replicas) 0 }}
 {{- $name := printf "%s-%s" (include "overdue.name" $) $role }}
-{{- /* The console needs the shop and the gateways for its pages Doctor and Watch. */}}
+{{- /* The console needs the shop and the gateways for its pages Doctor and Dry run. */}}
 {{- $readsOrders := has $role (list "worker" "sweep" "api" "console") }}
 {{- $shopFile := and $readsOrders $.Values.shopFile }}
 {{- $credentials := and $readsOrders ($.Values.files).credentials }}

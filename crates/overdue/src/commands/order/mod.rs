@@ -68,7 +68,7 @@ pub(crate) enum Args {
         operator: Option<Operator>,
     },
     /// Let the sweep close the orders that were overdue before Overdue first ran on this database, or more than an hour
-    /// before it switched from watching
+    /// before the end of a dry run
     CloseOld {
         #[command(flatten)]
         database: DatabaseSettings,

@@ -1,4 +1,4 @@
-//! `overdue go-live`: shows the blockers and the consequences, and ends the watch.
+//! `overdue go-live`: shows the blockers and the consequences, and ends the dry run.
 
 use std::io::{IsTerminal as _, stdin, stdout};
 
@@ -39,7 +39,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 
     let report = watch_report::make(&args.scope, extent).await?;
     let Some(mut report) = report.filter(|report| report.period.mode() == Mode::Watching) else {
-        print("Overdue is live already. `overdue watch start` starts a watch.");
+        print("Overdue is live already. `overdue watch start` starts a dry run.");
         return Ok(());
     };
 
@@ -47,14 +47,14 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     print(text::decision(&report).join("\n").trim_start());
 
     if !report.blockers.is_empty() && !args.force {
-        let mut advice = "Overdue keeps watching: fix the findings above, or accept them with --force".to_owned();
+        let mut advice = "the dry run continues: fix the findings above, or accept them with --force".to_owned();
         if watch::has_order_blockers(&report.comparison, &report.paid_orders) {
             advice = format!("{advice}\n{}", since_advice(&client, &args.scope).await?);
         }
         return Err(Failure::negative(advice));
     }
     if !args.yes && !is_confirmed() {
-        return Err(Failure::negative("Overdue keeps watching"));
+        return Err(Failure::negative("the dry run continues"));
     }
 
     store::set_mode(&client, Mode::Closing).await?;

@@ -1,4 +1,4 @@
-//! `overdue watch`: what Overdue would have done while it watched, and the commands that start and end a watch.
+//! `overdue watch`: the report of a dry run, and the commands that start and end one.
 
 pub(crate) mod go_live;
 mod start;
@@ -24,7 +24,7 @@ pub(crate) struct Args {
     /// Maximum number of orders to list per difference
     #[arg(long, default_value_t = ORDERS_LISTED, value_name = "COUNT")]
     limit: u32,
-    /// Report an earlier watch; the first has the number 1
+    /// Report an earlier dry run; the first has the number 1
     #[arg(long)]
     number: Option<i32>,
     /// Output as JSON
@@ -34,7 +34,7 @@ pub(crate) struct Args {
 
 #[derive(Debug, clap::Subcommand)]
 enum Action {
-    /// Make all processes only watch, now and after restarts, until `overdue go-live`
+    /// Start a dry run for all processes. It lasts, also across restarts, until `overdue go-live`
     Start {
         #[command(flatten)]
         database: DatabaseSettings,
@@ -54,8 +54,8 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     };
     let Some(report) = watch_report::make(&args.scope, extent).await? else {
         return Err(Failure::negative(match args.number {
-            Some(number) => format!("there is no watch {number}: `overdue watch` shows the latest one"),
-            None => "Overdue has never watched on this database: run `overdue watch start`".to_owned(),
+            Some(number) => format!("there is no dry run {number}: `overdue watch` shows the latest one"),
+            None => "this database has had no dry run: run `overdue watch start`".to_owned(),
         }));
     };
 

@@ -1,4 +1,4 @@
-//! `overdue watch start`: switches all processes to watch mode, in which they change no orders.
+//! `overdue watch start`: switches all processes to a dry run, in which they change no orders.
 
 use store::{Mode, StoreError};
 
@@ -7,7 +7,7 @@ use crate::output::print;
 use crate::servers;
 use crate::settings::DatabaseSettings;
 
-/// Attempts to start the watch. The first watch adds triggers, which times out while checkouts lock the tables.
+/// Attempts to start the dry run. The first one adds triggers, which times out while checkouts lock the tables.
 const ATTEMPTS_MAX: u32 = 20;
 
 pub(super) async fn run(database: &DatabaseSettings) -> Result<(), Failure> {
@@ -23,8 +23,8 @@ pub(super) async fn run(database: &DatabaseSettings) -> Result<(), Failure> {
     }
 
     print(match previous_mode {
-        Mode::Closing => "Overdue only watches until `overdue go-live`. Running processes follow within seconds.",
-        Mode::Watching => "The watch continues with its records until `overdue go-live`.",
+        Mode::Closing => "Overdue is in a dry run until `overdue go-live`. Running processes follow within seconds.",
+        Mode::Watching => "The dry run continues with its records until `overdue go-live`.",
     });
     print("- It closes no order or payment and starts no refund, so keep the shop's own timeout on.");
     print("- Timers still fire, and their events and webhooks are delivered.");

@@ -1,5 +1,5 @@
 //! The report of `overdue watch` as text: one section per question, followed by the blockers for the switch.
-//! The switch (`overdue go-live`) ends the watch, so that Overdue closes orders in place of the shop's own job.
+//! The switch (`overdue go-live`) ends the dry run, so that Overdue closes orders in place of the shop's own job.
 
 use std::time::Duration;
 
@@ -23,15 +23,19 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
     } = report;
 
     let mut lines = vec![match period.ended_at {
-        None => format!("Overdue has been watching since {}.", time(period.begun_at)),
-        Some(ended_at) => format!("Overdue watched from {} to {}.", time(period.begun_at), time(ended_at)),
+        None => format!("The dry run began at {}.", time(period.begun_at)),
+        Some(ended_at) => format!(
+            "The dry run lasted from {} to {}.",
+            time(period.begun_at),
+            time(ended_at)
+        ),
     }];
     if let Some(since) = since {
         lines.push(format!("Orders from before {} are left out.", time(*since)));
     }
     if period.number > 1 {
         lines.push(format!(
-            "`overdue watch --number {}` reports the watch before this one.",
+            "`overdue watch --number {}` reports the dry run before this one.",
             period.number - 1
         ));
     }
