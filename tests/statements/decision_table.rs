@@ -1,5 +1,5 @@
 //! `payment_outcomes.sql`: the table that decides the outcome of a payment, for all combinations of its inputs.
-//! `docs/payments.md` explains the inputs.
+//! `docs/decision-table.md` explains the inputs.
 
 use std::collections::BTreeSet;
 
@@ -127,7 +127,7 @@ async fn manual_lists_the_same_rules() {
         .remove(0)
         .replace("  ", " ");
 
-    let manual = read("docs/payments.md");
+    let manual = read("docs/decision-table.md");
     assert!(manual.contains(&format!("--- |\n{table}\n\n")), "{table}");
     world.close().await;
 }

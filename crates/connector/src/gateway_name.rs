@@ -47,7 +47,7 @@ impl GatewayName {
         if self.issues_trade_numbers() {
             return Err(format!(
                 "{} cannot be the default gateway, because it creates the IDs of its payments: record each ID \
-                 instead (docs/payments.md)",
+                 instead (docs/payments.md#record-a-payment)",
                 self.as_str()
             ));
         }

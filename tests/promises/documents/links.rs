@@ -9,18 +9,28 @@ use tests::{repository, run_script};
 
 use super::{captures, pages, text_files};
 
-/// References in the messages, migrations and configuration files of released versions. They outlive an upgrade in
+/// References in the messages, SQL, examples and configuration files of released versions. They outlive an upgrade in
 /// logs, databases and `/etc`, so entries are only added. If content moves, leave a link in its old place.
 const RELEASED_REFERENCES: &[&str] = &[
+    "CHANGELOG.md",
+    "README.md",
+    "deploy/grafana/overdue.json",
+    "deploy/prometheus/alerts.yml",
     "docs/alipay.md",
     "docs/api.openapi.json",
     "docs/asyncapi.json",
+    "docs/books.md",
+    "docs/configuration.md",
     "docs/console.md",
     "docs/containers.md",
     "docs/contract.md",
     "docs/database-roles.sql",
     "docs/deploy.md",
+    "docs/existing-shop.md",
+    "docs/gateway.md",
+    "docs/gateway.md#credentials",
     "docs/http-api.md",
+    "docs/install.md",
     "docs/mysql.md",
     "docs/mysql.md#payments",
     "docs/operations.md",
@@ -34,6 +44,7 @@ const RELEASED_REFERENCES: &[&str] = &[
     "docs/own-tables.md#stock-triggers",
     "docs/own-tables.md#your-own-triggers",
     "docs/partitioned-tables.sql",
+    "docs/payment-recipes.md",
     "docs/payment-service.openapi.json",
     "docs/payments.md",
     "docs/payments.md#credentials",
@@ -46,10 +57,17 @@ const RELEASED_REFERENCES: &[&str] = &[
     "docs/shop-file.md#limits",
     "docs/shop-file.md#payments",
     "docs/shop-file.md#time-zone",
+    "docs/shop-statuses.md",
     "docs/stripe.md",
+    "docs/vectors",
     "docs/webhooks.md",
     "docs/wechat-pay.md",
+    "examples/shops/README.md",
     "rabbitmq/README.md",
+    "rabbitmq/advanced.config",
+    "rabbitmq/definitions.json",
+    "rabbitmq/rabbitmq.conf",
+    "rabbitmq/users.json",
 ];
 
 #[test]
@@ -87,8 +105,8 @@ async fn every_link_into_the_shipped_manual_resolves() {
         assert!(broken.is_empty(), "{page} links to {broken:?}");
     }
 
-    // References in code, scripts and examples.
-    for folder in ["crates", "deploy", "examples", "scripts"] {
+    // References in code, SQL, scripts and examples.
+    for folder in ["crates", "deploy", "docs", "examples", "migrations", "scripts"] {
         for name in referenced_docs(&repository(folder)) {
             assert!(resolves(&manual, &name), "{folder} names {name}");
         }

@@ -107,7 +107,7 @@ fn unqueried_payments_finding(profile: &Profile, accounts: &Accounts, command: &
         Code::GatewayNotQueried,
         "payments and amounts",
         problem,
-        format!("{fix} (docs/payments.md), then run {command}"),
+        format!("{fix} (docs/gateway.md), then run {command}"),
     ))
 }
 

@@ -41,7 +41,7 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
 
     let advice = if is_time_zone_in_doubt(client).await? {
         "leave them until new orders have confirmed `time_zone`, because a wrong zone makes fresh orders look \
-         old: place an order, then run `overdue doctor` (docs/shop-file.md#time-zone)"
+         old: place an order, then run `overdue doctor` (docs/safeguards.md#time-zone)"
     } else {
         "cancel those that must not be closed, then run `overdue order close-old`"
     };

@@ -16,7 +16,7 @@ const WITHOUT_TRADE_RATIO_MAX: f64 = 0.5;
 
 const CAUSES: &str = "look the order up in the gateway's back office. Likely causes: the shop sends another number (a \
     suffix, one per attempt, one per client type), or uses another merchant account or gateway; unpaid orders count as \
-    paid; wallet or cash payments are not declared (docs/payments.md#paid-orders-without-a-payment)";
+    paid; wallet or cash payments are not declared (docs/safeguards.md#paid-orders-without-a-payment)";
 
 /// Result of looking for the payment of one paid order.
 #[derive(Debug, Clone, PartialEq, Eq)]
