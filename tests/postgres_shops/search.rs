@@ -83,3 +83,21 @@ async fn an_order_whose_checkout_commits_late_is_found_within_ten_polls() {
         shop.finish().await;
     }
 }
+
+#[tokio::test]
+async fn a_row_that_fails_the_query_is_found_without_terms_and_hides_no_other() {
+    let shop = Shop::open().await;
+    shop.edit_file("total * 100", "total * 100 + 0 / (id - 4)");
+    let mut feed = shop.connector().new_orders(None).await.unwrap();
+
+    shop.place(4).await;
+    shop.place(5).await;
+    assert_eq!(poll(&mut *feed).await, ["4", "5"]);
+
+    let scan = shop.connector().waiting_after(None).await.unwrap();
+    assert_eq!(scan.orders.waiting.len(), 5);
+    for order in scan.orders.waiting {
+        assert_eq!(order.terms.is_none(), order.id.as_str() == "4", "{}", order.id);
+    }
+    shop.finish().await;
+}
