@@ -38,7 +38,8 @@ pub trait Connector: Send + Sync + 'static {
     fn group(&self, revision: &Revision) -> Vec<OrderId>;
 
     /// Closes the orders that still have the given revision and pass the guard, with the same result as closing them
-    /// one after another. All orders of a group must be given. The connector isolates failing orders itself, so an error means that it has found none that closes.
+    /// one after another. All orders of a group must be given. Failing orders are isolated, and an error means that
+    /// none was closed.
     async fn close(
         &self,
         orders: &[(OrderId, Revision)],

@@ -7,7 +7,7 @@
 //! A failure counts against an order only if another order of the batch has closed. Until then, the shop file or the
 //! database may be the cause, so the call as a whole fails.
 //!
-//! This is the only bisection in the close of a shop file's orders: the worker does not split the batch again.
+//! The worker does not bisect such a batch again. It tries single orders, to tell an outage from faulty orders.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -36,6 +36,8 @@ const FAILURES_MAX: usize = 64;
 /// Progress of one call.
 struct Batch {
     started: Instant,
+    /// Start of `BISECTION_MAX`. The first close restarts it, because finding that order may have used it up.
+    bisecting_since: Instant,
     /// Last time that the database has reported. Until a part succeeds, it is this machine's time.
     database_time: OffsetDateTime,
     database_time_read_at: Instant,
@@ -59,7 +61,12 @@ impl Closer {
 
         while let Some(part) = batch.queue.pop_front() {
             match self.transact(&part, guard).await {
-                Ok(committed) => batch.add_commit(committed),
+                Ok(committed) => {
+                    batch.add_commit(committed);
+                    if batch.is_sampling() {
+                        batch.seek_first_close()?;
+                    }
+                }
                 Err(error) if error.is_about_orders() => {
                     if let Some(row) = error.blame.locked_row.clone() {
                         self.locked_rows.add(row, Instant::now());
@@ -86,6 +93,7 @@ impl Batch {
     fn new(orders: &[(OrderId, Revision)]) -> Self {
         Self {
             started: Instant::now(),
+            bisecting_since: Instant::now(),
             database_time: OffsetDateTime::now_utc(),
             database_time_read_at: Instant::now(),
             queue: divide_into_parts(orders).into(),
@@ -105,6 +113,7 @@ impl Batch {
 
         if !self.has_closed_any && !committed.closed.is_empty() {
             self.has_closed_any = true;
+            self.bisecting_since = Instant::now();
             // The earlier failures are retried, because the database may have caused them and works now.
             self.queue.extend(self.failed.drain(..).map(|(part, _)| part));
         }
@@ -124,7 +133,7 @@ impl Batch {
                 self.failed.push((blamed, error));
             }
             // The error names no order, so bisection must find it.
-            None if part.len() > 1 && self.started.elapsed() < BISECTION_MAX => {
+            None if part.len() > 1 && self.bisecting_since.elapsed() < BISECTION_MAX => {
                 let middle = part.len() / 2;
                 self.split_and_retry(part, middle);
             }
@@ -141,18 +150,21 @@ impl Batch {
 
     /// Chooses the next part while no order has closed. Returns the last error if the search is over.
     fn seek_first_close(&mut self) -> Result<(), SqlError> {
-        let is_sampling = self.failed.len() >= SAMPLE_AFTER_FAILURES;
-        let is_out_of_time = is_sampling && self.started.elapsed() > CALL_MAX;
+        let is_out_of_time = self.is_sampling() && self.started.elapsed() > CALL_MAX;
 
         let is_exhausted = self.queue.is_empty() || self.failed.len() >= FAILURES_MAX || is_out_of_time;
         if is_exhausted && let Some((_, error)) = self.failed.pop() {
             return Err(error);
         }
 
-        if is_sampling {
+        if self.is_sampling() {
             self.sample_largest_part();
         }
         Ok(())
+    }
+
+    fn is_sampling(&self) -> bool {
+        !self.has_closed_any && self.failed.len() >= SAMPLE_AFTER_FAILURES
     }
 
     /// Takes the middle group out of the largest queued part, so that it runs next and alone.

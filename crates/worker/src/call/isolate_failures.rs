@@ -87,8 +87,8 @@ impl<'a, I: Clone + Eq + Hash + Display + Send + Sync + 'static> FailureIsolator
         }
     }
 
-    /// Sets whether the order store bisects a failing batch itself. The items of a failed batch are then only tried
-    /// alone, to get the error of each.
+    /// Sets whether the order store bisects a failing batch itself. If so, a failure is followed by single items
+    /// instead of another search, which shows whether they or the store are the cause.
     pub(crate) fn bisected_by_store(self, is_bisected_by_store: bool) -> Self {
         Self {
             is_bisected_by_store,
@@ -362,15 +362,20 @@ impl<'a, T> Search<'a, T> {
         }
     }
 
-    /// Queues the items of a failed part one by one. After the first failure, which may be temporary, only enough items
-    /// to show an outage are tried alone, and the others stay together.
+    /// Queues single items of a failed part. After the first failure, they are just enough to show an outage and are
+    /// spread over the whole batch. The items between them stay together, in case the failure was temporary.
     fn single_out(&mut self, part: &'a [T]) {
-        if self.failed_calls == 1 && part.len() > OUTAGE_ORDERS_MIN {
-            let (singles, others) = part.split_at(OUTAGE_ORDERS_MIN);
-            self.parts.extend(singles.chunks(1).chain([others]));
-        } else {
-            self.parts.extend(part.chunks(1));
+        if self.failed_calls > 1 {
+            return self.parts.extend(part.chunks(1));
         }
+
+        let start = |sample: usize| {
+            (sample * (part.len() - 1))
+                .div_ceil(OUTAGE_ORDERS_MIN - 1)
+                .min(part.len())
+        };
+        let stretches = (0..OUTAGE_ORDERS_MIN).map(|sample| &part[start(sample)..start(sample + 1)]);
+        self.parts = sample_each_part(stretches.filter(|stretch| !stretch.is_empty()).collect());
     }
 
     /// Returns true if there are enough suspects to show an outage, or if only suspects are left.

@@ -16,7 +16,8 @@ pub struct LoadedOrder {
     pub facts: OrderFacts,
     /// Creation of the order, if its time is known.
     pub creation: Option<Creation>,
-    /// Version of the order, which a [`CloseRequest`] must repeat. Stores that compare deadline and payments instead use `None`.
+    /// Version of the order, which a [`CloseRequest`] must repeat. Stores that compare deadline and payments instead
+    /// use `None`.
     pub revision: Option<Revision>,
     /// Reason why the order is on hold, if it is. It then stays open until an operator runs `overdue order close-old`.
     pub hold: Option<Hold>,
