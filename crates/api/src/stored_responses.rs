@@ -8,6 +8,8 @@ use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 /// Average interval between two deletions.
 const INTERVAL: Duration = Duration::from_mins(10);
 
+const RETRY_DELAY: Duration = Duration::from_mins(1);
+
 /// Loop that deletes the expired responses of idempotency keys from this database.
 pub struct ResponseCleanup(pub SqlxPool);
 
@@ -15,7 +17,9 @@ impl Periodic for ResponseCleanup {
     type Error = Box<dyn std::error::Error + Send + Sync>;
 
     fn schedule(&self) -> Schedule {
-        Schedule::new(LoopName::StoredResponses, INTERVAL).jittered()
+        Schedule::new(LoopName::StoredResponses, INTERVAL)
+            .jittered()
+            .retry_after(RETRY_DELAY)
     }
 
     async fn round(&mut self, progress: &Progress) -> Result<Next, Self::Error> {

@@ -8,6 +8,10 @@ use tokio::time::Instant;
 
 use crate::loop_name::LoopName;
 
+/// Time without a failure after which idle rounds count as successes again. It exceeds the lease of a refund, after
+/// which a failed step is repeated.
+const RETRY_WITHIN: Duration = Duration::from_mins(3);
+
 /// Health of a loop at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoopStatus {
@@ -82,6 +86,16 @@ impl Progress {
             last_success: Some(SystemTime::now()),
             failures: None,
         };
+    }
+
+    pub(crate) fn record_idle(&self, pause: Duration) {
+        let last_failure = self.0.lock().failures.as_ref().map(|failures| failures.last_at);
+
+        if last_failure.is_some_and(|at| at.elapsed() < RETRY_WITHIN) {
+            self.expect_in(pause);
+        } else {
+            self.record_success(pause);
+        }
     }
 
     pub(crate) fn record_failure(&self, error: String, pause: Duration) {

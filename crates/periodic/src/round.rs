@@ -33,6 +33,9 @@ pub trait Periodic: Send {
 pub enum Next {
     /// Pause as the [`Schedule`] specifies.
     Scheduled,
+    /// Pause as scheduled, because nothing was due. Work that has just failed may only be postponed, so such a round
+    /// does not count as a recovery.
+    Idle,
     /// Pause for this time instead.
     After(Duration),
     /// Pause as scheduled, but only until this notification.

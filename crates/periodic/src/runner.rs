@@ -133,7 +133,7 @@ impl Runner {
 
             let (pause, wake_up) = match &result {
                 Ok(Next::Done) => return,
-                Ok(Next::Scheduled) => (schedule.pause(took), None),
+                Ok(Next::Scheduled | Next::Idle) => (schedule.pause(took), None),
                 Ok(Next::Standby) => (schedule.pause(Duration::ZERO), None),
                 Ok(Next::ScheduledOr(wake_up)) => (schedule.pause(took), Some(Arc::clone(wake_up))),
                 Ok(Next::After(pause)) => (*pause, None),
@@ -142,6 +142,7 @@ impl Runner {
 
             match result {
                 Ok(Next::Standby) => progress.record_standby(),
+                Ok(Next::Idle) => progress.record_idle(pause),
                 Ok(_) => progress.record_success(pause),
                 Err(error) => {
                     let text = error.to_string();

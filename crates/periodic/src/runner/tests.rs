@@ -232,3 +232,18 @@ async fn steps_end_a_delay_only_beyond_the_step_that_failed() {
     pass(100).await;
     assert_eq!(status(&runner).delay, Duration::ZERO);
 }
+
+#[tokio::test(start_paused = true)]
+async fn idle_rounds_between_failures_are_no_recovery() {
+    let idle = || Round::Returns(Next::Idle);
+    let (runner, _) = start(every(100), [Round::Fails, idle(), Round::Fails, idle(), idle()]);
+
+    pass(350).await;
+    assert_eq!(
+        (status(&runner).delay, status(&runner).last_success),
+        (seconds(200), None)
+    );
+
+    pass(100).await;
+    assert_eq!((status(&runner).delay, status(&runner).error), (Duration::ZERO, None));
+}

@@ -113,9 +113,8 @@ impl<'a> GatewayQueries<'a> {
     }
 }
 
-/// Passes a panic of a query on to the pipeline. The only other cause of a `JoinError` is that the queries were
-/// dropped.
-fn resume_panic(error: JoinError) -> Interrupted {
+/// Passes the panic of a task on to its owner. The only other cause of a `JoinError` is that the task was cancelled.
+pub(crate) fn resume_panic(error: JoinError) -> Interrupted {
     if error.is_panic() {
         std::panic::resume_unwind(error.into_panic());
     }

@@ -34,7 +34,7 @@ impl Periodic for PaymentFollower {
     async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
         let escalated = self.escalate_undecided().await;
         let rechecked = self.recheck(progress).await;
-        escalated.and(rechecked).map(|()| Next::Scheduled)
+        escalated.and(rechecked)
     }
 
     fn warn(error: &StoreError, warning: Warning) {
@@ -68,8 +68,12 @@ impl PaymentFollower {
 
     /// Loads the orders of payments that are due for another check. A payment that an operator has accepted is passed
     /// to the shop. A refunded one is reported if the shop has marked its order as paid nevertheless.
-    async fn recheck(&self, progress: &Progress) -> Result<(), StoreError> {
+    async fn recheck(&self, progress: &Progress) -> Result<Next, StoreError> {
         let due = self.follow_ups.claim_rechecks(BATCH_MAX).await?;
+        if due.is_empty() {
+            return Ok(Next::Idle);
+        }
+
         let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
         let orders = sync_apart(&*self.store.inner, &Vec::from_iter(ids)).await?;
 
@@ -93,7 +97,7 @@ impl PaymentFollower {
                 );
             }
         }
-        Ok(())
+        Ok(Next::Scheduled)
     }
 
     /// Records a payment at the shop after an operator has accepted it.

@@ -88,9 +88,9 @@ impl Refunder {
     }
 
     /// Requests one refund, or queries its state, and records the result.
-    async fn take_step(&self, due: &DueRefund) {
+    async fn take_step(&self, due: &DueRefund) -> Result<(), StoreError> {
         let Some(client) = self.gateways.client(&due.gateway) else {
-            return;
+            return Ok(());
         };
         let refund_no = &due.refund_no;
         let request = RefundRequest {
@@ -113,10 +113,11 @@ impl Refunder {
         client.log_step(OrderStep::Refund, &due.order_id, &detail);
         self.log_progress(due, &progress);
 
-        let is_recorded = self.record(refund_no, &progress).await;
+        let is_recorded = self.record(refund_no, &progress).await?;
         if is_recorded && matches!(progress, RefundProgress::Succeeded(_)) {
             self.gateways.metrics.refunds_arrived.inc();
         }
+        Ok(())
     }
 
     /// Requests a refund if its payment is still surplus. No other code requests one.
@@ -142,7 +143,7 @@ impl Refunder {
                 step: RefundStep::Request,
                 attempts: due.attempts,
                 problem: Some(problem),
-                wait: (due.age / 10).clamp(settings.back_off.initial, settings.back_off.max),
+                wait: self.delay_by_age(due),
             },
         };
 
@@ -194,7 +195,7 @@ impl Refunder {
                     step: RefundStep::Query,
                     attempts: 0,
                     problem: (due.age > WARN_AFTER).then(|| "it has been processing for more than a week".to_owned()),
-                    wait: (due.age / 10).clamp(settings.back_off.initial, settings.back_off.max),
+                    wait: self.delay_by_age(due),
                 },
                 RefundState::NotFound => retry(
                     RefundStep::Request,
@@ -264,15 +265,21 @@ impl Refunder {
         }
     }
 
+    /// Returns the delay of a step that uses no attempt: the older the refund, the rarer its calls.
+    fn delay_by_age(&self, due: &DueRefund) -> Duration {
+        let back_off = &self.gateways.settings.back_off;
+        (due.age / 10).clamp(back_off.initial, back_off.max)
+    }
+
     /// Records the result of a step, and returns true if it was recorded. If a notification has reported the end of the
     /// refund meanwhile, nothing is recorded. If recording stays impossible, the claim expires, and the step is
     /// repeated.
-    async fn record(&self, refund_no: &str, progress: &RefundProgress) -> bool {
+    async fn record(&self, refund_no: &str, progress: &RefundProgress) -> Result<bool, StoreError> {
         let mut delays = Policy::RECONNECT.delays();
         let ends_at = Instant::now() + RECORD_FOR;
         loop {
             let error = match self.refunds.record(refund_no, progress).await {
-                Ok(is_recorded) => return is_recorded,
+                Ok(is_recorded) => return Ok(is_recorded),
                 Err(error) => error,
             };
 
@@ -281,7 +288,7 @@ impl Refunder {
             tracing::warn!(%error, refund = refund_no, again, "the progress of a refund cannot be recorded");
 
             if !again {
-                return false;
+                return Err(error);
             }
             tokio::time::sleep(delay).await;
         }
@@ -298,21 +305,20 @@ impl Periodic for &Refunder {
     async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
         let due = self.refunds.claim(&self.gateways.names(), CLAIM_MAX, LEASE).await?;
         if due.is_empty() {
-            return Ok(Next::Scheduled);
+            return Ok(Next::Idle);
         }
 
         // A request that the shutdown cuts off is repeated later under the same refund number.
-        let steps = due.iter().map(|refund| async {
-            self.take_step(refund).await;
-            progress.step();
-        });
-        join_all(steps).await;
+        let steps = due
+            .iter()
+            .map(|refund| async { self.take_step(refund).await.inspect(|()| progress.step()) });
+        join_all(steps).await.into_iter().collect::<Result<(), _>>()?;
         Ok(Next::After(Duration::ZERO))
     }
 
     fn warn(error: &StoreError, warning: Warning) {
         let retry_in_ms = warning.retry_in.as_millis();
-        tracing::warn!(%error, retry_in_ms, more = warning.more, "refunds cannot be looked up");
+        tracing::warn!(%error, retry_in_ms, more = warning.more, "refunds cannot be looked up or recorded");
     }
 }
 

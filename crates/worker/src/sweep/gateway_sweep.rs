@@ -7,7 +7,7 @@ use tokio::task::JoinHandle;
 
 use super::incomplete_round::SERVER_WAIT_MAX;
 use crate::call::retry_until::Interrupted;
-use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
+use crate::gateway::gateway_queries::{GATEWAY_TIME_MAX, resume_panic};
 use crate::outcome::Outcome;
 use crate::resolve::handler::{Context, Handler};
 use crate::resolve::resolver::Resolver;
@@ -93,13 +93,12 @@ impl GatewaySweep {
         }));
     }
 
-    /// Returns the outcomes of the tasks that have ended.
+    /// Returns the outcomes of the tasks that have ended, and passes their panics on.
     pub(crate) async fn take_outcomes(&mut self) -> HashMap<OrderId, Outcome> {
         let mut outcomes = HashMap::new();
         for task in [&mut self.overdue, &mut self.ended] {
             if let Some(ended) = task.take_if(|task| task.is_finished()) {
-                // A task that has panicked has no outcomes. The panic is logged, and a later round finds its orders.
-                outcomes.extend(ended.await.unwrap_or_default());
+                outcomes.extend(ended.await.map_err(resume_panic).unwrap_or_default());
             }
         }
         outcomes

@@ -40,6 +40,9 @@ impl Periodic for EntryReview<'_> {
     async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
         let gateways = self.gateways.names();
         let due = self.refunds.entries().claim_reviews(&gateways, BATCH_MAX).await?;
+        if due.is_empty() {
+            return Ok(Next::Idle);
+        }
 
         // One failing entry must not block the others.
         let mut result = Ok(());
