@@ -83,7 +83,7 @@ impl StrayOrders {
         let problem = format!("none of the last {} is waiting or paid ({})", self.count, self.statuses);
         let advice = "if the shop has a new status for unpaid orders, add it to `waiting` in the shop file, and \
                       restart Overdue; until then, these orders do not close";
-        Finding::new(Code::NewOrdersStray, "new orders of the shop", problem, advice)
+        Finding::new(Code::NewOrdersStray, "new orders of the shop", problem, advice).with_part(&self.statuses)
     }
 }
 

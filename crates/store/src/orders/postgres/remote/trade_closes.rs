@@ -44,9 +44,9 @@ impl TradeCloses {
         let find = "select array(select order_id from trade_closes where ended_at is not null
                                  group by order_id order by min(ended_at), order_id)";
         let ids: Vec<String> = self.client.query_value(find, &[]).await?;
-        if ids.is_empty() {
+        let Some(newest) = ids.last() else {
             return Ok(None);
-        }
+        };
 
         let mut list = ids[..ids.len().min(NAMED_MAX)].join(", ");
         if ids.len() > NAMED_MAX {
@@ -60,7 +60,10 @@ impl TradeCloses {
         let advice = "check their stock, and make the shop's webhook ignore closed trades; then run `delete from \
                       trade_closes where ended_at is not null`. If the shop returns the stock itself, set \
                       `shop_returns_stock = true` under [close] in the shop file";
-        Ok(Some(Finding::new(Code::CloseOvertaken, "orders", problem, advice)))
+
+        // Each further order needs a repair of its own, so it must cause another notification.
+        let finding = Finding::new(Code::CloseOvertaken, "orders", problem, advice);
+        Ok(Some(finding.with_part(newest)))
     }
 
     async fn execute(&self, statement: &str, attempts: &[TradeClose]) -> Result<(), StoreError> {
