@@ -44,7 +44,7 @@ impl Periodic for PendingOrders<'_> {
 }
 
 impl OrderSearch {
-    /// Compares all pending orders of Overdue's table with the shop, a page at a time, and reloads those that have
+    /// Compares all pending orders of Overdue's table with the shop, a page at a time, and syncs those that have
     /// ended or have another deadline. Returns the total duration of the queries to the shop's database.
     async fn check_all_pending(&self, progress: &Progress) -> Result<Duration, StoreError> {
         let mut after = None;

@@ -1,8 +1,8 @@
 //! Part of the search that reads orders which do not wait. No timeout covers them, so `shop_rechecks` has their
 //! schedule.
 //!
-//! - A new order is loaded until that succeeds.
-//! - An unclassified order is loaded until the shop classifies it.
+//! - A new order is synced until that succeeds.
+//! - An unclassified order is synced until the shop classifies it.
 //! - A closed order is tested for a payment that the shop has written over the close.
 
 use std::collections::HashSet;
@@ -80,7 +80,7 @@ impl OrderSearch {
         }
 
         self.mark_paid_for_load(&mut due).await?;
-        self.load_marked(&mut due).await?;
+        self.sync_marked(&mut due).await?;
         rechecks.reschedule(&due).await?;
         Ok(due.len())
     }
@@ -98,7 +98,7 @@ impl OrderSearch {
 
         let paid: HashSet<OrderId> = match self.intake.connector.paid_among(&closed).await {
             Ok(paid) => paid.into_iter().collect(),
-            // A single row may cause this, and the load isolates it.
+            // A single row may cause this, and the sync isolates it.
             Err(error) if error.kind == ErrorKind::Rejected => closed.into_iter().collect(),
             Err(error) => return Err(store_error(error)),
         };
@@ -109,8 +109,8 @@ impl OrderSearch {
         Ok(())
     }
 
-    /// Loads the orders that need it, which updates their copies. Those that need another load keep their mark.
-    async fn load_marked(&self, due: &mut [ShopRecheck]) -> Result<(), StoreError> {
+    /// Syncs the orders that need it, which updates their copies. Those that need another load keep their mark.
+    async fn sync_marked(&self, due: &mut [ShopRecheck]) -> Result<(), StoreError> {
         let marked: Vec<&mut ShopRecheck> = due.iter_mut().filter(|recheck| recheck.needs_load).collect();
         let ids: Vec<OrderId> = marked.iter().map(|recheck| recheck.id.clone()).collect();
         let loaded = sync_apart(&self.intake.store, &ids).await?;

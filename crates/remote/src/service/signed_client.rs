@@ -100,14 +100,14 @@ impl SignedClient {
         body: &Value,
         pause: &Pause,
     ) -> Result<A, ServiceError> {
-        let result = |outcome: &Result<A, ServiceError>| match outcome {
+        let verdict = |outcome: &Result<A, ServiceError>| match outcome {
             Err(ServiceError::Misconfigured(_)) => Verdict::Rejected,
             _ => Verdict::Accepted,
         };
         let exchange = |credentials| self.exchange_with(credentials, path, body, pause);
 
         self.credentials
-            .call(exchange, result, |rejected| self.changed_credentials(rejected))
+            .call(exchange, verdict, |rejected| self.changed_credentials(rejected))
             .await
     }
 

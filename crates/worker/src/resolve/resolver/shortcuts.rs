@@ -25,7 +25,7 @@ impl Resolver {
         progress: &mut OrderProgress<'_>,
         context: &Context,
     ) -> Result<(), Interrupted> {
-        if self.rules.source != OrderSource::PaymentQueue {
+        if self.rules.source != OrderSource::PaymentQueue || progress.batch.open.is_empty() {
             return Ok(());
         }
 
@@ -87,8 +87,8 @@ impl Resolver {
         }
     }
 
-    /// Hands over the orders whose copies are due and have an open trade. An outdated copy costs only a detour, because
-    /// the gateway queue syncs each order before it contacts a gateway.
+    /// Hands over the orders whose copies are due and have an open trade. An outdated copy can make an order wait for a
+    /// gateway, but changes nothing, because the gateway queue syncs each order before it contacts a gateway.
     async fn hand_over_by_copies(&self, copies: &dyn OrderCopies, progress: &mut OrderProgress<'_>) {
         // The sync loads the copies too, and handles their errors.
         let Ok(Some(mut loaded)) = copies.load_copies(&progress.batch.open).await else {
