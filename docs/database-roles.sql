@@ -145,7 +145,7 @@ grant update (due_at) on timers to overdue_console;
 grant insert, update on processes, process_minutes, minute_totals, probes, operator_actions, checks to overdue_console;
 grant delete on processes to overdue_console;
 
--- Dry run: every process compares its mode with that of the deployment. Operators switch it, and so does a start with --watch.
+-- Dry run: every process compares its mode with that of the deployment. Operators switch it, as does --watch.
 grant select on watch_mode to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
 grant execute on function overdue_switch_mode to overdue_relay, overdue_worker, overdue_webhooks, overdue_console;
 grant select, insert, update on watched_orders to overdue_relay, overdue_worker;

@@ -1,4 +1,4 @@
-//! The shop's paid orders must have payments at the gateway: in the check, during a watch, and after going live.
+//! The shop's paid orders must have payments at the gateway: in the check, during a dry run, and after going live.
 
 use gateway_sim::{Simulator, State};
 use tests::{Process, WatchReport, World, eventually, simulator, wechat_environment};

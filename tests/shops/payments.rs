@@ -284,7 +284,7 @@ async fn wait_for_watched_order(world: &World, condition: &str) {
     wait_for_rows(world, 1, &format!("watched_orders where {condition}")).await;
 }
 
-/// Updates an order in the shop, and makes the watch read all orders again.
+/// Updates an order in the shop, and makes the dry run read all orders again.
 async fn update_and_reread(world: &World, shop: &Shop, trade_no: &str, changes: &str) {
     let update = format!("update litemall_order set {changes} where order_sn = '{trade_no}'");
     shop.execute(&update).await;

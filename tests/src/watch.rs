@@ -97,7 +97,8 @@ impl World {
         digests
     }
 
-    /// Moves the start of the watch back by a day, so that orders which were due since count as due during the watch.
+    /// Moves the start of the dry run back by a day, so that orders which were due since count as due during the dry
+    /// run.
     pub async fn backdate_watch_start(&self) {
         self.execute("update watch_mode set begun_at = begun_at - interval '1 day'")
             .await;

@@ -8,7 +8,7 @@
 //! - `payments` has one row per trade, which is a payment attempt at a gateway. `ask_at` is the time of its next query.
 //! - `refunds` has refunds (numbered `overdue-…`), and payments that wait for an operator (other prefixes).
 //! - `order_book` has one row, with the location of the orders (`is_elsewhere` if they are remote), the time of the
-//!   first start (`registered_at`) and the end of the watch (`switched_at`).
+//!   first start (`registered_at`) and the end of the dry run (`switched_at`).
 //! - `outbox` has events, and timeouts (rows without an `event`).
 
 mod accounts;

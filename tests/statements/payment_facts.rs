@@ -160,7 +160,7 @@ async fn payments_made_during_a_watch_or_before_a_cancellation_are_not_refunded(
     insert_orders(&world, ids, "cancelled", "-1 minute").await;
     insert_orders(&world, "undated", "paid", "-1 minute").await;
 
-    // A watch that ended 30 minutes ago saw three of the orders. `logged`, `dated` and `named` each have one trace of
+    // A dry run that ended 30 minutes ago saw three of the orders. `logged`, `dated` and `named` each have one trace of
     // an earlier payment: a log entry, `paid_at` or a transaction ID. The dropped constraints do not exist on a view.
     let rows = "
         alter table orders drop constraint orders_check, drop constraint orders_check2;

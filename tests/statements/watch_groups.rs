@@ -1,4 +1,4 @@
-//! `watch/groups.sql`: how the watch report groups orders, by comparing Overdue's decisions with the shop's own job.
+//! `watch/groups.sql`: how the dry run report groups orders, by comparing Overdue's decisions with the shop's own job.
 
 use database::Purpose;
 use store::{Comparison, OrderGroup, WatchRecords};

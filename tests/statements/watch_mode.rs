@@ -1,4 +1,4 @@
-//! `functions/watch.sql`: starting and ending a watch, and the guard that rejects Overdue's writes during it.
+//! `functions/watch.sql`: starting and ending a dry run, and the guard that rejects Overdue's writes during it.
 
 use database::Purpose;
 use sqlx::AssertSqlSafe;
@@ -20,7 +20,7 @@ async fn switch_to(world: &World, mode: Mode) {
     assert!(store::switch_mode(&client, mode, HOUR).await.unwrap());
 }
 
-/// Runs a statement in a session that is marked as Overdue's, and returns true if the watch rejects it.
+/// Runs a statement in a session that is marked as Overdue's, and returns true if the dry run rejects it.
 async fn is_rejected(world: &World, statement: &str) -> bool {
     let statements = format!("select set_config('overdue.is_program', 'on', true); {statement}");
     let Err(error) = sqlx::raw_sql(AssertSqlSafe(statements)).execute(&world.pool).await else {
@@ -68,7 +68,7 @@ async fn ending_a_watch_counts_orders_that_close_immediately_and_orders_on_hold(
     insert_orders(&world, "not-due", "pending", "1 hour").await;
     insert_orders(&world, "paid", "paid", "-1 minute").await;
 
-    // Remote orders are counted from the records of the watch, which lack `older`.
+    // Remote orders are counted from the records of the dry run, which lack `older`.
     let records = "
         insert into watched_orders (order_id, status, payment_deadline)
         select id, status, payment_deadline from orders where id <> 'older'";
@@ -166,7 +166,7 @@ async fn older_versions_cannot_end_a_stored_watch() {
     let ended = store::watch_period(&client).await.unwrap().unwrap();
     assert_eq!(ended.mode(), Mode::Closing);
 
-    // Ending the watch again changes nothing.
+    // Ending the dry run again changes nothing.
     store::set_mode(&client, Mode::Closing).await.unwrap();
     assert_eq!(store::watch_period(&client).await.unwrap(), Some(ended));
     world.close().await;

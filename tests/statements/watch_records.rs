@@ -1,7 +1,7 @@
-//! `watch/record_*.sql`: the records that a watch keeps of orders, gateway responses and payments.
+//! `watch/record_*.sql`: the records that a dry run keeps of orders, gateway responses and payments.
 //!
-//! During a watch, Overdue changes no order, and records in `watched_orders` what it would have done. A reading is one
-//! observation of an order's status and deadline. The tests check these columns:
+//! During a dry run, Overdue changes no order, and records in `watched_orders` what it would have done. A reading is
+//! one observation of an order's status and deadline. The tests check these columns:
 //!
 //! - `decision`: the action that Overdue would have taken, `close` or `pay`.
 //! - `was_due`: the order was seen pending after its deadline.

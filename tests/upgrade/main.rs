@@ -194,13 +194,13 @@ async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
             "{cancelled:?}"
         );
     } else {
-        // A version without a watch does not start during one.
+        // A version without a dry run does not start during one.
         for output in [cancelled, output_of(&["run"]).await] {
             assert_eq!(output.status.code(), Some(4), "{output:?}");
         }
     }
 
-    // An old process without --watch must not end a watch that an operator has started.
+    // An old process without --watch must not end a dry run that an operator has started.
     assert!(world.run_cli(&["watch", "start"]).await.status.success());
     if !output_of(&["go-live", "--help"]).await.status.success() {
         world.execute("delete from processes").await;

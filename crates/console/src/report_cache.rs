@@ -1,4 +1,4 @@
-//! Cache for the report on the watch page.
+//! Cache for the report on the dry run page.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -9,8 +9,8 @@ use watch::Report;
 /// Report, or the reason why there is none. `None` means that the deployment has never watched.
 pub(crate) type LastReport = Result<Option<Arc<Report>>, String>;
 
-/// `ReportCache` lets all browser tabs share a report of the watch. A report is expensive: it lists the shop's pending
-/// orders, and may close some in transactions that are rolled back.
+/// `ReportCache` lets all browser tabs share a report of the dry run. A report is expensive: it lists the shop's
+/// pending orders, and may close some in transactions that are rolled back.
 #[derive(Default)]
 pub(crate) struct ReportCache(Mutex<Option<(Instant, LastReport)>>);
 

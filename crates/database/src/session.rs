@@ -92,7 +92,7 @@ const DEFAULTS: [(&str, &str); 1] = [("jit", "off")];
 ///
 /// [`crate::row_security`] explains `row_security`. `check_function_bodies` must be on, because the SQL function
 /// `overdue_restores` assumes that a session with both settings off is restoring a backup. `overdue.is_program` marks
-/// Overdue's own sessions, whose changes `overdue_watch_guard` rejects during a watch.
+/// Overdue's own sessions, whose changes `overdue_watch_guard` rejects during a dry run.
 const REQUIRED: [(&str, &str); 5] = [
     ("default_transaction_isolation", "read committed"),
     ("standard_conforming_strings", "on"),

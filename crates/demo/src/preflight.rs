@@ -34,7 +34,7 @@ pub async fn reject_other_shop(client: &Client) -> Result<(), DemoError> {
     }
 }
 
-/// Fails if this database watches the orders of a shop, because the demo would end the watch and close them.
+/// Fails if this database watches the orders of a shop, because the demo would end the dry run and close them.
 pub async fn reject_watch(client: &Client) -> Result<(), DemoError> {
     let watch = store::watch_period(client)
         .await?

@@ -4,7 +4,7 @@ use store::{Audit, Check};
 
 /// Report at the end of the demo.
 pub struct Report {
-    /// Summary of at most twenty lines, or the report of a watch.
+    /// Summary of at most twenty lines, or the report of a dry run.
     pub lines: Vec<String>,
     /// Sentence for each problem.
     pub problems: Vec<String>,

@@ -17,7 +17,7 @@ pub(crate) async fn examine(
     let in_use = store::gateways_in_use(client).await?;
     let mut evidence = Evidence::default();
 
-    // During a watch, its report covers the paid orders.
+    // During a dry run, its report covers the paid orders.
     if !in_use.is_empty() && Mode::of(client).await? == Mode::Closing {
         evidence = watch::recorded_payments(client, tables, None)
             .await?

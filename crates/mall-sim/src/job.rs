@@ -1,5 +1,5 @@
 //! The shop's own cron job, which closes orders while Overdue only watches, and the list of orders with which the demo
-//! checks the report of the watch. In `oms_order`, `status` 0 is waiting, and `order_type` 1 a flash sale.
+//! checks the report of the dry run. In `oms_order`, `status` 0 is waiting, and `order_type` 1 a flash sale.
 
 use sqlx::Row as _;
 use sqlx::mysql::MySqlRow;
@@ -34,7 +34,7 @@ pub enum OrderState {
 
 impl Mall {
     /// Runs the job once: closes the orders that have waited for `waited_s` seconds, and returns their IDs. The job has
-    /// two deliberate bugs for the watch to find: it queries no gateway, and skips the orders of flash sales.
+    /// two deliberate bugs for the dry run to find: it queries no gateway, and skips the orders of flash sales.
     pub async fn run_job(&self, waited_s: u32) -> Result<Vec<u64>, sqlx::Error> {
         let find = "select cast(id as unsigned) from oms_order
                     where status = 0 and order_type = 0 and create_time <= now() - interval ? second";

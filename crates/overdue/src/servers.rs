@@ -85,7 +85,7 @@ pub(crate) async fn check_columns(client: &Client) -> Result<(), Failure> {
     Err(Failure::new(Kind::Mismatch, error))
 }
 
-/// Fails during a watch, in which Overdue changes no order and no stock.
+/// Fails during a dry run, in which Overdue changes no order and no stock.
 pub(crate) async fn reject_watch(client: &Client) -> Result<(), Failure> {
     match Mode::of(client).await? {
         Mode::Watching => Err(Failure::negative(WATCHING)),

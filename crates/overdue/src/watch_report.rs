@@ -1,4 +1,4 @@
-//! Builds the report of a watch for `overdue watch` and the console.
+//! Builds the report of a dry run for `overdue watch` and the console.
 
 use std::time::Duration;
 
@@ -18,9 +18,9 @@ pub(crate) const ORDERS_LISTED: u32 = 10;
 /// Records that a report covers.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Extent {
-    /// Number of the watch. `None` means the current or last one.
+    /// Number of the dry run. `None` means the current or last one.
     pub(crate) number: Option<i32>,
-    /// Length of the period at the end of the watch. `None` means all of it.
+    /// Length of the period at the end of the dry run. `None` means all of it.
     pub(crate) within: Option<Duration>,
     /// Maximum number of orders that each group lists.
     pub(crate) orders_max: u32,
@@ -36,7 +36,7 @@ impl Default for Extent {
     }
 }
 
-/// Returns the report about a watch, or `None` if there is no such watch. While it lasts, the report includes the
+/// Returns the report about a dry run, or `None` if there is no such watch. While it lasts, the report includes the
 /// results of `overdue doctor`.
 pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>, Failure> {
     let client = servers::single_client(&scope.database)?;

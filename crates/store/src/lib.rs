@@ -12,7 +12,7 @@
 //! | `money` | gateways, trades and refunds |
 //! | `parked` | messages that wait for an operator |
 //! | `mode` | whether the deployment watches or closes |
-//! | `watch` | what Overdue would have done with orders during a watch |
+//! | `watch` | what Overdue would have done with orders during a dry run |
 //! | `check` | checks for doctor, audit and metrics |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
 //! | `registered_services`, `deployment_identity` | detection of a copied database, so that it uses no live service |

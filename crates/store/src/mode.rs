@@ -22,14 +22,14 @@ pub enum Mode {
     Watching,
 }
 
-/// Current or last watch of a deployment.
+/// Current or last dry run of a deployment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
 pub struct WatchPeriod {
     /// Position among the watches of the deployment, from 1.
     pub number: i32,
     /// True if `overdue watch start` or `overdue go-live` has set the current mode. Processes then follow it.
     pub by_command: bool,
-    /// Start of the watch.
+    /// Start of the dry run.
     #[serde(with = "time::serde::rfc3339")]
     pub begun_at: OffsetDateTime,
     /// Time of the switch to closing. `None` means that the deployment watches.
@@ -39,13 +39,13 @@ pub struct WatchPeriod {
     pub closed_at_once: Option<i64>,
     /// Number of pending orders that were due earlier, and were therefore put on hold.
     pub held: Option<i64>,
-    /// True if Overdue had settled no order when the watch started.
+    /// True if Overdue had settled no order when the dry run started.
     #[serde(skip)]
     pub is_first: bool,
     /// True if the orders that were pending at the last switch have got their timeouts.
     #[serde(skip)]
     pub is_armed: bool,
-    /// True if the watch has listed all pending orders at least once.
+    /// True if the dry run has listed all pending orders at least once.
     #[serde(skip)]
     pub is_listed: bool,
     /// Reason why the database user of the sweep could not close orders.
@@ -57,8 +57,8 @@ pub struct WatchPeriod {
 /// The SQL function `overdue_end_watch` has the same value.
 pub const CATCH_UP: Duration = Duration::from_hours(1);
 
-/// Statement that lets its transaction change orders during a watch. The trigger function `overdue_watch_guard` rejects
-/// changes by sessions in which `overdue.is_program` is on, as it is in all of Overdue's.
+/// Statement that lets its transaction change orders during a dry run. The trigger function `overdue_watch_guard`
+/// rejects changes by sessions in which `overdue.is_program` is on, as it is in all of Overdue's.
 pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";
 
 impl Mode {
@@ -94,12 +94,12 @@ impl WatchPeriod {
     }
 }
 
-/// Returns the current or last watch, or `None` if the deployment has never watched.
+/// Returns the current or last dry run, or `None` if the deployment has never watched.
 pub async fn watch_period(client: &Client) -> Result<Option<WatchPeriod>, StoreError> {
     recorded_period(client, WatchRecords::Latest).await
 }
 
-/// Returns the period of a watch, or `None` if there are no such records.
+/// Returns the period of a dry run, or `None` if there are no such records.
 pub async fn recorded_period(client: &Client, records: WatchRecords) -> Result<Option<WatchPeriod>, StoreError> {
     let find = "select number, by_command, begun_at, ended_at, closed_at_once, held, is_first,
                        armed_at is not null as is_armed, listed_at is not null as is_listed, closing_problem
@@ -108,7 +108,7 @@ pub async fn recorded_period(client: &Client, records: WatchRecords) -> Result<O
     Ok(client.query_as(&records.query(find), &[]).await?.pop())
 }
 
-/// Sets the mode as an operator's decision, which running processes follow. Only this function ends such a watch.
+/// Sets the mode as an operator's decision, which running processes follow. Only this function ends such a dry run.
 pub async fn set_mode(client: &Client, mode: Mode) -> Result<(), StoreError> {
     let is_watching = mode == Mode::Watching;
     call_switch(client, "select overdue_set_mode($1)", &[&is_watching]).await?;
@@ -132,8 +132,8 @@ async fn call_switch(client: &Client, switch: &str, arguments: &[&(dyn ToSql + S
     // as stopped, and the wrong orders would be on hold.
     DatabaseClock::default().query(client).await?;
 
-    // A watch needs a guard trigger on several tables, and the function adds one per call. It returns null until all of
-    // them exist.
+    // A dry run needs a guard trigger on several tables, and the function adds one per call. It returns null until all
+    // of them exist.
     loop {
         let row = client
             .long_transaction(async |client| client.query_one(switch, arguments).await)

@@ -1,4 +1,4 @@
-//! Background task that tracks the shop's pending orders during a watch, and arms them at its start and end.
+//! Background task that tracks the shop's pending orders during a dry run, and arms them at its start and end.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -13,8 +13,8 @@ use time::OffsetDateTime;
 
 use crate::{OrderReader, WatchingStore};
 
-/// `Follower` is a background task that runs while its process leads the sweep. During a watch it lists the pending
-/// orders, and reads overdue ones again until the shop has ended them. When a watch starts, and when it ends with the
+/// `Follower` is a background task that runs while its process leads the sweep. During a dry run it lists the pending
+/// orders, and reads overdue ones again until the shop has ended them. When a dry run starts, and when it ends with the
 /// switch to closing, the follower gives the pending orders timeouts, so that they are handled on time even if the shop
 /// has sent no message.
 pub struct Follower {
@@ -23,7 +23,7 @@ pub struct Follower {
     discovery: OrderDiscovery,
 }
 
-/// Task that finds the pending orders during a watch and gives them timeouts.
+/// Task that finds the pending orders during a dry run and gives them timeouts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OrderDiscovery {
     /// The follower lists them itself.
@@ -81,7 +81,7 @@ impl Follower {
 
         match self.reader.pending().await? {
             Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
-            // If the shop lists no orders, nothing else would find its old ones, so all that the watch has recorded
+            // If the shop lists no orders, nothing else would find its old ones, so all that the dry run has recorded
             // get a timeout. Those that were long overdue at the switch stay open nevertheless.
             None => {
                 let recorded = self.log.pending().await?;

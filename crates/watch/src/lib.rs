@@ -1,4 +1,4 @@
-//! The watch, a dry run: all roles run, but Overdue only records what it would do, and compares that with what the
+//! The dry run: all roles run, but Overdue only records what it would do, and compares that with what the
 //! shop does. Start with [`WatchingStore`], which takes the place of the order store and reaches the orders only
 //! through an [`OrderReader`]. [`Follower`] finds orders and notes how the shop ends them, and `report` makes the
 //! [`Report`]. [`PaymentTally`] compares the shop's paid orders with the gateways, before and after going live, and

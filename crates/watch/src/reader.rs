@@ -1,4 +1,5 @@
-//! Reads orders for the watch. A watch makes no copies of remote orders, so this file derives their trades in memory.
+//! Reads orders for the dry run. A dry run makes no copies of remote orders, so this file derives their trades in
+//! memory.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use store::{
 };
 use time::OffsetDateTime;
 
-/// `OrderReader` gives the watch read-only access to the real orders, whether they are in PostgreSQL or at the shop.
+/// `OrderReader` gives the dry run read-only access to the real orders, whether they are in PostgreSQL or at the shop.
 #[derive(Clone)]
 pub struct OrderReader {
     client: Client,
@@ -131,7 +132,7 @@ impl OrderReader {
         }
     }
 
-    /// As [`store::Orders::current_order`], for refunds that started before the watch.
+    /// As [`store::Orders::current_order`], for refunds that started before the dry run.
     pub(crate) async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
         let order = self.read(std::slice::from_ref(id), None).await?.items.remove(id);
 

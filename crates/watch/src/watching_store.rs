@@ -1,4 +1,4 @@
-//! The order store that workers use during a watch (a dry run).
+//! The order store that workers use during a dry run.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -72,7 +72,7 @@ impl Orders for WatchingStore {
         let mut reply = self.reader.read(ids, gateway).await?;
         *self.clock.lock() = reply.time;
 
-        // The process follows the end of the watch with a short delay. Until then, it must leave messages to the
+        // The process follows the end of the dry run with a short delay. Until then, it must leave messages to the
         // workers that close, and must not record their closes as the shop's.
         let period = store::watch_period(self.reader.client()).await?;
         if period.is_some_and(|period| period.ended_at.is_some()) {
@@ -177,7 +177,7 @@ impl Orders for WatchingStore {
     async fn ready(&self) -> Result<ServerTime, StoreError> {
         let time = self.reader.ready().await?;
 
-        // An empty write tests whether the record of the watch can be written.
+        // An empty write tests whether the record of the dry run can be written.
         match self.log.record_readings(&[], time.now(), ReadingCause::Poll).await {
             Err(StoreError::Rejected(text)) => Err(StoreError::Misconfigured(text)),
             recorded => recorded.map(|_| time),
@@ -269,8 +269,8 @@ impl BlockerLog for WatchingStore {
 /// Changes a loaded order, in memory only, to the state that it would have if Overdue had carried out its recorded
 /// decision and stored the responses of the gateways.
 fn apply_recorded_state(state: &WatchedState, order: &mut LoadedOrder) {
-    // During a watch the order store puts a hold on every order, so that no process closes it. The watch ignores the
-    // hold, because it only records.
+    // During a dry run the order store puts a hold on every order, so that no process closes it. The dry run ignores
+    // the hold, because it only records.
     order.hold = None;
 
     let facts = &mut order.facts;

@@ -154,7 +154,7 @@ impl Shop {
         eventually("the watch has recorded a close", is_recorded).await;
         assert!(!is_closed().await);
 
-        // `--force` accepts the blockers of so short a watch.
+        // `--force` accepts the blockers of so short a dry run.
         run_checked(&mut self.command(container, &["go-live", "--yes", "--force"])).await;
         eventually("the order is closed", is_closed).await;
         assert_eq!(

@@ -32,7 +32,7 @@ pub(crate) async fn five_commands() -> String {
     check_permissions(&machine).await;
     machine.assert_prints(doctor, "no problems found").await;
 
-    // An unpaid order with an open trade at the simulator stays pending (status 0) during the watch.
+    // An unpaid order with an open trade at the simulator stays pending (status 0) during the dry run.
     machine
         .run(r#"curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/trades/trade_1"#)
         .await;

@@ -77,7 +77,7 @@ pub(crate) async fn upgrade() -> String {
     "from the last release's package: settings and mode kept, a waiting order closed".to_owned()
 }
 
-/// Setup continues a watch that only `OVERDUE_WATCH` had started.
+/// Setup continues a dry run that only `OVERDUE_WATCH` had started.
 async fn watch_by_variable_continues(machine: &Machine) {
     let start = "systemctl stop 'overdue@*'
         echo OVERDUE_WATCH=true >>/etc/overdue/overdue.env

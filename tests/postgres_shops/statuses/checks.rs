@@ -1,4 +1,4 @@
-//! Findings of `overdue shop check`, `overdue doctor` and the watch about statuses.
+//! Findings of `overdue shop check`, `overdue doctor` and the dry run about statuses.
 
 use tests::{World, eventually};
 

@@ -1,4 +1,4 @@
-//! The checks of views and their triggers in `overdue doctor` and the watch report.
+//! The checks of views and their triggers in `overdue doctor` and the dry run report.
 
 use database::Purpose;
 use tests::{WatchReport, World};

@@ -75,7 +75,7 @@ async fn running_process_follows_the_start_and_the_end_of_a_watch() {
     let process = world.start_command(fast_gateway_command(&world, &simulator, "relay,worker,sweep"));
     process.wait_for_log("running").await;
 
-    // The order is due before the process has noticed the watch.
+    // The order is due before the process has noticed the dry run.
     run_ok(&world, &["watch", "start"]).await;
     let id = world.order_at_gateway(&simulator, &[]).await.id;
     world.amqp_client().await.publish_due(id.as_str().as_bytes()).await;

@@ -1,4 +1,4 @@
-//! During a watch, Overdue changes no order, stock level, payment or refund.
+//! During a dry run, Overdue changes no order, stock level, payment or refund.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::console::stage::TestConsole;
 
 const ORDERS: u32 = 10_000;
 
-/// IDs of the random orders, by the way in which the watch must report them.
+/// IDs of the random orders, by the way in which the dry run must report them.
 #[derive(Default)]
 struct Expected {
     unpaid: BTreeSet<String>,
@@ -62,7 +62,7 @@ async fn create_random_orders(world: &World, simulator: &Simulator) -> Expected 
             _ => {}
         }
 
-        // Ended orders always get a message, because the watch could not find them otherwise.
+        // Ended orders always get a message, because the dry run could not find them otherwise.
         let has_message = status != "pending" || random.u8(..10) > 0;
 
         let due_in_s = random.i32(-600..5);
@@ -289,7 +289,7 @@ async fn create_pending_repairs(world: &World, revived: &OrderId, deleted: &Orde
     assert_eq!(world.query_i64(repairs).await, 2);
 }
 
-/// A process can miss the switch while it is disconnected, and older versions do not support the watch at all.
+/// A process can miss the switch while it is disconnected, and older versions do not support the dry run at all.
 #[tokio::test(flavor = "multi_thread")]
 async fn database_rejects_writes_from_stale_processes_but_not_from_the_shop() {
     let world = World::without_broker().await;

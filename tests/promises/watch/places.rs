@@ -107,7 +107,7 @@ async fn shop_service_is_only_read_until_the_switch() {
     add_service_orders(&shop, &simulator);
     let before = world.table_digests().await;
 
-    // During the watch, the shop closes one order and deletes another.
+    // During the dry run, the shop closes one order and deletes another.
     let process = start("--watch");
     wait_for_initial_listing(&world).await;
     wait_for_watched_orders(&world, 4, "decision is not null").await;
@@ -205,7 +205,7 @@ async fn assert_operator_can_close_the_old_order(world: &World, shop: &ShopServi
     eventually("the old one closes", async || shop.status("old-order") == "closed").await;
 }
 
-/// The watch has consumed the order's message, and no sweep can find the order, so the switch must arm it again.
+/// The dry run has consumed the order's message, and no sweep can find the order, so the switch must arm it again.
 #[tokio::test(flavor = "multi_thread")]
 async fn watched_orders_close_at_the_switch_even_if_the_service_cannot_list_them() {
     let world = World::new().await;

@@ -22,7 +22,7 @@ async fn run_watch_command(world: &World) -> (Option<i32>, String) {
     (output.status.code(), text)
 }
 
-/// IDs of orders with a trade, named after what happens to them during the watch.
+/// IDs of orders with a trade, named after what happens to them during the dry run.
 struct Orders {
     /// Unpaid, and closed by the shop's job.
     closed: String,
@@ -114,7 +114,7 @@ async fn simulate_customers_and_job(world: &World, simulator: &Simulator, orders
     );
 }
 
-/// Skips the minutes until the next reading and gateway query, and waits until the watch has seen all changes.
+/// Skips the minutes until the next reading and gateway query, and waits until the dry run has seen all changes.
 async fn wait_for_watch_to_catch_up(world: &World, orders: &Orders) {
     world.execute("update watched_orders set next_read_at = now()").await;
 
@@ -216,7 +216,7 @@ async fn report_has_no_blockers_only_after_the_watch_has_seen_a_due_order() {
     assert_eq!(early.0["pending"]["seen"], 1);
     assert_eq!(early.0["pending"]["with_timeout"], 1);
 
-    // A deadline from before the watch is excluded from the delay statistics, so a busy machine causes no blocker.
+    // A deadline from before the dry run is excluded from the delay statistics, so a busy machine causes no blocker.
     world.set_deadline(&order.id, -600.0).await;
     wait_for_watched_orders(&world, 1, "decision = 'close'").await;
     let (code, text) = run_watch_command(&world).await;

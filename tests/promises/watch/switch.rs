@@ -98,7 +98,7 @@ async fn switch_closes_recently_due_orders_and_puts_older_ones_on_hold() {
     assert_eq!(before.0["pending"]["held"], 2);
     process.stop().await;
 
-    // Switch to closing. Messages left over from the watch must not close the two orders on hold.
+    // Switch to closing. Messages left over from the dry run must not close the two orders on hold.
     arm_now(&world, "old").await;
     arm_now(&world, logged.as_str()).await;
     insert_order(&world, "soon", "5 seconds").await;
@@ -172,7 +172,7 @@ async fn returning_to_a_watch_completes_started_refunds_and_starts_no_new_ones()
     wait_for_count(&world, "select count(*) from refunds", 1).await;
     process.stop().await;
 
-    // The watch must find this order without a message.
+    // The dry run must find this order without a message.
     let unseen = create_closed_paid_order().await;
     world.execute("delete from outbox").await;
 
@@ -213,7 +213,7 @@ async fn wrong_gateway_settings_can_be_corrected_during_the_first_watch() {
     let wrong_merchant = "1900000999";
     let process = start(Some(wrong_merchant)).await;
     insert_order(&world, "pending-1", "1 hour").await;
-    // Outside a watch, ending these orders would record their trades at the default gateway.
+    // Outside a dry run, ending these orders would record their trades at the default gateway.
     insert_order(&world, "cancelled-1", "1 hour").await;
     world.cancel(&"cancelled-1".parse().unwrap()).await.unwrap();
     insert_order(&world, "deleted-1", "1 hour").await;

@@ -1,5 +1,5 @@
-//! Runs a plan for orders that the transaction has locked. Workers, the watch and `overdue shop check` all execute the
-//! file's statements through [`run`].
+//! Runs a plan for orders that the transaction has locked. Workers, the dry run and `overdue shop check` all execute
+//! the file's statements through [`run`].
 
 use std::ops::Range;
 use std::time::{Duration, Instant};

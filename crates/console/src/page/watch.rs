@@ -1,4 +1,4 @@
-//! Page with the report of `overdue watch`. During a watch, Overdue changes no order, and records what it would do.
+//! Page with the report of `overdue watch`. During a dry run, Overdue changes no order, and records what it would do.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
 //! Texts of the pages in English and Chinese. `flow.rs` and `charts.rs` have those of the diagrams, `advice.rs` those
-//! on parked messages and the audit's rules, `watch.rs` those of the watch report, and `texts.rs` all others.
+//! on parked messages and the audit's rules, `watch.rs` those of the dry run report, and `texts.rs` all others.
 
 mod advice;
 #[macro_use]

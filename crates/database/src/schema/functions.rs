@@ -100,7 +100,7 @@ mod tests {
         "cccf7dcefcebc471",
         "d4afca77cef93ff7",
         "2532cca421a10a69",
-        "4033659f831975fc",
+        "73d406beaf21b2da",
     ];
 
     #[test]

@@ -34,7 +34,7 @@ pub(super) const LOCKED_RETRY_DELAY: Duration = Duration::from_secs(3);
 pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     remove_time_limits(connection).await?;
 
-    // During a watch, the trigger `overdue_watch_guard` rejects changes by sessions that have this setting on.
+    // During a dry run, the trigger `overdue_watch_guard` rejects changes by sessions that have this setting on.
     // Migrations must be able to change rows even then.
     sqlx::raw_sql("set overdue.is_program = off")
         .execute(&mut *connection)
@@ -153,7 +153,7 @@ pub(super) fn is_locked(error: &sqlx::Error) -> bool {
 /// the migration's file, so they can read this only from the table.
 ///
 /// A row whose `oldest_program` equals its own version is not changed, because `overdue_begin_watch` sets that value to
-/// keep programs without the watch from starting.
+/// keep programs without the dry run from starting.
 async fn record_oldest_programs(connection: &mut PgConnection) -> Result<(), sqlx::Error> {
     if !has_oldest_program(connection).await? {
         let add = "alter table overdue_migrations add column if not exists oldest_program bigint";

@@ -36,8 +36,8 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         ));
     }
 
-    // During a watch, the stock must not change. A trigger normally rejects the change, but `inventory` may be a view,
-    // which cannot have that trigger, so the mode is checked here.
+    // During a dry run, the stock must not change. A trigger normally rejects the change, but `inventory` may be a
+    // view, which cannot have that trigger, so the mode is checked here.
     servers::reject_watch(&servers::single_client(&database)?).await?;
 
     let stock = shop::add_stock(&mut connection, &sku, quantity).await?;

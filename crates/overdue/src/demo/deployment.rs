@@ -28,7 +28,7 @@ pub(super) struct Deployment {
     shutdown: CancellationToken,
     /// Cancelled by the first signal, which stops the arrival of customers.
     closing: CancellationToken,
-    /// Settings of the roles, in the form that `overdue doctor` and the report of a watch take.
+    /// Settings of the roles, in the form that `overdue doctor` and the report of a dry run take.
     pub(super) scope: Scope,
 }
 

@@ -16,7 +16,7 @@ use crate::servers;
 use crate::settings::{ShopDatabaseSettings, ShopSettings};
 use crate::watch_report::{self, Extent};
 
-/// Number of orders that the printed report of a watch lists per group.
+/// Number of orders that the printed report of a dry run lists per group.
 const ORDERS_PRINTED: u32 = 2;
 
 /// Runs the shop in the configured database, or else in a temporary MariaDB server.

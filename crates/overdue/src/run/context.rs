@@ -135,7 +135,7 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
-    /// Returns the order store: the real one if this process closes orders, and during a watch the one that the
+    /// Returns the order store: the real one if this process closes orders, and during a dry run the one that the
     /// constructor `watching` creates, which only records decisions.
     pub(super) fn store(&self, client: &Client, watching: fn(OrderReader) -> WatchingStore) -> Arc<dyn OrderStore> {
         match self.mode() {

@@ -65,8 +65,8 @@ impl RoleMetrics {
     }
 
     /// Returns the paid orders that this process counts for the console. A relay counts their events, because these
-    /// also cover payments through the API, commands and the crate `shop`. A watch publishes no events, so its workers
-    /// count the payments that they would record.
+    /// also cover payments through the API, commands and the crate `shop`. A dry run publishes no events, so its
+    /// workers count the payments that they would record.
     pub(super) fn paid(&self) -> u64 {
         let mut paid = 0;
 

@@ -5,8 +5,8 @@
 //!
 //! | Process | Deployment closes | Watch by `overdue watch start` | Watch by `--watch` |
 //! | --- | --- | --- | --- |
-//! | with `--watch` | starts a watch* | watches | watches |
-//! | without, settles orders | closes | watches, and follows | ends the watch* |
+//! | with `--watch` | starts a dry run* | watches | watches |
+//! | without, settles orders | closes | watches, and follows | ends the dry run* |
 //! | without, other roles | closes | watches, and follows | watches, and follows* |
 //!
 //! \* It fails instead while processes run that would not follow.
@@ -30,7 +30,7 @@ pub(super) struct ProcessMode {
     pub(super) mode: Mode,
     /// True if the process was given `--watch`, and so never closes an order.
     has_watch_flag: bool,
-    /// Number of the current or last watch when the mode was chosen.
+    /// Number of the current or last dry run when the mode was chosen.
     watch_number: Option<i32>,
 }
 
@@ -42,7 +42,7 @@ impl ProcessMode {
         watch_number: None,
     };
 
-    /// Chooses the mode of a starting process, and starts a watch if its settings require one. Never ends a watch.
+    /// Chooses the mode of a starting process, and starts a dry run if its settings require one. Never ends a dry run.
     pub(super) async fn choose(client: &Client, settings: ModeSettings, settles: bool) -> Result<Self, Failure> {
         // True if an operator set the mode with `overdue watch start` or `overdue go-live`.
         let by_command = store::watch_period(client)

@@ -47,7 +47,7 @@ pub(super) async fn check_servers(
         reason.send_replace(failure.to_string());
     };
 
-    // A watch starts first, so that the database already rejects changes of orders during the registrations.
+    // A dry run starts first, so that the database already rejects changes of orders during the registrations.
     let (relay_pool, mode) = retry_during_outage(shutdown, || connect(context), report_outage).await?;
     context.set_mode(mode)?;
     retry_during_outage(shutdown, || check_database(context), report_outage).await?;
@@ -67,8 +67,8 @@ pub(super) async fn check_servers(
         }
     }
 
-    // Entering the mode `Closing` ends a watch for the whole deployment. It comes last, so that a process that fails
-    // one of the checks above leaves the watch as it is.
+    // Entering the mode `Closing` ends a dry run for the whole deployment. It comes last, so that a process that fails
+    // one of the checks above leaves the dry run as it is.
     if context.mode() == Mode::Closing && context.settles() {
         let client = servers::single_client(database)?;
         retry_during_outage(shutdown, || mode::enter(&client, Mode::Closing), report_outage).await?;

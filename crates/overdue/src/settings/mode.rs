@@ -12,7 +12,7 @@ pub(crate) struct ModeSettings {
     #[arg(value_parser = BoolishValueParser::new(), num_args = 0..=1, default_value = "false")]
     #[arg(default_missing_value = "true", action = clap::ArgAction::Set)]
     pub(crate) watch: bool,
-    /// True for `overdue dev` with a shop: it starts a watch unless an operator has gone live, and follows its end.
+    /// True for `overdue dev` with a shop: it starts a dry run unless an operator has gone live, and follows its end.
     #[arg(skip)]
     pub(crate) watch_first: bool,
 }

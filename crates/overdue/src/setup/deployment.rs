@@ -1,5 +1,5 @@
-//! Setup steps that migrate the schema, declare the topology, start a watch and check the deployment's health. They run
-//! the same commands that an operator would type, with the installed settings.
+//! Setup steps that migrate the schema, declare the topology, start a dry run and check the deployment's health. They
+//! run the same commands that an operator would type, with the installed settings.
 
 use std::time::Duration;
 
@@ -47,7 +47,7 @@ async fn uses_roles() -> Result<bool, Failure> {
 }
 
 /// Returns true if setup must run `overdue watch start`: for a shop on a database that no process has used yet, or
-/// during a watch that depends on `OVERDUE_WATCH`, because a restart without that variable would end it.
+/// during a dry run that depends on `OVERDUE_WATCH`, because a restart without that variable would end it.
 async fn needs_watch(plan: &Plan) -> Result<bool, Failure> {
     let client = client()?;
     let is_new = store::registered_order_location(&client).await?.is_none();

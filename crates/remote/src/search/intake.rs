@@ -14,7 +14,7 @@ use crate::RemoteStore;
 use crate::tables::{Deadlines, Source, pending_orders};
 
 /// `Intake` copies the orders that the search has found in the shop's tables into Overdue's table, and arms them.
-/// During a watch it writes them into the record of the watch instead.
+/// During a dry run it writes them into its record instead.
 pub(super) struct Intake {
     pub(super) connector: Arc<dyn Connector>,
     pub(super) deadlines: Deadlines,
@@ -25,8 +25,8 @@ pub(super) struct Intake {
     pub(super) rechecks: ShopRechecks,
     /// Wakes the loop of `rechecks.rs`.
     pub(super) has_rechecks: Arc<Notify>,
-    /// During a watch: its log, and the time from which deadlines get a timeout; orders that were due earlier get none.
-    /// `None` means that the deployment closes orders.
+    /// During a dry run: its log, and the time from which deadlines get a timeout; orders that were due earlier get
+    /// none. `None` means that the deployment closes orders.
     pub(super) watch: Option<(WatchLog, OffsetDateTime)>,
 }
 

@@ -74,8 +74,8 @@ impl OrderSearch {
         }
     }
 
-    /// Makes the search write the orders that it finds into the log of a watch, instead of Overdue's table. Orders that
-    /// are due at `arm_from` or later get a timeout.
+    /// Makes the search write the orders that it finds into the log of a dry run, instead of Overdue's table. Orders
+    /// that are due at `arm_from` or later get a timeout.
     #[must_use]
     pub fn watching(mut self, log: WatchLog, arm_from: OffsetDateTime) -> Self {
         self.intake.watch = Some((log, arm_from));

@@ -11,7 +11,7 @@ use super::table_reading::TableReading;
 impl OrderSearch {
     /// Searches while this process leads the sweep, until shutdown.
     pub async fn run(self, runner: &Runner) {
-        // During a watch, known orders are not checked here, because `watch/src/follower.rs` reloads them.
+        // During a dry run, known orders are not checked here, because `watch/src/follower.rs` reloads them.
         let check_known = async {
             if self.intake.watch.is_none() {
                 tokio::join!(runner.run(PendingOrders(&self)), runner.run(Rechecks(&self)));

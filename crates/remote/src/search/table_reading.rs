@@ -98,7 +98,7 @@ impl OrderSearch {
         let may_have_wrong_zone = has_recent && !self.intake.connector.profile().backdates;
         self.intake.search.record_old(old_count, may_have_wrong_zone).await?;
 
-        // A watch also records that it has now seen every pending order.
+        // A dry run also records that it has now seen every pending order.
         if let Some((log, _)) = &self.intake.watch {
             log.record_listed().await?;
         }

@@ -52,8 +52,8 @@ pub struct BalancePeriod {
     pub is_pruned: bool,
     /// Number of payments from before the period that are still stored. The sums do not include them.
     pub older_payments: i64,
-    /// Time of the first start, or of the end of the last watch. Overdue may not have seen all earlier payments. `None`
-    /// before the first start and during a watch.
+    /// Time of the first start, or of the end of the last dry run. Overdue may not have seen all earlier payments.
+    /// `None` before the first start and during a dry run.
     #[serde(with = "time::serde::rfc3339::option")]
     pub live_since: Option<OffsetDateTime>,
 }

@@ -1,5 +1,5 @@
 //! The finding about orders on hold, for `overdue doctor` and the log at the start. An order is on hold if it was
-//! overdue before Overdue first ran, or long before a watch ended. It stays pending until `overdue order close-old`.
+//! overdue before Overdue first ran, or long before a dry run ended. It stays pending until `overdue order close-old`.
 
 use database::Client;
 use support::finding::{Code, Finding};
@@ -9,8 +9,8 @@ use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
 /// Returns a finding with the number of orders on hold and what to do about them, or `None` if there are none.
 pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {
     // Pending orders that were due before `order_book.held_before` are on hold, unless they have a row in their log
-    // (since the end of the watch, if there was one), which shows that Overdue or an operator has handled them. During
-    // a watch `held_before` is infinity, and nothing is counted.
+    // (since the end of the dry run, if there was one), which shows that Overdue or an operator has handled them.
+    // During a dry run `held_before` is infinity, and nothing is counted.
     let query = "select coalesce((
                     select case when isfinite(held_before) then (
                         select count(*) from orders

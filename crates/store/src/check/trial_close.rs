@@ -48,8 +48,8 @@ struct ExpectedStock {
     reserved: Vec<Option<String>>,
 }
 
-/// Closes an order in a transaction that is rolled back, also during a watch. In Overdue's own tables without triggers
-/// of the shop, it does not touch the stock and reports only failures.
+/// Closes an order in a transaction that is rolled back, also during a dry run. In Overdue's own tables without
+/// triggers of the shop, it does not touch the stock and reports only failures.
 pub async fn try_closing(client: &Client) -> Result<Evidence, StoreError> {
     let is_customized: bool = client.query_value(IS_CUSTOMIZED, &[]).await?;
 

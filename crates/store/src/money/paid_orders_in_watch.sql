@@ -1,4 +1,4 @@
--- Returns the latest paid orders of the watch as `PaidOrder`. Refunded orders are left out, and so are those with a
+-- Returns the latest paid orders of the dry run as `PaidOrder`. Refunded orders are left out, and so are those with a
 -- payment under way or with a problem, which the report lists separately.
 --
 -- $1: earliest deadline.

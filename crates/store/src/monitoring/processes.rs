@@ -38,7 +38,7 @@ pub struct Heartbeat {
     /// and the stored one before it. If none is stored, a first heartbeat counts in full. A later one adds nothing,
     /// because its row was deleted and the difference is unknown.
     pub is_first: bool,
-    /// True if the process watches without `--watch`, and so continues after the watch.
+    /// True if the process watches without `--watch`, and so continues after the dry run.
     pub follows_mode: bool,
     /// True if the process leads the sweep.
     pub sweep_leader: bool,

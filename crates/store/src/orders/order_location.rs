@@ -153,7 +153,7 @@ pub enum LocationReset {
 
 /// Deletes the registered location, so that the next process that starts registers its own. While orders are pending,
 /// this is done only for remote orders and only if `cancel` is set. Overdue's copies of them are then cancelled, so
-/// that no process takes them for real orders. During a watch, the watched orders and trades are deleted too.
+/// that no process takes them for real orders. During a dry run, the watched orders and trades are deleted too.
 pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<LocationReset, StoreError> {
     let location = registered_order_location(client)
         .await?

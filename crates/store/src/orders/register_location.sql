@@ -10,7 +10,7 @@ select $1,
        never,
        $2
 
--- `never` is infinity during a watch, and null otherwise. As `held_before` it puts all orders on hold, and as
+-- `never` is infinity during a dry run, and null otherwise. As `held_before` it puts all orders on hold, and as
 -- `switched_at` it shows that the switch to closing is still to come.
 from (select (select timestamptz 'infinity' from watch_mode where ended_at is null) as never) watch
 where not ($1 and exists (select from orders where status = 'pending'))

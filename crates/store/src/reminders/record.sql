@@ -22,7 +22,7 @@ recorded as (
     returning result.*
 ),
 
--- The order may have ended or changed while its gateways were queried. During a watch, no event is written.
+-- The order may have ended or changed while its gateways were queried. During a dry run, no event is written.
 announced as (
     insert into outbox (order_id, due_at, traceparent, event, event_id, data)
     select e.*

@@ -71,7 +71,7 @@ pub(crate) enum Failure {
     Slow(String),
     /// The server has rejected the statement, or a value could not be converted.
     Rejected(String),
-    /// The database has rejected a change because a watch is on.
+    /// The database has rejected a change because a dry run is on.
     Watching(String),
 }
 

@@ -1,4 +1,4 @@
-//! Figures for the report of a watch, which compares what Overdue would have done with what the shop did. The shop's
+//! Figures for the report of a dry run, which compares what Overdue would have done with what the shop did. The shop's
 //! job is its existing mechanism for closing unpaid orders. `groups.sql` defines the groups.
 
 use std::time::Duration;
@@ -12,10 +12,10 @@ use tokio_postgres::{IsolationLevel, Row, Transaction};
 
 use crate::{StoreError, WatchRecords};
 
-/// Decisions of the watch compared with what the shop did.
+/// Decisions of the dry run compared with what the shop did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
 pub struct Comparison {
-    /// Number of all orders that the watch has seen.
+    /// Number of all orders that the dry run has seen.
     pub seen: i64,
     /// Orders that Overdue would have closed.
     pub would_close: OrderGroup,
@@ -77,7 +77,7 @@ pub struct OrderGroup {
     pub orders: Vec<WatchedOrder>,
 }
 
-/// Order as the watch has recorded it.
+/// Order as the dry run has recorded it.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, FromRow)]
 pub struct WatchedOrder {
     /// ID of the order.
@@ -269,7 +269,7 @@ fn delays(row: &Row, column: &str) -> Result<Option<Delays>, StoreError> {
     })
 }
 
-/// Order that the watch has seen.
+/// Order that the dry run has seen.
 #[derive(Debug, Clone, PartialEq, Eq, FromRow)]
 pub struct SeenOrder {
     /// ID of the order.
@@ -280,7 +280,7 @@ pub struct SeenOrder {
     pub stays_open: bool,
 }
 
-/// Returns the given orders that the watch has seen.
+/// Returns the given orders that the dry run has seen.
 pub async fn watched_among(client: &Client, ids: &[&OrderId]) -> Result<Vec<SeenOrder>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(|id| id.as_str()).collect();
     let find =

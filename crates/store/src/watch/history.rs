@@ -1,16 +1,16 @@
 //! Records of earlier watches, which `overdue_begin_watch` moves to the table `watch_history`.
 
-/// Selection of a watch.
+/// Selection of a dry run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WatchRecords {
-    /// The current or last watch.
+    /// The current or last dry run.
     Latest,
-    /// The earlier watch with this number.
+    /// The earlier dry run with this number.
     Earlier(i32),
 }
 
 impl WatchRecords {
-    /// Rewrites a query of the watch's tables to read these records, by shadowing each table with a CTE of the same
+    /// Rewrites a query of the dry run's tables to read these records, by shadowing each table with a CTE of the same
     /// name.
     pub(crate) fn query(self, query: &str) -> String {
         let Self::Earlier(number) = self else {

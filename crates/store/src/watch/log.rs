@@ -1,5 +1,5 @@
-//! Records of a watch (`watched_orders`, `watched_trades`), which the crate `watch` writes instead of changing orders:
-//! each order as it was read, what Overdue would have done with it, and the responses of its gateways.
+//! Records of a dry run (`watched_orders`, `watched_trades`), which the crate `watch` writes instead of changing
+//! orders: each order as it was read, what Overdue would have done with it, and the responses of its gateways.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 use crate::sql::{array_of, order_ids};
 use crate::{Blocker, BlockerKind, Payment, ShopStatus, StoreError, TradeFinding, TradeNote};
 
-/// Tables of the watch. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
+/// Tables of the dry run. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
 /// the shop, because that clock decides about deadlines.
 #[derive(Clone)]
 pub struct WatchLog {
@@ -46,7 +46,7 @@ pub enum MissedPayments {
     Unrecordable,
 }
 
-/// Facts that the watch has recorded about an order.
+/// Facts that the dry run has recorded about an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchedState {
     /// Status that Overdue would have given the order.
@@ -55,7 +55,7 @@ pub struct WatchedState {
     pub needs_query: bool,
     /// True if a payment of the order is under way or authorized.
     pub is_under_way: bool,
-    /// Time at which the watch first saw the order.
+    /// Time at which the dry run first saw the order.
     pub seen_at: OffsetDateTime,
     /// Trades about which a gateway has responded.
     pub trades: Vec<WatchedTrade>,
@@ -79,7 +79,7 @@ const LOCKED: &str = "with locked as materialized (
     select order_id from watched_orders where order_id = any($1) order by order_id for no key update)";
 
 impl WatchLog {
-    /// Returns the watch log of this database.
+    /// Returns the dry run log of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
         Self { client }

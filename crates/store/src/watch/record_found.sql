@@ -1,4 +1,4 @@
--- Adds orders that the watch has found in the shop to `watched_orders`, plans their next reading, and arms those that
+-- Adds orders that the dry run has found in the shop to `watched_orders`, plans their next reading, and arms those that
 -- are due at $3 or later. Orders whose row is up to date are skipped.
 --
 -- $1: order IDs, each once.

@@ -1,4 +1,4 @@
--- Records for the watch what gateways have reported about trades that are not paid.
+-- Records for the dry run what gateways have reported about trades that are not paid.
 --
 -- $1: order IDs.
 -- $2: gateways.

@@ -1,11 +1,11 @@
--- Records a payment that a gateway has reported during a watch (a dry run), and what Overdue would have done with it.
+-- Records a payment that a gateway has reported during a dry run, and what Overdue would have done with it.
 -- Only the order's row in `watched_orders` changes. Returns true if this call has made the decision `pay`.
 --
 -- The subquery has three steps, each of which reads the one before:
 --
 -- 1. `decided`: would Overdue mark the order as paid?
 -- 2. `facts`: how does the payment relate to the order?
--- 3. `judged`: would the payment need an operator? If so, `problem` gets the reason, for the watch's report.
+-- 3. `judged`: would the payment need an operator? If so, `problem` gets the reason, for the dry run's report.
 --
 -- $1: order ID.
 -- $2: gateway.

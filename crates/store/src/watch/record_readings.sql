@@ -1,4 +1,4 @@
--- Records orders as they were just read, and returns what the watch knows about each, with a row per trade.
+-- Records orders as they were just read, and returns what the dry run knows about each, with a row per trade.
 --
 -- $1: order IDs, each once.
 -- $2: statuses; `unknown` if the shop has no such order.
@@ -7,7 +7,7 @@
 -- $5: time of the reading, by the clock of the order store (PostgreSQL or the shop).
 -- $6: true if a message caused the reading, which shows that the orders have a timeout.
 --
--- Rows are locked by ascending ID, as in all statements of the watch.
+-- Rows are locked by ascending ID, as in all statements of the dry run.
 --
 -- An order with a decision keeps the decision and its deadline, because Overdue would have acted on them. Only an order
 -- that the shop reopens with another deadline starts over (`is_new`).
@@ -29,7 +29,7 @@ recorded as (
            case when not is_pending then ended_at end,
            case when is_pending then $5 else nullif(ended_at, $5) end,
            -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. This
-           -- interval is the precision with which the watch learns when the shop has ended the order.
+           -- interval is the precision with which the dry run learns when the shop has ended the order.
            case when is_pending then
                clock_timestamp() + greatest(deadline - $5, interval '0')
                    + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')

@@ -1,5 +1,5 @@
-//! Orders that the watch reads or queries next, and the timeouts that pending orders get when a watch starts or ends (a
-//! switch).
+//! Orders that the dry run reads or queries next, and the timeouts that pending orders get when a dry run starts or
+//! ends (a switch).
 
 use order::OrderId;
 use time::OffsetDateTime;
@@ -117,8 +117,8 @@ impl WatchLog {
         order_ids(&self.client.query(&claim, &[&bigint(orders_max)]).await?, "order_id")
     }
 
-    /// Returns a page of overdue orders without a decision. Orders that were due more than `CATCH_UP` before the watch
-    /// started are left out, because Overdue would have put them on hold instead of closing them.
+    /// Returns a page of overdue orders without a decision. Orders that were due more than `CATCH_UP` before the dry
+    /// run started are left out, because Overdue would have put them on hold instead of closing them.
     pub async fn undecided(&self, page: &PageRequest) -> Result<OverduePage, StoreError> {
         let (deadline, id) = PageCursor::start(page.after.as_ref());
         let find = "select order_id as id, payment_deadline::text as exact_deadline from watched_orders
@@ -142,7 +142,7 @@ impl WatchLog {
         })
     }
 
-    /// Returns the given orders that were overdue when the watch started, or have waited for a payment under way.
+    /// Returns the given orders that were overdue when the dry run started, or have waited for a payment under way.
     pub async fn without_expected_message(&self, ids: &[OrderId]) -> Result<Vec<OrderId>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         let find = "select order_id from watched_orders

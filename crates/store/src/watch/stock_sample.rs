@@ -1,5 +1,5 @@
-//! A sample of stock for the report of a watch. It shows how closing some orders would change their stock, so that the
-//! shop can check its tables or views first.
+//! A sample of stock for the report of a dry run. It shows how closing some orders would change their stock, so that
+//! the shop can check its tables or views first.
 
 use database::Client;
 use tokio_postgres::Row;

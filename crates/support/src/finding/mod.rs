@@ -1,5 +1,5 @@
 //! The result of every check of a deployment: `overdue doctor`, `overdue topology verify`, `overdue shop check` and the
-//! report of a watch. Start with [`Finding`].
+//! report of a dry run. Start with [`Finding`].
 
 mod code;
 

@@ -1,4 +1,4 @@
-//! Report of the watch: its records, the currently pending orders, a sample of the stock, and the blockers for going
+//! Report of the dry run: its records, the currently pending orders, a sample of the stock, and the blockers for going
 //! live.
 
 mod blockers;
@@ -30,8 +30,8 @@ pub struct ReportRequest<'a> {
     pub tables: Option<&'a dyn Connector>,
     /// Watch whose records are compared.
     pub records: WatchRecords,
-    /// Length of the period whose orders are compared, counted back from now or from the end of the watch. `None` means
-    /// the whole watch.
+    /// Length of the period whose orders are compared, counted back from now or from the end of the dry run. `None`
+    /// means the whole watch.
     pub within: Option<Duration>,
     /// Maximum number of orders that each group lists.
     pub orders_max: u32,

@@ -7,29 +7,29 @@ use super::pending_orders::PendingOrders;
 use super::stock_sample::StockSample;
 use crate::PaymentTally;
 
-/// Result of a watch, from which a shop decides whether to switch over, that is, to let Overdue close its orders.
+/// Result of a dry run, from which a shop decides whether to switch over, that is, to let Overdue close its orders.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct Report {
-    /// Start and end of the watch.
+    /// Start and end of the dry run.
     #[serde(flatten)]
     pub period: WatchPeriod,
     /// Time before which orders are left out of the comparison. `None` means the whole watch.
     #[serde(with = "time::serde::rfc3339::option")]
     pub since: Option<OffsetDateTime>,
-    /// Orders that are pending now. `None` if the watch has ended, or the shop cannot be reached.
+    /// Orders that are pending now. `None` if the dry run has ended, or the shop cannot be reached.
     pub pending: Option<PendingOrders>,
-    /// Decisions of the watch, compared with what the shop did.
+    /// Decisions of the dry run, compared with what the shop did.
     #[serde(flatten)]
     pub comparison: Comparison,
-    /// Changes that closes would make. `None` if the watch has ended.
+    /// Changes that closes would make. `None` if the dry run has ended.
     pub stock: Option<StockSample>,
-    /// Recent paid orders with and without a payment at their gateway. Empty if the watch has ended.
+    /// Recent paid orders with and without a payment at their gateway. Empty if the dry run has ended.
     pub paid_orders: PaymentTally,
-    /// Statements that the watch has confirmed.
+    /// Statements that the dry run has confirmed.
     pub verified: Vec<String>,
     /// Points that it could not test.
     pub not_verified: Vec<Finding>,
-    /// Problems that block the switch. Empty if the watch has ended.
+    /// Problems that block the switch. Empty if the dry run has ended.
     #[serde(rename = "obstacles")]
     pub blockers: Vec<Finding>,
     /// Advice of the shop file on how to turn off the shop's own timeout.

@@ -1,4 +1,5 @@
-//! Part of the watch's report that counts the pending orders, and predicts what a switch to closing would do with them.
+//! Part of the dry run's report that counts the pending orders, and predicts what a switch to closing would do with
+//! them.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -13,14 +14,14 @@ use crate::OrderReader;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct PendingOrders {
     /// Number of pending orders that the shop lists. `None` if its service offers no list; the other numbers are then
-    /// those of the orders that the watch has seen.
+    /// those of the orders that the dry run has seen.
     pub in_shop: Option<u64>,
-    /// Number of pending orders that the watch has seen.
+    /// Number of pending orders that the dry run has seen.
     pub seen: u64,
     /// Number of pending orders that have had a row in the outbox or a message. IDs that the shop publishes over AMQP
     /// count only once they are due.
     pub with_timeout: u64,
-    /// Number of pending orders that the watch has not seen although they have been overdue for minutes.
+    /// Number of pending orders that the dry run has not seen although they have been overdue for minutes.
     pub missed: u64,
     /// Number of pending orders that would close immediately if Overdue switched from watching to closing now, because
     /// they were due within the last hour.
@@ -37,10 +38,10 @@ pub struct PendingOrders {
 /// Number of orders that one statement looks up.
 const ORDERS_MAX: usize = 4096;
 
-/// Time after its deadline by which the watch must have seen an order.
+/// Time after its deadline by which the dry run must have seen an order.
 const SEEN_WITHIN: Duration = Duration::from_mins(5);
 
-/// Lists the pending orders, and compares them with those that the watch has seen. At most `ids_max` are named.
+/// Lists the pending orders, and compares them with those that the dry run has seen. At most `ids_max` are named.
 pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingOrders, StoreError> {
     let now = reader.ready().await?.now();
     let listed = reader.pending().await?;

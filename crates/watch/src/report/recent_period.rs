@@ -17,7 +17,7 @@ pub fn has_order_blockers(comparison: &Comparison, paid_orders: &PaymentTally) -
     has_blocking_orders(comparison) || !paid_orders.evidence(&[], "overdue watch").failed.is_empty()
 }
 
-/// Searches for the longest recent period of the current watch in which no order causes a blocker, and at least one
+/// Searches for the longest recent period of the current dry run in which no order causes a blocker, and at least one
 /// would close. `tables` is the shop's database, if it has the orders.
 pub async fn period_without_order_blockers(
     client: &Client,
@@ -27,7 +27,7 @@ pub async fn period_without_order_blockers(
     let mut candidates = periods.as_slice();
     let mut longest = None;
 
-    // This is a binary search, because each step reads the records of the watch.
+    // This is a binary search, because each step reads the records of the dry run.
     while !candidates.is_empty() {
         let middle = candidates.len() / 2;
         let period = candidates[middle];

@@ -1,4 +1,4 @@
-//! Part of the watch's report that shows for a few orders how a close would change the stock, without changing it.
+//! Part of the dry run's report that shows for a few orders how a close would change the stock, without changing it.
 
 use connector::{ColumnChange, Connector, RowChange, RowChangeKind};
 use database::Client;

@@ -40,7 +40,7 @@ const SLOW_PAYMENT: Duration = Duration::from_secs(TIMEOUTS.normal_s as u64 + 1)
 impl DemoShop for ShopWithJob {
     async fn place_order(&self, number: u32) -> Result<Visit, DemoError> {
         // Customers with these two behaviours pay after the deadline but before the job instead, so that the report has
-        // differences to show. All others behave as in the demo without a watch.
+        // differences to show. All others behave as in the demo without a dry run.
         if !matches!(
             behaviour(number),
             Behaviour::CancelAndPayAtGateway | Behaviour::PayTwice
@@ -78,7 +78,7 @@ impl DemoShop for ShopWithJob {
         })
     }
 
-    /// Returns true if the job has nothing left to close, and the report of the watch matches the shop's tables.
+    /// Returns true if the job has nothing left to close, and the report of the dry run matches the shop's tables.
     async fn is_settled(&self, _: &VisitCounts) -> Result<bool, DemoError> {
         if self.shop.mall.has_orders_for_job().await? {
             return Ok(false);
@@ -107,7 +107,7 @@ impl ShopWithJob {
         }
     }
 
-    /// Verifies the result of the watch against the shop's tables. `comparison` must list all orders.
+    /// Verifies the result of the dry run against the shop's tables. `comparison` must list all orders.
     pub async fn verify(&self, comparison: Comparison) -> Result<Report, DemoError> {
         let facts = self.facts(comparison).await?;
         let problems = facts.problems();

@@ -1,5 +1,5 @@
-//! The final check of `overdue demo --watch`: compares the report of the watch with the shop's tables and the trades at
-//! Alipay, order by order. The job is the shop's own cron job, which closes the orders during the watch.
+//! The final check of `overdue demo --watch`: compares the report of the dry run with the shop's tables and the trades
+//! at Alipay, order by order. The job is the shop's own cron job, which closes the orders during the dry run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use store::{Comparison, OrderGroup, WatchedOrder};
 
 /// Data that is collected at the end of the demo.
 pub(super) struct Facts {
-    /// Report of the watch, whose groups list all their orders.
+    /// Report of the dry run, whose groups list all their orders.
     pub(super) comparison: Comparison,
     /// Orders as the shop's tables have them.
     pub(super) orders: Vec<StoredOrder>,

@@ -1,5 +1,5 @@
 //! `overdue order close-old`: lets the sweep close the orders that are on hold. An order is on hold, and stays pending,
-//! if it was overdue before Overdue first ran, or more than an hour before a watch ended.
+//! if it was overdue before Overdue first ran, or more than an hour before a dry run ended.
 
 use clap::Args;
 use database::Client;
@@ -50,7 +50,7 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
     match store::registered_order_location(client).await? {
         Some(OrderLocation::ShopService) => {
             // `close_held_orders` counts Overdue's copies of the orders, which exist only for orders that the sweep has
-            // reached. The number that was stored at the end of the watch may therefore be higher.
+            // reached. The number that was stored at the end of the dry run may therefore be higher.
             let count_at_switch = store::held_at_switch(client).await?;
             if count_at_switch.is_some() && stock.without_stock {
                 return Err(reject_flag("the shop's service decides about the stock"));

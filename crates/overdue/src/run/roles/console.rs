@@ -66,7 +66,7 @@ pub(super) fn pages(
     }))
 }
 
-/// Runs doctor, audit and the report of the watch for the console, with the settings of this process.
+/// Runs doctor, audit and the report of the dry run for the console, with the settings of this process.
 struct Checks(Scope);
 
 #[async_trait]

@@ -91,7 +91,7 @@ pub async fn record_default_trades(client: &Client, gateways: &[&str]) -> Result
 
 /// Deletes the registered account of a gateway, so that the next process that starts registers its own. If the gateway
 /// is the default, it stays the default. Returns false if there is no gateway with this name, or if trades are open
-/// there. Open trades do not count during a watch that started before Overdue had settled any order.
+/// there. Open trades do not count during a dry run that started before Overdue had settled any order.
 pub async fn forget_gateway(client: &Client, name: &str) -> Result<bool, StoreError> {
     let query = "select overdue_forget_account($1)";
     Ok(client.query_value(query, &[&name]).await?)
@@ -134,8 +134,8 @@ pub async fn give_up_gateway(client: &Client, name: &str) -> Result<String, Stor
 /// trades. The next process that starts registers its own account.
 pub async fn disown_gateway(client: &Client, name: &str) -> Result<(), StoreError> {
     let disown = client.transaction(async |transaction| {
-        // The trades must be closed even during a watch, which normally forbids that, because the copy may be switched
-        // to closing at any time.
+        // The trades must be closed even during a dry run, which normally forbids that, because the copy may be
+        // switched to closing at any time.
         transaction.batch_execute(UNGUARDED).await?;
         transaction
             .execute("select overdue_disown_trades($1)", &[&name])

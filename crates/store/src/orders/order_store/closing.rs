@@ -79,8 +79,8 @@ impl LoadedOrder {
 pub enum Hold {
     /// The order was overdue before Overdue first ran here. The sweep skips it, but a timeout message for it closes it.
     FirstStart,
-    /// The order was long overdue when a watch ended. Neither the sweep nor a timeout message closes it, because the
-    /// message may date from the watch.
+    /// The order was long overdue when a dry run ended. Neither the sweep nor a timeout message closes it, because the
+    /// message may date from the dry run.
     Switch,
 }
 

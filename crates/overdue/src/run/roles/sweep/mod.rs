@@ -27,7 +27,7 @@ pub(super) fn start(context: &Context<'_>, stores: &Stores, cleanup_client: &Cli
         timers,
     } = stores.clone();
     if context.mode() == Mode::Watching {
-        // During a watch, the sweep needs a separate `WatchingStore`, because the one in `stores` is made for orders
+        // During a dry run, the sweep needs a separate `WatchingStore`, because the one in `stores` is made for orders
         // that arrive by message (`WatchingStore::for_messages`).
         orders = orders.with_store(context.store(&client, WatchingStore::new));
     }

@@ -2,7 +2,7 @@
 //!
 //! - `OrderSearch` finds new orders in the shop's tables.
 //! - `UpcomingOrders` finds orders in the shop's service that need a reminder soon.
-//! - `Follower` reads the shop's orders during a watch, and arms the pending ones when a watch starts or ends.
+//! - `Follower` reads the shop's orders during a dry run, and arms the pending ones when a dry run starts or ends.
 //! - `HeldOrders` logs the orders that are on hold.
 
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(super) async fn run(
     mode: Mode,
     remind_before: Option<Duration>,
 ) {
-    // `period` is the current or last watch, or `None` if the deployment has never watched.
+    // `period` is the current or last dry run, or `None` if the deployment has never watched.
     let period = loop {
         match store::watch_period(&client).await {
             Ok(period) => break period,

@@ -45,7 +45,7 @@ pub(super) const RULES: &[Rule] = &[
             group by o.id
             having count(*) filter (where l.to_status = 'closed')
                    - count(*) filter (where l.from_status = 'closed') <> 1
-               -- The shop closes orders itself during a watch.
+               -- The shop closes orders itself during a dry run.
                and (bool_or(l.to_status = 'closed')
                     or max(coalesce(o.closed_at, o.created_at)) >= (select at from switched))"#,
     },

@@ -7,7 +7,7 @@ pub(crate) struct Rule {
     ///
     /// - `$1`: the grace period in seconds.
     /// - `$2`: the reasons for parking that are cleared automatically once the orders of the message are settled.
-    /// - `switched.at`: the end of the last watch.
+    /// - `switched.at`: the end of the last dry run.
     /// - `first_start.at`: the time since which Overdue closes orders.
     /// - `pruned.at`: the time before which orders may have been deleted.
     pub(crate) query: &'static str,

@@ -8,7 +8,7 @@ select wanted.id, last.status, last.deadline,
 from unnest($1::text[]) as wanted (id)
 left join orders o on o.id = wanted.id
 cross join lateral (
-    -- A watch updates no copies, so its record is newer while it lasts.
+    -- A dry run updates no copies, so its record is newer while it lasts.
     select 1 as place, w.status, w.payment_deadline as deadline from watched_orders w
     where (o.id is null or (select exists (select from watch_mode where is_only and ended_at is null)))
       and w.order_id = wanted.id and w.status is not null

@@ -37,7 +37,7 @@ pub struct SightingContext {
     pub seen_until: Option<OffsetDateTime>,
     /// See [`SearchState::old_before`](super::SearchState::old_before).
     pub old_before: Option<OffsetDateTime>,
-    /// Deadline before which a watch, or the switch from it, leaves orders to an operator.
+    /// Deadline before which a dry run, or the switch from it, leaves orders to an operator.
     pub held_before: Option<OffsetDateTime>,
     /// Evidence on the time zone.
     #[from_row(flatten)]

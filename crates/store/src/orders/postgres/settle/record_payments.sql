@@ -92,7 +92,7 @@ dated as materialized (
                    select least(p.not_found_at, p.seen_at) from payments p
                    where (p.order_id, p.gateway, p.trade_no) = (found.id, found.gateway, found.trade_no))
            end) is true as is_after_cancellation,
-           -- Null unless a watch has seen this payment.
+           -- Null unless a dry run has seen this payment.
            (select w.was_paid or w.status = 'paid' from watched_orders w
             where w.order_id = found.id and w.transaction_id = found.transaction_id) as was_paid_in_watch
     from found
