@@ -101,7 +101,7 @@ async fn describe_due_orders(shop: &Shop, ids: &[String]) -> Vec<String> {
         }
 
         let mut line = format!("close {id} {}", order.amount.minor);
-        for trade in &order.trades {
+        for trade in order.trades() {
             line += &format!(" {}:{}", trade.gateway, trade.trade_no);
         }
         lines.push(line);

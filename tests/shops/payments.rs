@@ -10,7 +10,7 @@ use remote::{RemoteStore, ShopServiceSettings, TableBackend};
 use secrecy::SecretString;
 use serde_json::Value;
 use signed::{Environment, RandomNonce, SystemClock};
-use store::{ItemReply, OrderStore, Payment, PaymentOutcome, RemoteOrderTable};
+use store::{ItemReply, Orders as _, Payment, PaymentOutcome, RemoteOrderTable};
 use tests::{SHOP_KEY, World, eventually, eventually_within, simulator};
 
 use crate::shop::{NOW, Shop};
