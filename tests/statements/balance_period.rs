@@ -3,7 +3,7 @@
 use tests::World;
 use time::macros::datetime;
 
-use crate::rows::arrange;
+use crate::rows::{arrange, insert_orders};
 
 /// Returns a world with payments of 1, 2 and 4 fen. Only the first has no outcome.
 async fn world_with_payments() -> World {
@@ -62,5 +62,21 @@ async fn payments_before_the_cutoff_are_not_summed_but_still_need_an_outcome() {
     let audit = world.audit_report().await;
     assert_eq!(audit.balances[0].examples, ["lost"]);
     assert!(!audit.clean);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_payment_without_a_gateway_is_in_no_balance() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "cash online", "paid", "-1 hour").await;
+    let rows = "
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        values ('cash', 'none', 'cash', 'paid', 't-1'), ('online', 'wechat', 'online', 'paid', 't-2')";
+    arrange(&world, rows).await;
+
+    let audit = world.audit_report().await;
+
+    let gateways: Vec<&str> = audit.balances.iter().map(|balance| balance.gateway.as_str()).collect();
+    assert_eq!(gateways, ["wechat"]);
     world.close().await;
 }

@@ -74,3 +74,30 @@ fn a_paid_trade_pays_the_order_while_another_is_unclear() {
         assert_eq!(paid.pay[0].gateway.as_str(), gateway);
     }
 }
+
+#[test]
+fn only_trades_that_the_same_gateway_has_reported_count_as_seen() {
+    let queried = payment_facts();
+    let ItemReply::Done(mut order) = loaded(overdue_at_gateway()) else {
+        unreachable!()
+    };
+
+    for (gateway, trade_no, is_seen, expected) in [
+        ("wechat", queried.trade_no.as_str(), true, (true, false)),
+        ("wechat", queried.trade_no.as_str(), false, (false, false)),
+        ("wechat", "other", true, (false, true)),
+        ("wechat", "other", false, (false, false)),
+        ("alipay", "other", true, (false, false)),
+    ] {
+        order.trades = vec![store::RecordedTrade {
+            gateway: gateway.to_owned(),
+            trade_no: trade_no.to_owned(),
+            is_seen,
+            ..Default::default()
+        }];
+
+        let query = trade_query(&id("1"), &order, &queried, now());
+
+        assert_eq!((query.is_seen, query.is_other_seen), expected, "{:?}", order.trades);
+    }
+}
