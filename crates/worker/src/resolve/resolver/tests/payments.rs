@@ -16,6 +16,7 @@ async fn an_order_is_paid_if_its_gateway_reports_a_payment() {
     assert_eq!(settled.outcomes[&id("1")], Outcome::Paid);
     assert_eq!(store.status("1"), OrderStatus::Paid);
     assert_eq!(store.state().payments[0].receipt, receipt());
+    assert_eq!(store.state().received[0].id, Some(id("1")));
 }
 
 #[tokio::test]
