@@ -114,17 +114,27 @@ impl Shop {
         .await;
     }
 
-    /// Returns a counter of the server.
+    /// Returns a counter of the server. It is the sum over open and closed sessions, so a reading is discarded if a
+    /// session was closing, which may count twice or not at all.
     pub(crate) async fn server_counter(&self, name: &str) -> u64 {
         let mut connection = self.connect(self.name).await;
-        let query = format!("show global status like '{name}'");
-        let row = sqlx::raw_sql(AssertSqlSafe(query))
-            .fetch_one(&mut connection)
-            .await
-            .unwrap();
+        let sessions = "select concat(count(*), ' ', sum(id)) from information_schema.processlist";
+        let query =
+            format!("{sessions}; show global status like '{name}'; {sessions} where command not in ('Quit', 'Killed')");
 
-        // The columns are the name and the value.
-        string_at(&row, 1).unwrap().parse().unwrap()
+        let mut value = 0;
+        eventually("no session is closing", async || {
+            let rows = sqlx::raw_sql(AssertSqlSafe(query.clone()))
+                .fetch_all(&mut connection)
+                .await
+                .unwrap();
+
+            // The columns of a counter are its name and its value.
+            value = string_at(&rows[1], 1).unwrap().parse().unwrap();
+            string_at(&rows[0], 0) == string_at(&rows[2], 0)
+        })
+        .await;
+        value
     }
 
     /// Counts the executions of prepared statements that match this `like` pattern.
