@@ -169,10 +169,7 @@ async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
         .await
         .publish_due(order.id.as_str().as_bytes())
         .await;
-
-    // All versions have these words in their message.
-    let rejection = "changes no order, stock, payment or refund";
-    old.wait_for_log(rejection).await;
+    old.wait_for_log("only watches").await;
     drop(old);
 
     assert_eq!(world.status(&order.id).await, "pending");
@@ -190,7 +187,7 @@ async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
     let cancelled = output_of(&["order", "cancel", order.id.as_str()]).await;
     if output_of(&["watch", "--help"]).await.status.success() {
         assert!(
-            String::from_utf8_lossy(&cancelled.stderr).contains(rejection),
+            String::from_utf8_lossy(&cancelled.stderr).contains("changes no order, stock, payment or refund"),
             "{cancelled:?}"
         );
     } else {
