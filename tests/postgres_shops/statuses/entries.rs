@@ -7,6 +7,10 @@ use super::stage::Stage;
 
 /// Places an overdue order whose payment the shop has missed.
 async fn place_missed(stage: &Stage, id: u32, paid_minor: i64) {
+    // The row is backdated. Until the search has seen the whole table without it, it could pass for an old order,
+    // which stays on hold.
+    stage.wait_for_row("order_book where seen_until is not null").await;
+
     let trade_no = format!("pi_{id}");
     stage.ledger().open(&trade_no, paid_minor, "CNY");
     assert!(stage.ledger().pay(&trade_no));
