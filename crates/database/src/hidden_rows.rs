@@ -1,6 +1,8 @@
 //! The error for tables whose row security hides rows from a database user, with the SQL that repairs it.
 //! `row_security.rs` finds these tables.
 
+use support::finding::{Code, Finding};
+
 /// Tables that hide rows from a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HiddenRows {
@@ -39,6 +41,12 @@ impl HiddenRows {
         }
 
         users
+    }
+
+    /// Returns the problem and its fix for `overdue doctor`.
+    #[must_use]
+    pub fn finding(&self) -> Finding {
+        Finding::new(Code::RowsHidden, "row security", self.problem(), self.advice()).with_part(&self.user)
     }
 
     /// Describes the problem, without the fix.

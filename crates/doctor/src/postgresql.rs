@@ -57,10 +57,7 @@ async fn examine_sessions(deployment: &Deployment<'_>, findings: &mut Vec<Findin
     let (by_sqlx, by_tokio) = match properties {
         Ok(properties) => properties,
         Err(DatabaseError::HiddenRows(hidden)) => {
-            findings.push(
-                Finding::new(Code::RowsHidden, "row security", hidden.problem(), hidden.advice())
-                    .with_part(&hidden.user),
-            );
+            findings.push(hidden.finding());
             return Ok(false);
         }
         Err(error @ (DatabaseError::Unreachable { .. } | DatabaseError::Rejected { .. })) => {

@@ -1,7 +1,7 @@
 //! Findings about the setup of the database. This file checks durability, row security and the sweep's lock, and
 //! `setup_findings` adds the findings of the modules `triggers` and `privileges`.
 
-use database::Client;
+use database::{Client, HiddenRows};
 use support::finding::{Code, Finding};
 
 use super::privileges::{missing_privileges, users_unable_to_insert_orders};
@@ -94,12 +94,7 @@ async fn unlogged_tables(client: &Client) -> Result<Vec<Finding>, StoreError> {
 /// stop working. The check covers all of these users, because the current one may see all rows.
 async fn row_security(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let hidden = client.hidden_rows().await?;
-    Ok(hidden
-        .into_iter()
-        .map(|hidden| {
-            Finding::new(Code::RowsHidden, "row security", hidden.problem(), hidden.advice()).with_part(&hidden.user)
-        })
-        .collect())
+    Ok(hidden.iter().map(HiddenRows::finding).collect())
 }
 
 /// Finds another program that holds the sweep's lock.
