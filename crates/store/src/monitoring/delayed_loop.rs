@@ -2,6 +2,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::sql::excerpt;
+
 /// Periodic loop that fails or makes no progress, as a heartbeat reports it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DelayedLoop {
@@ -20,13 +22,13 @@ pub const LOOP_DELAY_MAX: Duration = Duration::from_mins(5);
 const ERROR_CHARS_MAX: usize = 300;
 
 impl DelayedLoop {
-    /// Returns the report about a loop. The error is shortened, and loses NUL characters, which PostgreSQL rejects.
+    /// Returns the report about a loop. A long error is shortened.
     #[must_use]
     pub fn new(name: &str, delay: Duration, error: Option<&str>) -> Self {
         Self {
             name: name.to_owned(),
             delay_s: delay.as_secs(),
-            error: error.map(|error| error.chars().filter(|c| *c != '\0').take(ERROR_CHARS_MAX).collect()),
+            error: error.map(|error| excerpt(error, ERROR_CHARS_MAX)),
         }
     }
 }

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::StoreError;
-use crate::sql::array_of;
+use crate::sql::{array_of, excerpt};
 
 /// Log of steps. Clones share the same log. Without a [`StepLogWriter`], steps are dropped.
 #[derive(Clone, Default)]
@@ -171,13 +171,7 @@ impl StepLog {
             return;
         }
 
-        // Details may come from other programs, and PostgreSQL rejects NUL characters.
-        let detail: String = detail
-            .chars()
-            .filter(|c| *c != '\0')
-            .take(DETAIL_CHARACTERS_MAX)
-            .collect();
-
+        let detail = excerpt(detail, DETAIL_CHARACTERS_MAX);
         for subject in subjects {
             let step = Step {
                 subject: subject.to_owned(),

@@ -13,4 +13,4 @@ pub use self::error::{StoreError, WATCHING};
 pub use self::overdue_orders::REPORTING_GRACE;
 pub(crate) use self::overdue_orders::with_overdue_orders;
 pub(crate) use self::snapshot::begin_snapshot;
-pub(crate) use self::values::{Columns, arguments, array_of, bigint, order_ids, seconds, unsigned};
+pub(crate) use self::values::{Columns, arguments, array_of, bigint, excerpt, order_ids, seconds, unsigned};

@@ -21,6 +21,11 @@ pub(crate) fn array_of<'a, T, V>(items: &'a [T], value: impl Fn(&'a T) -> V) -> 
     items.iter().map(value).collect()
 }
 
+/// Returns the start of a text from another program, without NUL characters, which PostgreSQL rejects.
+pub(crate) fn excerpt(text: &str, characters_max: usize) -> String {
+    text.chars().filter(|c| *c != '\0').take(characters_max).collect()
+}
+
 /// Converts a count or limit, saturating at the largest `bigint`.
 pub(crate) fn bigint(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
