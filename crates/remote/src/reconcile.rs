@@ -12,7 +12,6 @@ use store::{
 };
 
 use crate::backend::OrderBackend;
-use crate::capabilities::Capabilities;
 use crate::replies::{NO_RESPONSE_DELAY, close_request, reply_to, take_result};
 
 /// Replies for the orders that must be loaded again, or need an operator.
@@ -25,7 +24,6 @@ type Statuses = HashMap<OrderId, ShopStatus>;
 pub(crate) struct Reconciler<'a> {
     pub(crate) shop: &'a dyn OrderBackend,
     pub(crate) table: &'a RemoteOrderTable,
-    pub(crate) capabilities: Capabilities,
 }
 
 impl Reconciler<'_> {
@@ -63,7 +61,7 @@ impl Reconciler<'_> {
                 (ShopStatus::Paid, ShopStatus::Unclassified) => {}
                 // The stock has returned. The order stays closed here, so that an operator decides once it is paid.
                 (ShopStatus::Closed, ShopStatus::Paid | ShopStatus::Unclassified)
-                    if !self.capabilities.guards_closed_orders =>
+                    if !self.shop.capabilities().guards_closed_orders =>
                 {
                     overwritten.push(id)
                 }
@@ -77,7 +75,7 @@ impl Reconciler<'_> {
             }
         }
 
-        if !self.capabilities.remembers_closes {
+        if !self.shop.capabilities().remembers_closes {
             let not_closed: Vec<_> = reported
                 .iter()
                 .filter(|(_, order)| order.status != ShopStatus::Closed)
@@ -122,7 +120,9 @@ impl Reconciler<'_> {
     async fn local_statuses(&self, copies: &HashMap<OrderId, LoadedOrder>) -> Result<Statuses, StoreError> {
         let cancelled: Vec<&str> = copies
             .iter()
-            .filter(|(_, copy)| self.capabilities.reports_unclassified && copy.shop_status() == ShopStatus::Cancelled)
+            .filter(|(_, copy)| {
+                self.shop.capabilities().reports_unclassified && copy.shop_status() == ShopStatus::Cancelled
+            })
             .map(|(id, _)| id.as_str())
             .collect();
         let unclassified = unclassified_among(self.table.client(), &cancelled).await?;
@@ -168,11 +168,11 @@ impl Reconciler<'_> {
                 ShopStatus::Unclassified => {
                     replies.insert(id.clone(), ItemReply::Changed);
                 }
-                ShopStatus::Paid if !self.capabilities.guards_closed_orders && local == ShopStatus::Closed => {}
+                ShopStatus::Paid if !self.shop.capabilities().guards_closed_orders && local == ShopStatus::Closed => {}
                 ShopStatus::Pending => {
                     pending.push(close_request(&order));
                     pending_copies.push(order.clone());
-                    if self.capabilities.extends_reopened_orders
+                    if self.shop.capabilities().extends_reopened_orders
                         && let Some(first) = reported.get_mut(id)
                     {
                         first.deadline = first.deadline.max(order.deadline);
@@ -239,7 +239,7 @@ impl Reconciler<'_> {
     async fn reject_reopened(&self, pending: &[CloseRequest]) -> Result<Replies, StoreError> {
         let mut replies = HashMap::new();
         // Without idempotency keys, a second close works.
-        if !self.capabilities.remembers_closes {
+        if !self.shop.capabilities().remembers_closes {
             return Ok(replies);
         }
 
@@ -284,7 +284,7 @@ impl Reconciler<'_> {
         let mut by_shop = Vec::new();
         let mut partial_failure = None;
 
-        if !self.capabilities.remembers_closes {
+        if !self.shop.capabilities().remembers_closes {
             let notes = self.table.begun_closes().begun(ids).await?;
             for request in requests {
                 match notes.get(&request.id) {
@@ -331,7 +331,7 @@ impl Reconciler<'_> {
             .collect();
         self.table.set_statuses(&by_shop, "closed by the shop").await?;
 
-        if !self.capabilities.remembers_closes {
+        if !self.shop.capabilities().remembers_closes {
             let recorded = by_overdue
                 .iter()
                 .map(|request| &request.id)

@@ -60,7 +60,6 @@ impl RemoteStore {
         let reconciler = Reconciler {
             shop: &*self.shop,
             table: &self.table,
-            capabilities: self.capabilities,
         };
         let unresolved = reconciler.reconcile(&mut reported, &copies).await?;
 
