@@ -273,7 +273,7 @@ impl From<ConnectorError> for Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         match error {
-            StoreError::Watching(_) => Self::negative(error),
+            StoreError::Watching => Self::negative(error),
             StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_) => Self::outage(error),
             StoreError::Misconfigured(_) | StoreError::Rejected(_) => Self::new(Kind::Unreachable, error),
         }

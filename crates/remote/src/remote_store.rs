@@ -61,7 +61,7 @@ impl RemoteStore {
                 self.unclear.add(ids.iter().filter(is_unclear));
             }
             // A call that fails because of the settings or a dry run has changed no order.
-            Err(StoreError::Misconfigured(_) | StoreError::Watching(_)) => {}
+            Err(StoreError::Misconfigured(_) | StoreError::Watching) => {}
             Err(_) => self.unclear.add(ids.iter()),
         }
     }

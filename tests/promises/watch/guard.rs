@@ -302,7 +302,8 @@ async fn database_rejects_writes_from_stale_processes_but_not_from_the_shop() {
         .close_due(&[order.id], &Actor::on_timeout("worker"), None)
         .await
         .unwrap_err();
-    assert_eq!(error, StoreError::Watching(store::WATCHING.to_owned()));
+    assert_eq!(error, StoreError::Watching);
+    assert_eq!(error.to_string(), store::WATCHING);
 
     // The guard recognizes the sessions of older versions by these settings.
     let mut old_session = sqlx::PgConnection::connect(&world.database_url).await.unwrap();

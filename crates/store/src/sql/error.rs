@@ -23,8 +23,8 @@ pub enum StoreError {
     #[error("the order store is misconfigured: {0}")]
     Misconfigured(String),
     /// The database has rejected a change because of a dry run. The orders are not the cause.
-    #[error("{0}")]
-    Watching(String),
+    #[error("{WATCHING}")]
+    Watching,
     /// The store reports that it cannot do this now. Most often the orders are not the cause, and a retry soon
     /// succeeds. If it does not, calls with fewer orders show whether one of them is the cause.
     #[error("the order store is busy: {0}")]
@@ -42,7 +42,7 @@ impl StoreError {
     #[must_use]
     pub fn concerns_all_orders(&self) -> bool {
         match self {
-            Self::Unavailable(_) | Self::Misconfigured(_) | Self::Watching(_) => true,
+            Self::Unavailable(_) | Self::Misconfigured(_) | Self::Watching => true,
             Self::Busy(_) | Self::Slow(_) | Self::Rejected(_) => false,
         }
     }
@@ -72,7 +72,7 @@ pub(crate) enum Failure {
     /// The server has rejected the statement, or a value could not be converted.
     Rejected(String),
     /// The database has rejected a change because a dry run is on.
-    Watching(String),
+    Watching,
 }
 
 impl From<Failure> for StoreError {
@@ -83,7 +83,7 @@ impl From<Failure> for StoreError {
             Failure::Locked(text) => Self::Slow(format!("another transaction holds a row locked: {text}")),
             Failure::Slow(text) => Self::Slow(text),
             Failure::Rejected(text) => Self::Rejected(text),
-            Failure::Watching(text) => Self::Watching(text),
+            Failure::Watching => Self::Watching,
         }
     }
 }
@@ -138,7 +138,7 @@ fn classify(error: &tokio_postgres::Error) -> Failure {
         code if *code == SqlState::INSUFFICIENT_PRIVILEGE => Failure::Rejected(format!(
             "{text}; docs/database-roles.sql lists the privileges that each role needs"
         )),
-        code if code.code() == WATCH_GUARD => Failure::Watching(WATCHING.to_owned()),
+        code if code.code() == WATCH_GUARD => Failure::Watching,
         code if *code == SqlState::LOCK_NOT_AVAILABLE => Failure::Locked(text),
         code if *code == SqlState::QUERY_CANCELED => Failure::Slow(text),
         code if means_busy(code.code()) => Failure::Busy(text),
