@@ -30,6 +30,7 @@ grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_o
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
 grant execute on function overdue_decide_payment, overdue_payment_rules, overdue_payment_outcome, overdue_joint_amount, overdue_next_recheck,
     overdue_transaction_key, overdue_transaction_named, overdue_trades_under_way, overdue_shop_status to overdue_worker, overdue_operator;
+grant execute on function overdue_next_early_query, overdue_recordable_at, overdue_missed_trades to overdue_worker, overdue_operator;
 grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry,
     overdue_pass_to_shop, overdue_reopen_entry, overdue_refund_entry, overdue_retry_refund, overdue_schedule_step,
     overdue_schedule_recheck, overdue_entry_reason, overdue_is_paid_with, overdue_refund_failure
@@ -158,13 +159,13 @@ grant execute on function overdue_set_mode to overdue_operator;
 grant select (created_at, event, events) on outbox to overdue_worker, overdue_api;
 grant select (id, status, payment_deadline) on orders to overdue_relay;
 grant select (order_id, gateway, trade_no, state, under_way_at) on payments to overdue_relay;
-grant select (trade_no) on received_payments to overdue_relay, overdue_webhooks;
-grant execute on function overdue_trades_under_way to overdue_relay, overdue_webhooks;
+grant select (trade_no, gateway, outcome, reason) on received_payments to overdue_relay, overdue_webhooks;
+grant execute on function overdue_trades_under_way, overdue_missed_trades to overdue_relay, overdue_webhooks;
 grant select on order_book to overdue_relay, overdue_webhooks;
-grant select (state) on refunds to overdue_relay;
+grant select (state, cause, trade_no) on refunds to overdue_relay;
 grant select (state, due_at, changed_at) on timers to overdue_relay;
 grant select (created_at, event, events) on outbox to overdue_webhooks;
 grant select (id, status, payment_deadline) on orders to overdue_webhooks;
-grant select (state) on refunds to overdue_webhooks;
+grant select (state, cause, trade_no) on refunds to overdue_webhooks;
 grant select (state, due_at, changed_at) on timers to overdue_webhooks;
 grant select on parked, payments to overdue_webhooks;

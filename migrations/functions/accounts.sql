@@ -63,9 +63,9 @@ begin
     from payments where gateway = named and state = 'open' and (prepay = 'none' or created_at > clock_timestamp() - interval '1 hour');
     perform overdue_move_trades(named, apart);
     perform set_config('overdue.keeps_attempt', 'on', true);
-    insert into payments (order_id, gateway, trade_no, prepay, created_at, payable_until, ask_at)
+    insert into payments (order_id, gateway, trade_no, prepay, created_at, payable_until, ask_at, attempt_at, early_at)
     select p.order_id, named, p.trade_no, case p.prepay when 'none' then 'none' else 'attempted' end,
-           p.created_at, p.payable_until, p.ask_at
+           p.created_at, p.payable_until, p.ask_at, p.attempt_at, p.early_at
     from unnest(young, trades) as y (order_id, trade_no)
     join payments p on p.order_id = y.order_id and p.gateway = apart and p.trade_no = y.trade_no;
     -- A pending order whose trade has not begun (`none`) has no trade at the old account, so that row is deleted. Other young trades go
@@ -91,9 +91,9 @@ begin
         delete from payments where gateway = named and (state = 'open' or strpos(named, '@') > 0) returning *
     )
     insert into payments as p (order_id, gateway, trade_no, prepay, state, transaction_id, paid_at, combined, not_found_at, created_at,
-        payable_until, ask_at, seen_at)
+        payable_until, ask_at, seen_at, attempt_at, early_at)
     select order_id, renamed, trade_no, prepay, state, transaction_id, paid_at, combined, not_found_at, created_at, payable_until, ask_at,
-        seen_at
+        seen_at, attempt_at, early_at
     from moved order by order_id, trade_no
     on conflict (order_id, gateway, trade_no) do update
     set prepay = excluded.prepay, state = excluded.state, transaction_id = excluded.transaction_id, paid_at = excluded.paid_at,

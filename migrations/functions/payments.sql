@@ -1,6 +1,6 @@
 -- Attempts to pay, which are the rows of `payments`.
 --
--- `prepay` is the shop's progress in creating the trade: none, attempted or created. `ask_at` is the time of the sweep's next query. The
+-- `prepay` is the shop's progress in creating the trade: none, attempted or created. `ask_at` is the time of the next query. The
 -- gateway `none` means that the order is paid at no gateway. While the setting `overdue.keeps_attempt` is on, triggers store rows of
 -- `payments` as they are, without checking or adding any.
 
@@ -34,6 +34,7 @@ begin
     set prepay = case when p.prepay = 'none' then 'attempted' else p.prepay end,
         state = case when p.state = 'closed' then 'open' else p.state end,
         not_found_at = null,
+        attempt_at = clock_timestamp(),
         created_at = case when p.seen_at is null
           and p.created_at < clock_timestamp() - interval '1 hour' then clock_timestamp() else p.created_at end,
         payable_until = case when p.seen_at is null
@@ -136,9 +137,9 @@ create or replace function overdue_payment_replaced() returns trigger language p
 begin
     perform set_config('overdue.keeps_attempt', 'on', true);
     insert into payments (order_id, gateway, trade_no, prepay, state, transaction_id, paid_at, combined, not_found_at, created_at,
-        payable_until, ask_at, seen_at)
+        payable_until, ask_at, seen_at, attempt_at, early_at)
     values (old.order_id, old.gateway, old.trade_no, old.prepay, old.state, old.transaction_id, old.paid_at, old.combined, old.not_found_at,
-            old.created_at, old.payable_until, old.ask_at, old.seen_at)
+            old.created_at, old.payable_until, old.ask_at, old.seen_at, old.attempt_at, old.early_at)
     on conflict do nothing;
     perform set_config('overdue.keeps_attempt', 'off', true);
     return null;
@@ -156,7 +157,8 @@ begin
     end if;
     perform set_config('overdue.keeps_attempt', 'on', true);
     insert into payments (order_id, gateway, trade_no, prepay, created_at, ask_at)
-    select new.order_id, d.name, new.order_id, 'none', greatest(least(o.created_at, '9000-01-01Z'), '2000-01-01Z'), new.ask_at
+    select new.order_id, d.name, new.order_id, 'none', greatest(least(o.created_at, '9000-01-01Z'), '2000-01-01Z'),
+           greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z')
     from gateways d join orders o on o.id = id_of_order
     where d.is_default and id_of_order ~ coalesce(d.trade_nos, '') and o.status::text = 'pending'
       -- The transaction that creates the order has begun no payment before.
@@ -226,3 +228,20 @@ create or replace function overdue_trades_under_way(wanted_order text) returns t
     offset 0
 $$;
 grant execute on function overdue_trades_under_way to public;
+
+-- Returns the trades of an order whose payment the shop has missed, while Overdue waits for the shop or an operator to
+-- record it. That is the only report about such an order, so it does not count as overdue. The function is inlined.
+create or replace function overdue_missed_trades(wanted_order text)
+returns table (trade_no text) language sql stable as $$
+    select p.trade_no
+    from payments p,
+         lateral (select outcome, reason from received_payments m
+                  where m.trade_no = p.trade_no and m.gateway = split_part(p.gateway, '@', 1) offset 0) m
+    where p.order_id = wanted_order collate "C"
+      and case when m.outcome is null then m.reason = 'missed_by_shop' else exists (
+          select from refunds r
+          where r.trade_no = p.trade_no and (r.cause = 'missed_by_shop' and r.state = 'needs_person') is true
+          offset 0) end
+    offset 0
+$$;
+grant execute on function overdue_missed_trades to public;

@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_hours(1);
 const SETTLE_REVIVED: &str = "select overdue_settle_revived(200)";
 
 /// Functions that have no search path, because they name no table or must stay inlinable.
-const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 15] = [
+const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 16] = [
     "overdue_caller",
     "overdue_decide_payment",
     "overdue_entry_reason",
@@ -23,6 +23,7 @@ const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 15] = [
     "overdue_is_id",
     "overdue_items",
     "overdue_joint_amount",
+    "overdue_missed_trades",
     "overdue_parked_in_turn",
     "overdue_payment_rules",
     "overdue_refuse_copy",

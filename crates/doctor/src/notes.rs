@@ -1,6 +1,6 @@
 //! Facts about a deployment that are not problems, but that its operator should know.
 
-use store::{LatePaymentRule, Mode};
+use store::{EarlySchedule, LatePaymentRule, Mode};
 use support::finding::{Code, Finding};
 
 use crate::deployment::Deployment;
@@ -51,5 +51,28 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
         ));
     }
 
+    notes.extend(early_queries(deployment).await);
     notes
+}
+
+/// Returns a note if lost notifications go unnoticed until the deadline, unless the operator has chosen that.
+async fn early_queries(deployment: &Deployment<'_>) -> Option<Finding> {
+    let gateways = store::registered_gateways(&deployment.client).await.ok()?;
+    let assumes_trades = gateways.iter().any(|gateway| gateway.is_default) && !deployment.orders.location.is_remote();
+
+    let (code, problem, advice) = match EarlySchedule::registered(&deployment.client).await.ok()? {
+        None => (
+            Code::EarlyQueriesUndecided,
+            "are off since an upgrade, so a paid order whose notification is lost stays pending until its deadline",
+            "make sure that your payment callback accepts an order that is paid already (docs/contract.md), then \
+             start the workers with OVERDUE_EARLY_QUERIES=on; `off` removes this note",
+        ),
+        Some(schedule) if schedule != EarlySchedule::Off && assumes_trades => (
+            Code::EarlyQueriesIncomplete,
+            "skip orders that have no row in `payments`, and are only assumed to be paid at the default gateway",
+            "record each attempt with `overdue_begin_payment` (docs/payments.md)",
+        ),
+        Some(_) => return None,
+    };
+    Some(Finding::new(code, "early queries", problem, advice))
 }

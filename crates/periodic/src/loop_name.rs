@@ -36,6 +36,8 @@ pub enum LoopName {
     SettledParked,
     /// Deletes parked messages that were requeued or dropped.
     ExpiredParked,
+    /// Queries open trades before the deadline, and records their payments.
+    EarlyQueries,
     /// Finds reminders that are due soon.
     RemindersAhead,
     /// Finds missed reminders, and deletes old ones.

@@ -82,7 +82,7 @@ pub struct PaymentView {
     /// Time of the payment, according to the gateway.
     #[serde(skip)]
     pub paid_at: Option<OffsetDateTime>,
-    /// Time of the sweep's next query, if the trade is open after its order has ended.
+    /// Time of the next query that no message causes, if the trade is open.
     #[serde(skip)]
     pub ask_at: OffsetDateTime,
 }

@@ -7,10 +7,10 @@ use async_trait::async_trait;
 use order::{OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
 use store::{
-    Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, CurrentOrder, EarlyTimeout, ItemReply,
-    LoadedOrder, Mismatch, MissedPayments, OrderReading, Orders, OverduePage, PageRequest, Payment, PaymentOutcome,
-    PaymentRecords, PostgresStore, ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime, StoreCapabilities,
-    StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
+    Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, CurrentOrder, EarlyQuery, EarlyTimeout,
+    ItemReply, LoadedOrder, Mismatch, MissedPayments, OrderReading, Orders, OverduePage, PageRequest, Payment,
+    PaymentOutcome, PaymentRecords, PostgresStore, ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime,
+    StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -228,6 +228,16 @@ impl PaymentRecords for WatchingStore {
 
     async fn claim_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         self.log.claim_queries(orders_max).await
+    }
+
+    async fn claim_early_queries(&self, _: &str, _: usize) -> Result<Vec<EarlyQuery>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
+        self.receive_payments(std::slice::from_ref(payment), Duration::ZERO)
+            .await?;
+        Ok(Duration::ZERO)
     }
 }
 

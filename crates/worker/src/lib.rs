@@ -19,6 +19,9 @@ mod gateway;
 // Records payments that gateways report, and refunds late ones.
 mod money;
 
+// Queries open trades before the deadline, to find payments whose notification was lost.
+mod early;
+
 // Publishes reminders before the deadline.
 mod reminders;
 
@@ -38,6 +41,7 @@ mod metrics;
 mod outcome;
 
 pub use command_handler::CommandHandler;
+pub use early::query_early;
 pub use gateway::gateway_settings::GatewaySettings;
 pub use gateway::gateways::Gateways;
 pub use metrics::WorkerMetrics;

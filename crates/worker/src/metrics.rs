@@ -43,6 +43,7 @@ metrics_table! {
         pub passively_settled: Counter = "Orders that were settled because a request read them",
         pub waits: Counter = "Waits for an unavailable server",
         pub gateway_calls: Counter = "Calls to payment gateways",
+        pub early_queries: Counter = "Early queries of open trades that got a response",
         pub gateway_faults: Counter = "Calls to payment gateways that returned no usable response",
         pub gateway_calls_in_flight: Gauge = "Calls to payment gateways that are in progress",
         pub gateway_circuits_open: Gauge = "Open circuit breakers of payment gateways",

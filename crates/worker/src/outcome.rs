@@ -49,6 +49,9 @@ pub(crate) enum Outcome {
     Retried(RetryReason),
     /// A payment is under way or authorized. The sweep queries it until that ends, so it needs no message.
     UnderWay,
+    /// The order is paid at the gateway, but pending at the shop. The order store schedules the next steps, so it needs
+    /// no message.
+    Unrecorded,
     /// The gateway cannot be queried now, for this reason. It is queried later, and no attempt is counted.
     #[strum_discriminants(strum(serialize = "held"))]
     Deferred(String),

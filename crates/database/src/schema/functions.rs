@@ -8,13 +8,13 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 10;
+const REVISION: i64 = 11;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
-    "accounts" "compatibility" "deleted_stock" "events" "held_orders" "late_payments" "orders" "payment_entries"
-    "payment_outcomes" "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers"
-    "unclassified_orders" "watch"
+    "accounts" "compatibility" "deleted_stock" "early_queries" "events" "held_orders" "late_payments" "orders"
+    "payment_entries" "payment_outcomes" "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders"
+    "sessions" "timers" "unclassified_orders" "watch"
 };
 
 /// Returns true if this program's functions are newer than those of the database: they have a higher revision, or the
@@ -101,6 +101,7 @@ mod tests {
         "d4afca77cef93ff7",
         "2532cca421a10a69",
         "73d406beaf21b2da",
+        "b49d10d977cdb13b",
     ];
 
     #[test]

@@ -48,8 +48,15 @@ pub async fn migrate(connection: &mut PgConnection) -> Result<i64, SchemaError> 
     if let Some(encoding) = unsupported_encoding(connection, version).await? {
         return Err(SchemaError::Encoding(encoding));
     }
-    if is_first_run(connection).await? && has_foreign_orders(connection).await? {
-        return Err(SchemaError::ForeignOrders);
+    if is_first_run(connection).await? {
+        if has_foreign_orders(connection).await? {
+            return Err(SchemaError::ForeignOrders);
+        }
+
+        // Migrations may give a new installation other defaults than an upgraded one.
+        sqlx::raw_sql("set overdue.is_first_run = on")
+            .execute(&mut *connection)
+            .await?;
     }
 
     for migration in MIGRATOR.iter() {

@@ -17,8 +17,8 @@ use crate::output::print;
 use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, retry_during_short_outage, watch_signals};
 use crate::servers;
 use crate::settings::{
-    GatewaySettings, HttpSettings, LaneSettings, ModeSettings, ReminderSettings, Role, RoleSettings, ShopSettings,
-    Tuning, WebhookSettings, defaults, env,
+    EarlyQuerySettings, GatewaySettings, HttpSettings, LaneSettings, ModeSettings, ReminderSettings, Role,
+    RoleSettings, ShopSettings, Tuning, WebhookSettings, defaults, env,
 };
 
 /// Running roles.
@@ -66,6 +66,7 @@ impl Deployment {
         let SimulatorSettings {
             tuning,
             gateways,
+            early_queries,
             reminders,
         } = SimulatorSettings::of(gateway)?;
         let settings = RoleSettings {
@@ -78,6 +79,7 @@ impl Deployment {
             tuning,
             gateways,
             shop,
+            early_queries,
             reminders,
             late_payments: defaults()?,
             retention: defaults()?,
@@ -166,6 +168,8 @@ struct SimulatorSettings {
     tuning: Tuning,
     #[command(flatten)]
     gateways: GatewaySettings,
+    #[command(flatten)]
+    early_queries: EarlyQuerySettings,
     #[command(flatten)]
     reminders: ReminderSettings,
 }

@@ -6,6 +6,7 @@
 
 mod background_task;
 mod context;
+mod early_schedule;
 mod heartbeat;
 mod http;
 mod late_payments;

@@ -12,6 +12,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::context::Context;
+use super::early_schedule;
 use super::mode::ProcessMode;
 use super::server_wait::retry_during_outage;
 use super::{late_payments, mode};
@@ -101,6 +102,7 @@ async fn check_database(context: &Context<'_>) -> Result<(), Failure> {
         register_gateways(&context.gateways, &settings.gateways, &client, takes_any_order).await?;
         servers::check_columns(&client).await?;
         late_payments::register(&client, settings.late_payments).await?;
+        early_schedule::register(&client, &settings.early_queries, context.mode()).await?;
     } else if context.runs(Role::Console) {
         context.orders.check(&client).await?;
     }

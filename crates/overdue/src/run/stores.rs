@@ -65,6 +65,15 @@ impl Stores {
 
         Ok(Self { client, orders, timers })
     }
+
+    /// Returns the order store for work that no message causes. During a dry run, `orders` would record each loaded
+    /// order as having a timeout.
+    pub(super) fn orders_without_message(&self, context: &Context<'_>) -> SharedStore {
+        match context.mode() {
+            Mode::Watching => self.orders.with_store(context.store(&self.client, WatchingStore::new)),
+            Mode::Closing => self.orders.clone(),
+        }
+    }
 }
 
 fn new_timers(context: &Context<'_>, timers: Timers) -> SharedTimers {

@@ -101,6 +101,9 @@ variables! {
     OVERDUE_SWEEP_EVERY,
     /// Sweep: time after the deadline before the sweep closes an order whose message has not arrived.
     OVERDUE_SWEEP_GRACE,
+    /// Query open trades before the deadline: `on`, `off`, or at these ages of a trade. The value is stored for all
+    /// processes; it starts as `on`, or as `off` after an upgrade.
+    OVERDUE_EARLY_QUERIES,
     /// Worker and sweep: times before the deadline at which an unpaid order gets the event order.expiring; default:
     /// none.
     OVERDUE_REMIND_BEFORE,

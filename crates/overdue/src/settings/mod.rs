@@ -8,6 +8,7 @@ mod command_line;
 mod console;
 mod database;
 mod duration;
+mod early_queries;
 pub(crate) mod env;
 mod gateway_accounts;
 mod gateway_calls;
@@ -36,6 +37,7 @@ pub(crate) use self::command_line::{CommandLine, defaults, from_variables, parse
 pub(crate) use self::console::ConsoleSettings;
 pub(crate) use self::database::DatabaseSettings;
 pub(crate) use self::duration::{HumanDuration, duration, positive};
+pub(crate) use self::early_queries::{EarlyQuerySettings, schedule_text};
 pub(crate) use self::gateway_accounts::{AccountSettings, HttpGatewaySettings};
 pub(crate) use self::gateways::{GatewayName, GatewaySettings};
 pub(crate) use self::http::{HttpSettings, address};

@@ -10,8 +10,8 @@ use worker::{PipelineSettings, SweepSettings};
 use super::duration::{HumanDuration, duration, positive_up_to_a_day, up_to_a_day};
 use super::env::{self, ArgExt as _};
 use super::{
-    BrokerSettings, DatabaseSettings, GatewaySettings, LatePaymentSettings, ModeSettings, ReminderSettings,
-    RetentionSettings, ShopSettings, TimerSettings, WebhookSettings,
+    BrokerSettings, DatabaseSettings, EarlyQuerySettings, GatewaySettings, LatePaymentSettings, ModeSettings,
+    ReminderSettings, RetentionSettings, ShopSettings, TimerSettings, WebhookSettings,
 };
 use crate::failure::Failure;
 
@@ -30,6 +30,8 @@ pub(crate) struct RoleSettings {
     pub(crate) gateways: GatewaySettings,
     #[command(flatten)]
     pub(crate) shop: ShopSettings,
+    #[command(flatten)]
+    pub(crate) early_queries: EarlyQuerySettings,
     #[command(flatten)]
     pub(crate) reminders: ReminderSettings,
     #[command(flatten)]

@@ -63,7 +63,7 @@ impl RemoteStore {
             replies.extend(self.table.record_payments(&views, by, trace).await?.items);
             for (payment, view) in &views {
                 if let Some(reply) = replies.get_mut(&payment.id) {
-                    retry_if_unrecorded(reply, payment, view);
+                    report_unrecorded(reply, payment, view);
                 }
             }
 
@@ -261,12 +261,21 @@ impl RemoteStore {
     }
 }
 
-/// Turns the reply for a pending order into a retry while the shop, or another attempt, may still record the payment.
-fn retry_if_unrecorded(reply: &mut ItemReply<PaymentOutcome>, payment: &Payment, view: &ShopView) {
-    let Payment { gateway, trade_no, .. } = payment;
+/// Logs why the shop has not recorded a payment. If an operator has accepted it, a failure becomes the reply, so that
+/// the operator gets its cause.
+fn report_unrecorded(reply: &mut ItemReply<PaymentOutcome>, payment: &Payment, view: &ShopView) {
+    let Payment {
+        id, gateway, trade_no, ..
+    } = payment;
 
-    if *reply == ItemReply::Done(PaymentOutcome::Awaited) {
-        let reason = view.record.detail().unwrap_or_default();
-        *reply = ItemReply::Locked(format!("{gateway} has received payment {trade_no}, but {reason}"));
+    match (&*reply, &view.record) {
+        (ItemReply::Done(PaymentOutcome::Awaited | PaymentOutcome::Missed), record) => {
+            let reason = record.detail();
+            tracing::warn!(order = %id, gateway, trade_no, reason, "a paid order stays pending at the shop");
+        }
+        (ItemReply::Done(PaymentOutcome::Released), ShopRecord::Failed(reason)) => {
+            *reply = ItemReply::Locked(format!("{gateway} has received payment {trade_no}, but {reason}"));
+        }
+        _ => {}
     }
 }

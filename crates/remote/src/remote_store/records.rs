@@ -7,8 +7,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use order::OrderId;
 use store::{
-    EarlyTimeout, Mismatch, OverduePage, PageRequest, PaymentRecords, ReceivedPayment, ServerTime, StoreError,
-    TimeoutRecords, TradeNote, UnmatchedPayment,
+    EarlyQuery, EarlyTimeout, Mismatch, OverduePage, PageRequest, PaymentRecords, ReceivedPayment, ServerTime,
+    StoreError, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 
 use super::RemoteStore;
@@ -42,6 +42,14 @@ impl PaymentRecords for RemoteStore {
         // The sweep syncs every order that is returned here, so missed orders are added to get them synced too.
         found.extend(self.missed.next(&self.table, orders_max / 4).await?);
         Ok(found)
+    }
+
+    async fn claim_early_queries(&self, gateway: &str, trades_max: usize) -> Result<Vec<EarlyQuery>, StoreError> {
+        self.table.store().claim_early_queries(gateway, trades_max).await
+    }
+
+    async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
+        self.table.store().store_found_payment(payment).await
     }
 }
 

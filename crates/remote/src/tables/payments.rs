@@ -1,10 +1,7 @@
 //! Payments that a gateway has received for orders in the shop's tables. Normally the shop records a payment itself,
 //! because its own code does more than set the status. If the order is still pending, the shop has missed the payment,
-//! and `record_missed` uses the first of these ways that is configured:
-//!
-//! 1. It calls the shop's payment service.
-//! 2. It runs the SQL for payments from the shop file.
-//! 3. It publishes an event, and the order stays pending until the shop records the payment.
+//! and `record_missed` calls the shop's payment service, or else runs the SQL for payments from the shop file. If the
+//! order is pending even then, an event asks the shop to record the payment.
 //!
 //! Nothing is decided here: the result is the shop's view of each payment, an input of the decision table.
 
@@ -35,11 +32,14 @@ impl TableBackend {
         } = self.read(&ids).await?;
 
         let is_missed = |payment: &&Payment| has_status(&orders, &payment.id, ShopStatus::Pending);
-        let missed: Vec<&Payment> = payments.iter().filter(is_missed).collect();
+        let mut missed: Vec<&Payment> = payments.iter().filter(is_missed).collect();
         let mut attempts = HashMap::new();
         if !missed.is_empty() {
-            attempts = self.record_missed(&missed, by).await?;
+            attempts = self.record_missed(&missed, by).await;
             Reading { now, orders, .. } = self.read(&ids).await?;
+
+            missed.retain(|payment| has_status(&orders, &payment.id, ShopStatus::Pending));
+            self.table.announce_unrecorded(&missed).await?;
         }
 
         let paid: Vec<OrderId> = ids
@@ -115,25 +115,20 @@ impl TableBackend {
         })
     }
 
-    /// Records payments that the shop has missed, in one of the three ways that the header of this file lists. An order
-    /// that has ended in the meantime may have no result.
-    async fn record_missed(
-        &self,
-        payments: &[&Payment],
-        by: &Actor,
-    ) -> Result<HashMap<OrderId, ShopRecord>, StoreError> {
+    /// Records payments that the shop has missed, if it offers a way. An order that has ended in the meantime
+    /// may have no result.
+    async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> HashMap<OrderId, ShopRecord> {
         if let Some(service) = &self.payment_service {
-            return Ok(record_by_service(service, payments, by).await);
+            return record_by_service(service, payments, by).await;
         }
         if self.connector.profile().records_payments {
-            return Ok(self.record_by_statements(payments).await);
+            return self.record_by_statements(payments).await;
         }
 
-        self.table.announce_unrecorded(payments).await?;
-        Ok(payments
+        payments
             .iter()
             .map(|payment| (payment.id.clone(), ShopRecord::Unsupported))
-            .collect())
+            .collect()
     }
 
     async fn record_by_statements(&self, payments: &[&Payment]) -> HashMap<OrderId, ShopRecord> {

@@ -2,6 +2,7 @@
 //! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
 //! (`outcomes`, `traced_payments`), and payments that need a follow-up (`follow_ups`) or an operator (`entries`).
 
+mod early_schedule;
 mod entries;
 mod follow_ups;
 mod gateways;
@@ -16,6 +17,7 @@ mod refunds;
 mod traced_payments;
 mod trades;
 
+pub use self::early_schedule::EarlySchedule;
 pub use self::entries::{Entries, EntryChange};
 pub use self::follow_ups::{FollowUps, Recheck};
 pub use self::gateways::{

@@ -10,8 +10,8 @@ use database::Client;
 use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
-use crate::StoreError;
 use crate::sql::DatabaseClock;
+use crate::{EarlySchedule, StoreError};
 
 /// Table of the reminders.
 #[derive(Clone)]
@@ -76,6 +76,12 @@ impl Reminders {
             client,
             clock: DatabaseClock::default(),
         }
+    }
+
+    /// Returns true if a payment that a reminder finds may pay its order before the deadline.
+    pub async fn may_pay_early(&self) -> Result<bool, StoreError> {
+        let schedule = EarlySchedule::registered(&self.client).await?;
+        Ok(schedule.is_some_and(|schedule| schedule != EarlySchedule::Off))
     }
 
     /// Returns the time until the next attempt of a reminder, or `None` if none waits. Call it before the other

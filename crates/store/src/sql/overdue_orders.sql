@@ -14,4 +14,5 @@ with overdue_orders as not materialized (
       -- Orders on hold wait for an operator. During a dry run, all orders are on hold.
       and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
       and not exists (select from overdue_trades_under_way(o.id))
+      and not exists (select from overdue_missed_trades(o.id))
 )

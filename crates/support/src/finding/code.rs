@@ -158,6 +158,10 @@ pub enum Code {
     LatePaymentRuleDiffers,
     /// Many settled orders are kept without a time limit.
     RetentionMissing,
+    /// An upgraded deployment has not chosen whether trades are queried before the deadline.
+    EarlyQueriesUndecided,
+    /// Trades that are only assumed at the default gateway are not queried before the deadline.
+    EarlyQueriesIncomplete,
 
     // Work that is late or needs an operator.
     /// Rows have waited in the outbox for too long.

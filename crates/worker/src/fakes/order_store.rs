@@ -8,9 +8,10 @@ use async_trait::async_trait;
 use order::{Deadline, OrderFacts, OrderId, OrderStatus, PaymentState};
 use parking_lot::{Mutex, MutexGuard};
 use store::{
-    Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyTimeout, ItemReply, LoadedOrder, OrderCopies,
-    Orders, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, Reply,
-    Revision, ServerTime, StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
+    Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyQuery, EarlyTimeout, ItemReply, LoadedOrder,
+    OrderCopies, Orders, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, PaymentRecords,
+    ReceivedPayment, Reply, Revision, ServerTime, StoreCapabilities, StoreError, StoreResult, TimeoutRecords,
+    TradeNote, UnmatchedPayment,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -315,6 +316,15 @@ impl PaymentRecords for FakeStore {
         let unfinished = &mut self.state().unfinished;
         let count = orders_max.min(unfinished.len());
         Ok(unfinished.drain(..count).collect())
+    }
+
+    async fn claim_early_queries(&self, _: &str, _: usize) -> Result<Vec<EarlyQuery>, StoreError> {
+        Ok(Vec::new())
+    }
+
+    async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
+        self.state().received.push(payment.clone());
+        Ok(Duration::ZERO)
     }
 }
 

@@ -18,6 +18,7 @@ struct State {
     started: BTreeMap<u64, Instant>,
     last_number: u64,
     last_behind_at: Option<Instant>,
+    last_full_at: Option<Instant>,
 }
 
 /// A close in the backlog. Dropping it removes the close.
@@ -63,12 +64,23 @@ impl Backlog {
 
         state.last_behind_at.is_some_and(|at| now - at < COOL_DOWN)
     }
+
+    /// Returns true if closes wait for their turn. Unlike for `check_behind`, a slow gateway is not enough.
+    pub(super) fn check_full(&self, now: Instant) -> bool {
+        let mut state = self.state.lock();
+        if state.started.len() > self.capacity {
+            state.last_full_at = Some(now);
+        }
+
+        state.last_full_at.is_some_and(|at| now - at < COOL_DOWN)
+    }
 }
 
 impl Drop for BacklogEntry<'_> {
     fn drop(&mut self) {
-        // The check starts the cool-down, even if nobody has asked while the close was waiting.
+        // The checks start the cool-down, even if nobody has asked while the close was waiting.
         self.backlog.check_behind(0, Instant::now());
+        self.backlog.check_full(Instant::now());
         self.backlog.state.lock().started.remove(&self.number);
     }
 }

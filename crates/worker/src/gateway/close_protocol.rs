@@ -126,7 +126,7 @@ impl Run<'_> {
             let is_transient = matches!(error, GatewayError::Transient(_) | GatewayError::RateLimited(_));
             // A slow gateway gets no further try now, because other orders wait behind this one.
             let is_slow = started_at.elapsed() >= settings.call_timeout;
-            if !is_transient || is_slow || tries >= settings.tries {
+            if !is_transient || is_slow || !self.query.retries || tries >= settings.tries {
                 return match error {
                     GatewayError::RateLimited(_) => Verdict::Held(error.to_string()),
                     _ => Verdict::Unclear(error.to_string()),
@@ -218,6 +218,7 @@ impl Run<'_> {
             self.exists = true;
             self.payment.prepay = Prepay::Created;
         }
+        self.observed.state = Some(trade.state.clone());
         self.observed.other_ids.clone_from(&report.other_ids);
 
         if is_refunded_by_overdue(client, &query.id, &query.payment.trade_no, trade).await? {
@@ -296,7 +297,7 @@ fn rejection_report(error: CallError) -> Result<CloseReport, CallError> {
 }
 
 /// Queries a trade, and records the response among the steps of its order.
-pub(crate) async fn query_trade(
+async fn query_trade(
     client: &GatewayClient,
     order: &OrderId,
     trade_no: &str,

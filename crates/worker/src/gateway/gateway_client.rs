@@ -1,6 +1,7 @@
 //! Makes the calls to one payment gateway. A call waits for a permit (`permits.rs`), passes the circuit breaker, waits
 //! for the rate limit (`rate_limit.rs`), and then runs with a timeout.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -26,7 +27,11 @@ pub(crate) struct GatewayClient {
     pub(crate) settings: GatewaySettings,
     pub(crate) backlog: Backlog,
     pub(crate) permits: Permits,
+    /// `None` if the gateway has no rate limit.
+    pub(crate) calls_per_second_max: Option<NonZeroU32>,
     rate_limit: RateLimit,
+    /// Earliest start of the next call that uses spare capacity.
+    next_spare_call: tokio::sync::Mutex<Instant>,
     /// Circuit breakers in the order of [`CallKind`].
     circuit_breakers: Vec<CircuitBreaker>,
     metrics: WorkerMetrics,
@@ -51,6 +56,9 @@ pub(crate) enum CallError {
     /// The gateway is unavailable for every order, for this reason.
     Unavailable(String),
 }
+
+/// Pause between two looks for spare capacity.
+const SPARE_POLL: Duration = Duration::from_millis(10);
 
 impl GatewayClient {
     pub(crate) fn new(
@@ -84,7 +92,9 @@ impl GatewayClient {
             settings: settings.clone(),
             backlog: Backlog::new(permits.simultaneous_closes_max()),
             permits,
+            calls_per_second_max: rate,
             rate_limit: RateLimit::new(rate),
+            next_spare_call: Instant::now().into(),
             circuit_breakers: CallKind::VARIANTS.iter().map(circuit_breaker).collect(),
             metrics,
             step_log,
@@ -145,6 +155,28 @@ impl GatewayClient {
             tracing::debug!(kind = error.kind(), fault = %error, "a call to the payment gateway failed");
         }
         result
+    }
+
+    /// Returns true if the gateway is available, no call waits, and more than half of the permits are free.
+    pub(crate) fn has_spare_capacity(&self) -> bool {
+        self.unavailable_for().is_none()
+            && !self.rate_limit.is_exhausted()
+            && !self.backlog.check_full(Instant::now())
+            && self.permits.calls_in_flight() * 2 < self.settings.calls_in_flight_max
+    }
+
+    /// Waits until an optional call would delay no other. Such calls get at most half of the rate.
+    pub(crate) async fn wait_for_spare_capacity(&self) {
+        let mut next = self.next_spare_call.lock().await;
+        tokio::time::sleep_until((*next).into()).await;
+
+        while !self.has_spare_capacity() {
+            tokio::time::sleep(SPARE_POLL).await;
+        }
+
+        if let Some(rate) = self.calls_per_second_max {
+            *next = Instant::now() + Duration::from_secs(2) / rate.get();
+        }
     }
 
     /// Logs a step of an order, with the gateway's response.

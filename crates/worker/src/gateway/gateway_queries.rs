@@ -1,8 +1,7 @@
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use order::{OrderId, ParkReason, Verdict};
+use order::OrderId;
 use store::ServerTime;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
@@ -10,7 +9,6 @@ use tracing::Instrument;
 
 use super::close_protocol::run_close_protocol;
 use super::duplicate_trades::close_duplicates;
-use super::gateway_client::GatewayClient;
 use super::gateways::Gateways;
 use super::trade_response::{TradeQuery, TradeResponse};
 use crate::call::retry_until::Interrupted;
@@ -46,7 +44,7 @@ impl<'a> GatewayQueries<'a> {
         self.pending.insert(id.clone(), queries.clone());
         let clients: Vec<_> = queries
             .iter()
-            .map(|query| self.client(&query.payment.gateway))
+            .map(|query| self.gateways.client_or_verdict(&query.payment.gateway))
             .collect();
 
         let querying = async move {
@@ -62,19 +60,6 @@ impl<'a> GatewayQueries<'a> {
             (id, responses)
         };
         self.in_flight.spawn(querying.instrument(span));
-    }
-
-    /// Returns the client of a gateway, or the verdict if there is none.
-    fn client(&self, gateway: &str) -> Result<Arc<GatewayClient>, Verdict> {
-        if self.gateways.is_gone(gateway) {
-            let detail = format!("the account {gateway} cannot be queried about the payment");
-            return Err(Verdict::needs_operator(ParkReason::AccountGone, detail));
-        }
-
-        self.gateways.client(gateway).ok_or_else(|| {
-            let reason = format!("the payment gateway {gateway} is not configured in this process");
-            Verdict::Held(reason)
-        })
     }
 
     /// Waits for a response, and returns it with all others that have arrived. An empty list means that no query is
@@ -107,9 +92,8 @@ impl<'a> GatewayQueries<'a> {
     /// Cancels all queries in flight. Their orders are deferred to a later batch, without using an attempt.
     fn give_up(&mut self) -> Vec<TradeResponse> {
         self.in_flight = JoinSet::new();
-        let too_slow = || Verdict::Held("the gateway was too slow to be queried about this order in time".to_owned());
         let queries = self.pending.drain().flat_map(|(_, queries)| queries);
-        queries.map(|query| TradeResponse::new(query, too_slow())).collect()
+        queries.map(TradeResponse::too_slow).collect()
     }
 }
 
@@ -123,7 +107,7 @@ pub(crate) fn resume_panic(error: JoinError) -> Interrupted {
 
 #[cfg(test)]
 mod tests {
-    use order::TradeState;
+    use order::{TradeState, Verdict};
     use store::ServerTime;
 
     use super::*;

@@ -2,6 +2,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use order::{ParkReason, Verdict};
 use parking_lot::RwLock;
 use payment::PaymentGateway;
 use store::{CircuitState, DeploymentIdentity, GatewayEntry, RegisteredGateway, StepLog, gateway_of, replaced_gateway};
@@ -230,6 +231,19 @@ impl Gateways {
 
     pub(crate) fn client(&self, name: &str) -> Option<Arc<GatewayClient>> {
         self.routes.read().clients.get(name).cloned()
+    }
+
+    /// Returns the client of a gateway, or the verdict if there is none.
+    pub(crate) fn client_or_verdict(&self, gateway: &str) -> Result<Arc<GatewayClient>, Verdict> {
+        if self.is_gone(gateway) {
+            let detail = format!("the account {gateway} cannot be queried about the payment");
+            return Err(Verdict::needs_operator(ParkReason::AccountGone, detail));
+        }
+
+        self.client(gateway).ok_or_else(|| {
+            let reason = format!("the payment gateway {gateway} is not configured in this process");
+            Verdict::Held(reason)
+        })
     }
 
     /// Returns the clients of all accounts at a gateway, that of the present account first.

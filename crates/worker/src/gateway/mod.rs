@@ -5,7 +5,7 @@
 mod backlog;
 pub(crate) mod circuit_breaker;
 pub(crate) mod close_protocol;
-mod duplicate_trades;
+pub(crate) mod duplicate_trades;
 pub(crate) mod gateway_client;
 pub(crate) mod gateway_queries;
 pub(crate) mod gateway_settings;

@@ -1,6 +1,7 @@
 //! Spaces the calls to one gateway: by the configured rate, and by pauses after its "rate limited" responses.
 
 use std::num::NonZeroU32;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
@@ -19,6 +20,8 @@ pub(super) struct RateLimit {
     /// `None` if no rate is configured.
     limiter: Option<DefaultDirectRateLimiter>,
     pause: Mutex<Pause>,
+    /// Each waiting call holds a clone.
+    waiting: Arc<()>,
 }
 
 /// End of the current or last pause, and the lengths of the next ones.
@@ -37,11 +40,14 @@ impl RateLimit {
                 until: Instant::now(),
                 delays: PAUSES.delays(),
             }),
+            waiting: Arc::default(),
         }
     }
 
     /// Waits until the next call may start.
     pub(super) async fn wait(&self) {
+        let _waiting = Arc::clone(&self.waiting);
+
         // Another call may start a new pause while this one sleeps.
         while let Some(until) = self.paused_until() {
             tokio::time::sleep_until(until.into()).await;
@@ -50,6 +56,11 @@ impl RateLimit {
         if let Some(limiter) = &self.limiter {
             limiter.until_ready().await;
         }
+    }
+
+    /// Returns true if a call waits for the limit, or the gateway has demanded a pause.
+    pub(super) fn is_exhausted(&self) -> bool {
+        Arc::strong_count(&self.waiting) > 1 || self.paused_until().is_some()
     }
 
     /// Records the result of a call, and returns the length of the pause that it starts, if any. Pauses grow until a

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use order::{
     Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt,
-    ReportedPayment, Verdict,
+    ReportedPayment, TradeState, Verdict,
 };
 use payment::refund_no;
 use store::{
@@ -31,6 +31,8 @@ pub(crate) struct TradeQuery {
     /// True if an unpaid trade is to be closed. It is false while the customer may still pay: the order is not due, or
     /// is unclassified.
     pub(crate) closes: bool,
+    /// True if a transient error is retried immediately.
+    pub(crate) retries: bool,
     /// True if the order was pending when the query was planned.
     pub(crate) is_pending: bool,
     /// True if all orders of the trade have certainly ended unpaid, so that an authorization is released.
@@ -51,6 +53,7 @@ impl TradeQuery {
             is_seen: false,
             is_other_seen: false,
             closes: true,
+            retries: true,
             is_pending: true,
             is_abandoned: false,
             received: Vec::new(),
@@ -80,6 +83,8 @@ pub(crate) struct TradeResponse {
 /// Facts about a trade that its verdict does not carry.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Observations {
+    /// State in the gateway's last report, if it has sent one.
+    pub(crate) state: Option<TradeState>,
     /// True if the gateway has issued the number, so that no other account has such a trade.
     pub(crate) is_number_unique: bool,
     /// True if the payment is under way or authorized, which may last for weeks.
@@ -151,6 +156,12 @@ impl TradeResponse {
             exists: false,
             observed: Observations::default(),
         }
+    }
+
+    /// Returns the response for a query that has run out of time.
+    pub(crate) fn too_slow(query: TradeQuery) -> Self {
+        let reason = "the gateway was too slow to be queried about this order in time";
+        Self::new(query, Verdict::Held(reason.to_owned()))
     }
 
     /// Returns true if the response still applies to the order. The order is not locked during the query, which may

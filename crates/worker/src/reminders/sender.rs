@@ -4,16 +4,15 @@
 use std::time::Duration;
 
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use order::{OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay, TradeState};
-use payment::{Capabilities, LastRequest, TradeReport};
+use order::{OrderId, OrderStatus, ParkReason, PaymentState, TradeState, Verdict};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{DueReminder, ItemReply, LoadedOrder, ReceivedPayment, ReminderAction, Reminders, StoreError, sync_apart};
 use time::OffsetDateTime;
 use tokio::time::Instant;
 
-use crate::gateway::close_protocol::query_trade;
+use crate::early::trade_search::{Priority, TradeSearch, started_trades};
 use crate::gateway::gateways::Gateways;
-use crate::gateway::trade_response::received;
+use crate::gateway::trade_response::TradeResponse;
 use crate::resolve::shared_store::SharedStore;
 
 /// `ReminderSender` publishes due reminders of orders that are neither paid nor being paid.
@@ -27,8 +26,8 @@ pub(super) struct ReminderSender {
 enum NextStep<'o> {
     /// The action is clear without a query.
     Record(ReminderAction),
-    /// The customer may have paid one of these trades.
-    Query(Vec<&'o PaymentFacts>),
+    /// The customer may have paid a trade of this order.
+    Query(&'o LoadedOrder),
 }
 
 /// Limits of the time between two claims. The minimum lets due reminders accumulate, so that one SQL statement handles
@@ -92,7 +91,7 @@ impl ReminderSender {
         for reminder in &due {
             match next_step(reminder, loaded.get(&reminder.id)) {
                 NextStep::Record(action) => decided.push((reminder, action)),
-                NextStep::Query(trades) => queries.push(self.check_trades(reminder, trades, until).boxed()),
+                NextStep::Query(order) => queries.push(self.check_trades(reminder, order, until).boxed()),
             }
         }
 
@@ -121,29 +120,24 @@ impl ReminderSender {
     async fn check_trades<'r>(
         &self,
         reminder: &'r DueReminder,
-        trades: Vec<&PaymentFacts>,
+        order: &LoadedOrder,
         until: Instant,
     ) -> (&'r DueReminder, ReminderAction) {
+        let search = TradeSearch {
+            gateways: &self.gateways,
+            priority: Priority::Normal,
+            until,
+        };
+
         // The greatest action of all trades counts: `Skip` before `Retry` before `Send`.
         let mut action = ReminderAction::Send;
-        for trade in trades {
-            let client = self.gateways.client(&trade.gateway).filter(|_| Instant::now() < until);
-            let Some(client) = client else {
-                return (reminder, action.max(ReminderAction::Retry));
-            };
-
-            // A trade with an invalid number cannot have been paid.
-            if client.gateway.check_trade_no(&trade.trade_no).is_err() {
-                continue;
-            }
-
-            let query = query_trade(&client, &reminder.id, &trade.trade_no, LastRequest::None);
-            let trade_action = match tokio::time::timeout_at(until, query).await {
-                Ok(Ok(report)) if report.trade.state == TradeState::Paid => {
-                    self.store_payment(reminder, trade, report).await
-                }
-                Ok(Ok(report)) => action_for(&report.trade.state, client.gateway.capabilities()),
-                Ok(Err(_)) | Err(_) => ReminderAction::Retry,
+        for response in search.query(&reminder.id, order, |_| true).await {
+            let trade_action = match response.received_payment() {
+                Some(payment) => match self.store_payment(reminder, payment).await {
+                    Ok(()) => ReminderAction::Skip,
+                    Err(_) => ReminderAction::Retry,
+                },
+                None => action_for(&response),
             };
             action = action.max(trade_action);
         }
@@ -151,24 +145,20 @@ impl ReminderSender {
         (reminder, action)
     }
 
-    /// Stores a payment that a query has found. It is processed at the deadline, or when its notification arrives.
-    async fn store_payment(&self, reminder: &DueReminder, trade: &PaymentFacts, report: TradeReport) -> ReminderAction {
-        let wait = Duration::try_from(reminder.deadline.instant() - OffsetDateTime::now_utc()).unwrap_or_default();
-        let payment = ReceivedPayment {
-            other_ids: report.other_ids,
-            ..received(&reminder.id, trade, report.trade.money())
-        };
-
-        match self.store.inner.receive_payments(&[payment], wait).await {
-            Ok(()) => ReminderAction::Skip,
-            Err(_) => ReminderAction::Retry,
+    /// Stores a payment as an early query does. If those are off, it waits for its notification or the deadline.
+    async fn store_payment(&self, reminder: &DueReminder, payment: ReceivedPayment) -> Result<(), StoreError> {
+        if self.reminders.may_pay_early().await? {
+            return self.store.inner.store_found_payment(&payment).await.map(drop);
         }
+
+        let wait = reminder.deadline.remaining(OffsetDateTime::now_utc());
+        self.store.inner.receive_payments(&[payment], wait).await
     }
 }
 
 fn next_step<'o>(reminder: &DueReminder, order: Option<&'o ItemReply<LoadedOrder>>) -> NextStep<'o> {
-    let facts = match order {
-        Some(ItemReply::Done(order)) => &order.facts,
+    let order @ LoadedOrder { facts, .. } = match order {
+        Some(ItemReply::Done(order)) => order,
         Some(ItemReply::Unknown) => return NextStep::Record(ReminderAction::Skip),
         _ => return NextStep::Record(ReminderAction::Retry),
     };
@@ -178,18 +168,28 @@ fn next_step<'o>(reminder: &DueReminder, order: Option<&'o ItemReply<LoadedOrder
         return NextStep::Record(ReminderAction::Skip);
     }
 
-    let has_started = |payment: &&PaymentFacts| payment.state == PaymentState::Open && payment.prepay != Prepay::None;
-    let trades: Vec<&PaymentFacts> = facts.payments.iter().filter(has_started).collect();
-    if trades.is_empty() {
-        NextStep::Record(ReminderAction::Send)
-    } else {
-        NextStep::Query(trades)
+    match started_trades(order).next() {
+        Some(_) => NextStep::Query(order),
+        None => NextStep::Record(ReminderAction::Send),
     }
 }
 
-fn action_for(state: &TradeState, gateway: Capabilities) -> ReminderAction {
+/// Returns the action for a trade without a payment.
+fn action_for(response: &TradeResponse) -> ReminderAction {
+    let Some(state) = &response.observed.state else {
+        // A duplicate of another trade, or one with an invalid number, cannot have been paid.
+        return match response.verdict {
+            Verdict::Unpaid
+            | Verdict::Person {
+                reason: ParkReason::IllegalTradeNo,
+                ..
+            } => ReminderAction::Send,
+            _ => ReminderAction::Retry,
+        };
+    };
+
     match state {
-        TradeState::NotFound if gateway.issues_trade_numbers() => ReminderAction::Retry,
+        TradeState::NotFound if response.observed.is_number_unique => ReminderAction::Retry,
         TradeState::NotPaid | TradeState::NotFound | TradeState::Failed | TradeState::Closed | TradeState::Revoked => {
             ReminderAction::Send
         }

@@ -17,14 +17,13 @@ pub(crate) enum OrderSource {
     Read,
     /// Notification that a trade has changed.
     Notification,
+    /// Query that has found a payment, once the shop's callback has had its time.
+    FoundPayment,
 }
 
 impl OrderSource {
     pub(crate) fn queries_gateways(self) -> bool {
-        matches!(
-            self,
-            Self::GatewayQueue | Self::SweepGateway | Self::Request | Self::Read | Self::Notification
-        )
+        !matches!(self, Self::PaymentQueue | Self::Sweep)
     }
 
     /// Returns true if orders come with messages. Only then can a message schedule the next query of a trade.

@@ -19,7 +19,7 @@ use order::{
 use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeClose, TradeNote, UnmatchedPayment};
 use time::OffsetDateTime;
 
-use self::trade_query::trade_query;
+pub(crate) use self::trade_query::trade_query;
 pub(crate) use self::trade_rules::AfterClose;
 use self::trade_rules::TradeRules;
 use super::order_source::OrderSource;
@@ -393,14 +393,16 @@ impl OrderPlanner<'_> {
         self.set_outcome(self.failed_notification().unwrap_or(Outcome::Unchanged));
     }
 
-    /// Returns true if the trades must be queried although the order is not due. Two sources need that:
+    /// Returns true if the trades must be queried although the order is not due. These sources need that:
     ///
-    /// - A notification may mean that the order is paid.
+    /// - A notification or a found payment may mean that the order is paid.
     /// - The sweep selects such an order if its payment is undecided, or if its deadline was extended. The trade may
     ///   have been closed at the old deadline, and the customer then needs a new one.
     fn needs_query_before_deadline(&self) -> bool {
-        matches!(self.rules.source, OrderSource::SweepGateway | OrderSource::Notification)
-            && self.all_responses.is_empty()
+        matches!(
+            self.rules.source,
+            OrderSource::SweepGateway | OrderSource::Notification | OrderSource::FoundPayment
+        ) && self.all_responses.is_empty()
             && self.order.facts.payable().next().is_some()
     }
 

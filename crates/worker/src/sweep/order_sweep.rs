@@ -207,6 +207,7 @@ impl OrderSweep {
                 Outcome::LatePayment
                 | Outcome::Fired
                 | Outcome::UnderWay
+                | Outcome::Unrecorded
                 | Outcome::Unchanged
                 | Outcome::Waiting(_) => self.back_off.remove(id),
             }

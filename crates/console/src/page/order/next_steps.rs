@@ -119,7 +119,10 @@ fn payment_steps(order: &OrderView, now: OffsetDateTime, texts: &Texts) -> Vec<N
         let (at, template) = match order.status.as_str() {
             // The gateway was never called for this trade, so it is not queried.
             "pending" if payment.prepay == "none" => continue,
-            "pending" => (future_deadline, texts.next_query_at_deadline),
+            "pending" => {
+                let early_or_due = future_deadline.map(|deadline| payment.ask_at.clamp(now, deadline));
+                (early_or_due, texts.next_query_at_deadline)
+            }
             _ => (Some(payment.ask_at.max(now)), texts.next_query),
         };
         let text = fill(template, &[&payment.trade_no, &payment.gateway]);

@@ -3,7 +3,7 @@
 use broker::Broker;
 use futures_util::{FutureExt as _, TryFutureExt as _};
 use store::{ParkedTable, Refunds};
-use worker::{CommandHandler, ParkedRecorder, Refunder, Worker};
+use worker::{CommandHandler, ParkedRecorder, Refunder, Worker, query_early};
 
 use crate::failure::Failure;
 use crate::run::context::Context;
@@ -11,7 +11,7 @@ use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
 
 /// Starts the worker, which closes orders and fires timers when they are due. Also starts the consumers of commands
-/// and of parked messages, and the task that refunds late payments.
+/// and of parked messages, the early queries, and the task that refunds late payments.
 pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tasks: &mut Tasks) {
     let Stores { client, orders, timers } = stores.clone();
     let Context {
@@ -40,6 +40,8 @@ pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tas
     );
     tasks.spawn_with_broker(parked.run(context.runner.clone()).map(Ok));
 
-    // Refunds need no broker.
+    // Early queries and refunds need no broker.
+    let orders = stores.orders_without_message(context);
+    tasks.spawn(query_early(orders, gateways.clone(), context.runner.clone(), shutdown.clone()).map(Ok));
     tasks.spawn(refunder.run(context.runner.clone()).map(Ok));
 }

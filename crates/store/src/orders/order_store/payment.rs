@@ -44,8 +44,10 @@ pub enum PaymentOutcome {
     Disputed,
     /// The order is still pending at the shop, but its own notification or a retry may change that.
     Awaited,
-    /// The order stays pending at the shop, which has not recorded the payment.
+    /// The order stays pending at the shop, which has not recorded the payment. An operator finds it among the refunds.
     Missed,
+    /// An operator has accepted the payment or resolved its entry, but the order is still pending at the shop.
+    Released,
     /// The order is unclassified. An operator decides, unless the shop records the payment.
     Unclassified,
     /// The transaction is recorded for another trade, and the gateway does not report that it pays both. An operator
@@ -69,7 +71,7 @@ impl PaymentOutcome {
             Self::Duplicate => "the order was paid before, so the payment is refunded",
             Self::Disputed => "the order was paid in another way or had ended, so an operator must decide",
             Self::Awaited => "the shop has not recorded it yet",
-            Self::Missed => "the shop has missed it",
+            Self::Missed | Self::Released => "the shop has missed it",
             Self::Unclassified => "the order is unclassified, so an operator must decide unless the shop records it",
             Self::Shared => "the transaction is recorded for another trade, so an operator must decide",
             Self::PartlyReturned => "a part of it was refunded by hand, so an operator must decide",

@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use database::ServerTime;
 use order::OrderId;
 
+use super::early_query::EarlyQuery;
 use super::early_timeout::EarlyTimeout;
 use super::page::{OverduePage, PageRequest};
 use super::payment::TradeNote;
@@ -31,6 +32,13 @@ pub trait PaymentRecords: Send + Sync {
     /// Returns orders that have ended with an open payment, or wait for one that is under way, if its next query is
     /// due. Also schedules the query after that one, with a delay that grows each time.
     async fn claim_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError>;
+
+    /// Returns the early queries that are due at a gateway, and schedules the next one of each trade.
+    async fn claim_early_queries(&self, gateway: &str, trades_max: usize) -> Result<Vec<EarlyQuery>, StoreError>;
+
+    /// Stores a payment of a waiting order, and schedules a [recordable](EarlyQuery::is_recordable) query for it.
+    /// Returns the time until then, which the shop's own callback has left.
+    async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError>;
 }
 
 /// Detection and replacement of timeout messages that were lost or came early.

@@ -28,7 +28,9 @@ use order::OrderId;
 use trace::TraceParent;
 
 use self::locks::{LOCK_ORDERS, LOCK_VIEW_STOCK, OrderLocks};
-use self::payments::{cancelled_authorizations, open_payments, received_payments, trade_notes, unmatched_payments};
+use self::payments::{
+    cancelled_authorizations, early_queries, open_payments, received_payments, trade_notes, unmatched_payments,
+};
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
     Attempt, BegunClose, BegunCloses, CopiedOrder, KnownOrder, PendingOrder, RemoteOrderTable, RemoteTrade, ReusedIds,
@@ -40,9 +42,9 @@ use self::settle::{REFUNDED_OR_SHARED, close, pay};
 use self::uuid_spellings::UuidSpellings;
 use crate::sql::DatabaseClock;
 use crate::{
-    Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyTimeout, ItemReply, LoadedOrder, Mismatch,
-    Orders, OverduePage, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, StoreCapabilities,
-    StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
+    Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyQuery, EarlyTimeout, ItemReply, LoadedOrder,
+    Mismatch, Orders, OverduePage, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment,
+    StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 
 /// Order store in PostgreSQL: Overdue's own tables, or views over those of a shop.
@@ -259,6 +261,14 @@ impl PaymentRecords for PostgresStore {
 
     async fn claim_open_payments(&self, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         open_payments::ended_orders(&self.client, orders_max).await
+    }
+
+    async fn claim_early_queries(&self, gateway: &str, trades_max: usize) -> Result<Vec<EarlyQuery>, StoreError> {
+        early_queries::claim(&self.client, gateway, trades_max).await
+    }
+
+    async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
+        early_queries::store_found(&self.client, &self.with_stored_id(payment)).await
     }
 }
 

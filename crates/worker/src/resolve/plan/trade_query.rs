@@ -7,7 +7,7 @@ use time::OffsetDateTime;
 use crate::gateway::trade_response::TradeQuery;
 
 /// Returns the query for one trade, with the history that the order store has recorded for the order's trades.
-pub(super) fn trade_query(
+pub(crate) fn trade_query(
     id: &OrderId,
     loaded: &LoadedOrder,
     payment: &PaymentFacts,

@@ -74,6 +74,12 @@ impl Logger {
                         "the payment of an order is not clear yet; its gateway is queried again later"
                     );
                 }
+                Outcome::Unrecorded => {
+                    self.log_blocked(
+                        id,
+                        "the gateway has received its payment, but the shop has not recorded it",
+                    );
+                }
                 Outcome::Deferred(why) => {
                     self.log_blocked(id, why);
                     deferred.entry(why).or_default().push(id);

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use order::{Attempts, OrderId, ParkReason};
+use order::{Attempts, OrderId, ParkReason, Verdict};
 use store::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeClose, TradeNote};
 use support::retry::Delays;
 use time::OffsetDateTime;
@@ -106,8 +106,13 @@ impl<'a> OrderProgress<'a> {
         let is_recorded = matches!(&reply, ItemReply::Done(outcome) if *outcome != PaymentOutcome::Unchanged);
         let has_other_trades = is_recorded && payment.is_some_and(|payment| self.responses.remove_recorded(payment));
 
+        // If the order stays pending, another round would only query the same trade again, unless a second one is paid.
+        let stays_pending = matches!(reply, ItemReply::Done(PaymentOutcome::Awaited | PaymentOutcome::Missed));
+        let is_paid = |response: &TradeResponse| matches!(response.verdict, Verdict::Paid(_));
+        let has_work = !stays_pending || self.responses.of_order(&id).iter().any(is_paid);
+
         self.batch.apply_reply(id.clone(), reply, now, outcome_of_payment);
-        if has_other_trades {
+        if has_other_trades && has_work {
             self.batch.open.push(id);
         }
     }
@@ -161,14 +166,15 @@ fn outcome_of_payment(outcome: PaymentOutcome) -> Option<Outcome> {
                 detail,
             })
         }
-        PaymentOutcome::Missed => {
+        PaymentOutcome::Awaited | PaymentOutcome::Missed => Some(Outcome::Unrecorded),
+        PaymentOutcome::Released => {
             let detail = "the gateway has received its payment, but the shop has not recorded it".to_owned();
             Some(Outcome::Parked {
                 reason: ParkReason::PaymentMismatch,
                 detail,
             })
         }
-        PaymentOutcome::Unchanged | PaymentOutcome::Awaited => None,
+        PaymentOutcome::Unchanged => None,
     }
 }
 

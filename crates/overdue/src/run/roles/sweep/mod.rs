@@ -9,7 +9,6 @@ mod tidy;
 use database::Client;
 use futures_util::FutureExt as _;
 use store::Mode;
-use watch::WatchingStore;
 use worker::Sweep;
 
 use self::prune::Prune;
@@ -21,16 +20,8 @@ use crate::run::tasks::Tasks;
 /// Starts the sweep and its background work. `cleanup_client` serves [`prune`] and [`tidy`].
 pub(super) fn start(context: &Context<'_>, stores: &Stores, cleanup_client: &Client, tasks: &mut Tasks) {
     let gateways = &context.gateways;
-    let Stores {
-        client,
-        mut orders,
-        timers,
-    } = stores.clone();
-    if context.mode() == Mode::Watching {
-        // During a dry run, the sweep needs a separate `WatchingStore`, because the one in `stores` is made for orders
-        // that arrive by message (`WatchingStore::for_messages`).
-        orders = orders.with_store(context.store(&client, WatchingStore::new));
-    }
+    let Stores { client, timers, .. } = stores.clone();
+    let orders = stores.orders_without_message(context);
 
     // `times` does not fail here, because `RoleSettings::check` has rejected invalid ones.
     let remind_before = context

@@ -16,9 +16,12 @@
 -- The search uses the time of the statement, because PostgreSQL cannot search an index by clock_timestamp().
 with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
-    select order_id collate "default" as order_id, gateway, trade_no, prepay, under_way_at
+    select order_id collate "default" as order_id, gateway, trade_no, prepay, under_way_at, attempt_at, early_at,
+           (ask_at = early_at) is true as is_early
     from payments
     where state = 'open' and ask_at <= statement_timestamp()
+      -- Workers make the early queries. The sweep only looks at those that have waited for a minute.
+      and (ask_at = early_at and ask_at > statement_timestamp() - interval '1 minute') is not true
     order by ask_at
     limit $1
     for update skip locked
@@ -32,7 +35,7 @@ found as materialized (
                    where m.trade_no = due.trade_no
                      and (m.decide_by < statement_timestamp() + interval '2 minutes') is true
                    offset 0) as is_undecided,
-           case when o.status::text = 'pending' and due.prepay <> 'none'
+           case when o.status::text = 'pending' and due.prepay <> 'none' and not due.is_early
                  and o.payment_deadline > clock_timestamp() then (
                -- An extension is a row of the log with the status pending. Rows of the order's first second stem from
                -- its creation.
@@ -45,21 +48,34 @@ found as materialized (
     left join orders o on o.id = due.order_id
 ),
 
--- A payment of a pending order is due again at the order's deadline. For others, `overdue_next_query` adds a quarter of
--- the payment's age, from five seconds to six hours.
+-- Adds the next early query. One that is late stays with the workers, even if the order has ended before its deadline.
+planned as materialized (
+    select found.*, case
+        when extended_at is not null or is_under_way then null
+        when status = 'pending' and early_at is null then overdue_next_early_query(attempt_at, payment_deadline)
+        when status = 'pending' or (is_early and payment_deadline > clock_timestamp())
+            then greatest(early_at, clock_timestamp())
+    end as next_early_at
+    from found
+),
+
+-- Without an early query, a payment of a pending order is due again at the order's deadline. For others,
+-- `overdue_next_query` adds a quarter of the payment's age, from five seconds to six hours.
 postponed as (
     update payments p
-    set ask_at = case
+    set early_at = found.next_early_at, ask_at = case
+        when found.next_early_at is not null then found.next_early_at
         when found.extended_at is not null
             then clock_timestamp() + greatest(clock_timestamp() - found.extended_at, interval '10 seconds')
         when found.status = 'pending' and not found.is_under_way
             then greatest(least(found.payment_deadline, '9000-01-01Z'), clock_timestamp() + interval '1 minute')
         else overdue_next_query(p.created_at)
     end
-    from found
+    from planned found
     where p.order_id = found.order_id and p.gateway = found.gateway and p.trade_no = found.trade_no
     returning p.order_id, p.gateway,
-              found.extended_at is not null or found.is_under_way or found.is_undecided or found.status <> 'pending'
+              found.extended_at is not null or found.is_under_way or found.is_undecided
+                  or found.status <> 'pending' and found.next_early_at is null
                   or found.has_no_order and p.created_at < clock_timestamp() - interval '10 seconds' as needs_query
 )
 

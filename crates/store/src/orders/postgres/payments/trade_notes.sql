@@ -70,6 +70,9 @@ set state = case
     seen_at = coalesce(payments.seen_at, excluded.seen_at),
     under_way_at = case excluded.state when 'closed' then payments.under_way_at else excluded.under_way_at end,
 
+    -- The sweep takes the trade over, and schedules the next early query if its order still waits.
+    early_at = null,
+
     -- `ask_at` is the time of the sweep's next query. It is brought forward, because it may still be set to the order's
     -- deadline, although that deadline has moved or the order has ended long before it.
     ask_at = case

@@ -85,7 +85,7 @@ impl RemoteOrderTable {
     }
 
     /// Returns these orders without those on hold, which wait for `overdue order close-old`, and without those
-    /// whose payment is under way.
+    /// whose payment is under way or waits to be recorded.
     pub async fn without_waiting(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
@@ -93,7 +93,9 @@ impl RemoteOrderTable {
                  select from order_log l
                  where l.order_id = o.id and l.at >= coalesce(b.switched_at, '-infinity'))
              union all
-             select id from unnest($1::text[]) as wanted (id), overdue_trades_under_way(id)";
+             select id from unnest($1::text[]) as wanted (id), overdue_trades_under_way(id)
+             union all
+             select id from unnest($1::text[]) as wanted (id), overdue_missed_trades(id)";
 
         let wanted: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         let rows = self.store.client.query(find, &[&wanted]).await?;

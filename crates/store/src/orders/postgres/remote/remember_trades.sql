@@ -1,5 +1,5 @@
--- Stores trades that the search has read in a shop's tables, so that they are queried at the deadline even if the shop
--- overwrites their numbers.
+-- Stores trades that the search has read in a shop's tables, so that they get early queries, and are queried at the
+-- deadline even if the shop overwrites their numbers.
 --
 -- $1: order IDs.
 -- $2: gateways.
@@ -14,5 +14,7 @@ insert into payments (order_id, gateway, trade_no, created_at, ask_at)
 select o.id, trade.gateway, trade.trade_no, o.created_at, o.payment_deadline
 from setting, unnest($1::text[], $2::text[], $3::text[]) as trade (id, gateway, trade_no)
 join orders o on o.id = trade.id
+where not exists (select from payments p
+                  where (p.order_id, p.gateway, p.trade_no) = (trade.id, trade.gateway, trade.trade_no) offset 0)
 order by o.id collate "C", trade.gateway, trade.trade_no
 on conflict do nothing

@@ -55,6 +55,13 @@ released as (
     update payments p set ask_at = clock_timestamp()
     from changed
     where p.order_id = changed.id and was = 'unclassified' and (p.state = 'open') is true
+),
+
+-- The shop has recorded a payment that it had missed, or has ended its order, so a worker decides about it again.
+caught_up as (
+    update payments p set ask_at = statement_timestamp(), early_at = statement_timestamp()
+    from changed, overdue_missed_trades(changed.id) missed
+    where p.order_id = changed.id and p.trade_no = missed.trade_no and was = 'pending'
 )
 
 insert into outbox (order_id, due_at)

@@ -123,6 +123,16 @@ attempts as (
        or (p.state = 'closed' and p.gateway <> 'none'
            and (paid.begun_at > p.created_at or o.payment_deadline <> report.due_at))
     order by report.id, paid.gateway, paid.number, paid.step desc
+),
+
+-- A later start of an open trade is a new attempt, for which the trigger restarts the early queries.
+restarted as (
+    update payments p
+    set attempt_at = clock_timestamp()
+    from reported r
+    where (p.order_id, p.gateway, p.trade_no) = (r.id, r.gateway, r.number) and r.begun_at < clock_timestamp()
+      and (p.state = 'open' and p.attempt_at < r.begun_at) is true
+      and (r.id, r.gateway, r.number) not in (select id, gateway, number from attempts)
 )
 
 -- Writes the payments. One with the gateway `none` is stored as closed, because it cannot be paid. `ask_at` schedules

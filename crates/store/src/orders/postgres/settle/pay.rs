@@ -64,6 +64,7 @@ pub(crate) fn reply(BatchResult { rows, skipped, time }: BatchResult) -> StoreRe
             "shared" => PaymentOutcome::Shared,
             "refunded" => PaymentOutcome::PartlyReturned,
             "awaited" => PaymentOutcome::Awaited,
+            "released" => PaymentOutcome::Released,
             "missed" => PaymentOutcome::Missed,
             "unclassified" => PaymentOutcome::Unclassified,
             "unchanged" => PaymentOutcome::Unchanged,

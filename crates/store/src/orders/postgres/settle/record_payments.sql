@@ -231,19 +231,24 @@ judged as materialized (
            history = 'settled' or outcome = 'applied'
                or (report in ('valid', 'joint') and order_state <> 'missed' and reason <> 'unclassified_order')
                as is_final,
-           -- The shop's own notification gets a minute to arrive. A payment that was under way may be dated to its
-           -- beginning.
-           reason in ('missed_by_shop', 'unclassified_order') and case
-               when exists (select from payments p where p.order_id = facts.id and p.under_way_at is not null offset 0)
-                   then received_at
-               else least(paid_at, received_at) end > (select now from clock) - interval '1 minute' as is_awaited,
+           awaited_until, (awaited_until > (select now from clock)) is true as is_awaited,
            -- `overdue.writes_log` keeps the trigger on `orders` from logging the change as one made by hand.
            case when reason in ('revived', 'recorded_by_shop')
                then set_config('overdue.writes_log', 'on', true) end as setting
     from facts,
          lateral (select case when id = any((select ids from revivals)::text[]) then 'revivable'
                   else order_state end as state offset 0) final,
-         overdue_decide_payment(history, report, final.state, recorded, timing) decision
+         overdue_decide_payment(history, report, final.state, recorded, timing) decision,
+         -- The shop's own notification gets a minute to arrive. A waiting order gives it up to ten, in which gateways
+         -- repeat it. A payment that was under way may be dated to its beginning.
+         lateral (select case when reason in ('missed_by_shop', 'unclassified_order') then (
+             select greatest(since + interval '1 minute',
+                             case order_state when 'missed'
+                                 then least(since + interval '10 minutes', payment_deadline) end)
+             from (select case when exists (select from payments p
+                                            where p.order_id = facts.id and p.under_way_at is not null offset 0)
+                               then received_at else least(paid_at, received_at) end as since) payment_time
+         ) end as awaited_until offset 0) wait
 ),
 
 -- The guard: an order becomes paid only if it is pending under its lock, or closed and revived. The copy of a remote
@@ -443,6 +448,20 @@ spent as (
       and j.reason <> 'unclassified_order'
 ),
 
+-- A worker decides again about a payment that the shop has missed, in place of a message: when the wait ends, and with
+-- doubling pauses in case it has become recordable. They start short only after a failure, which may be a passing one.
+followed as (
+    update payments p
+    set ask_at = next.at, early_at = next.at
+    from judged j, clock,
+         lateral (select least(
+             case when j.is_awaited then j.awaited_until end,
+             now + greatest(now - j.received_at, case j.shop_record when 'failed' then interval '5 seconds'
+                                                 else interval '10 minutes' end),
+             now + interval '1 hour') as at) next
+    where p.order_id = j.id and p.gateway = j.gateway and p.trade_no = j.trade_no and j.reason = 'missed_by_shop'
+),
+
 -- The decision replaces an earlier entry about a payment that could not be matched, unless another of its orders still
 -- needs that.
 matched as (
@@ -468,14 +487,14 @@ superseded as (
     where r.order_id = e.id and (r.kind, r.cause, r.state) is not distinct from ('notice', e.cause, 'needs_person')
 ),
 
--- Stores the outcome of each payment. An awaited payment has none yet, and gets two more minutes.
+-- Stores the outcome of each payment. An awaited payment has none yet, and gets two minutes beyond its wait.
 stored as (
     insert into received_payments as m (trade_no, gateway, transaction_id, account, order_id, amount_minor, currency,
                                         paid_at, outcome, reason, decide_by)
     select distinct on (1, 2, 3) trade_no collate "C", split_part(gateway, '@', 1), transaction_id, gateway, id,
            amount_minor, currency,
            paid_at, case when is_counted then 'duplicate' when not is_awaited then outcome end, reason,
-           case when is_awaited then clock_timestamp() + interval '2 minutes' end
+           case when is_awaited then awaited_until + interval '2 minutes' end
     from effective
     where history <> 'settled' or is_counted
     order by 1, 2, 3, outcome = 'applied', id
@@ -496,8 +515,10 @@ select j.id,
            when refunded.order_id is not null then j.reason
            when j.reason in ('on_time', 'revived') then 'unchanged'
            when j.reason = 'unclassified_order' then 'unclassified'
-           when j.is_awaited or (j.shop_record = 'failed' and j.history = 'released') then 'awaited'
-           when not j.is_final then case when j.report in ('shared', 'refunded') then j.report else 'missed' end
+           when j.is_awaited then 'awaited'
+           when j.shop_record = 'failed' and j.history = 'released' then 'released'
+           when j.reason = 'missed_by_shop' then 'missed'
+           when not j.is_final then case when j.report in ('shared', 'refunded') then j.report else 'released' end
            when j.outcome = 'operator' then 'disputed'
            else 'already'
        end,

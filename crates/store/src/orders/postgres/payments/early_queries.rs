@@ -1,0 +1,64 @@
+//! Early queries that are due, and the payments that they find. `migrations/functions/early_queries.sql` schedules them.
+
+use std::time::Duration;
+
+use database::Client;
+use order::OrderId;
+
+use super::received_payments;
+use crate::sql::bigint;
+use crate::{EarlyQuery, ReceivedPayment, StoreError};
+
+/// Time within which a found payment is expected to be decided. The sweep takes over afterwards, so this must exceed
+/// the delay of `overdue_recordable_at`.
+const DECISION_WAIT: Duration = Duration::from_secs(35);
+
+/// Returns the early queries that are due at a gateway. An empty list means that none is.
+pub(crate) async fn claim(client: &Client, gateway: &str, trades_max: usize) -> Result<Vec<EarlyQuery>, StoreError> {
+    let claim = include_str!("early_queries.sql");
+
+    loop {
+        let rows = client.query(claim, &[&gateway, &bigint(trades_max)]).await?;
+
+        let mut queries = Vec::new();
+        for row in &rows {
+            let is_recordable = row.try_get("is_recordable")?;
+            if (is_recordable || row.try_get("is_waiting")?)
+                && let Ok(id) = OrderId::new(row.try_get("order_id")?)
+            {
+                queries.push(EarlyQuery {
+                    id,
+                    trade_no: row.try_get("trade_no")?,
+                    is_recordable,
+                });
+            }
+        }
+
+        // A whole page may belong to orders that are paid. The statement has postponed them, so the next has others.
+        if rows.len() < trades_max || !queries.is_empty() {
+            return Ok(queries);
+        }
+    }
+}
+
+/// Stores a payment and schedules its decision. Returns the time until then.
+pub(crate) async fn store_found(client: &Client, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
+    let ReceivedPayment {
+        id, gateway, trade_no, ..
+    } = payment;
+
+    // A trade at the default gateway may have no row yet.
+    let add_trade = "insert into payments (order_id, gateway, trade_no, prepay, created_at)
+                     select $1::text, $2::text, $3::text, 'created', coalesce(o.created_at, clock_timestamp())
+                     from orders o
+                     where o.id = $1 and not exists (select from payments where gateway = $2 and trade_no = $3)
+                     on conflict do nothing";
+    client
+        .execute(add_trade, &[&id.as_ref().map(OrderId::as_str), gateway, trade_no])
+        .await?;
+    received_payments::record(client, std::slice::from_ref(payment), DECISION_WAIT).await?;
+
+    let schedule = include_str!("found_payment.sql");
+    let wait_s: f64 = client.query_value(schedule, &[gateway, trade_no]).await?;
+    Ok(Duration::from_secs_f64(wait_s))
+}

@@ -1,0 +1,21 @@
+-- oldest program: 18
+-- Open trades are queried before the deadline.
+
+alter table payments add column attempt_at timestamptz, add column early_at timestamptz;
+comment on column payments.attempt_at is 'When Overdue learned of the last attempt to pay. Early queries count from it.';
+comment on column payments.early_at is 'Time of the next query by a worker. While ask_at equals it, the sweep leaves the trade to workers.';
+
+-- functions/early_queries.sql has the body. By its name, the trigger runs after `payment_written`.
+create function overdue_payment_attempted() returns trigger language plpgsql as $$ begin return new; end $$;
+create trigger payment_written_attempt before insert or update of gateway, trade_no, prepay, state, attempt_at on payments
+    for each row when (new.state = 'open' and new.prepay <> 'none' and new.gateway <> 'none')
+    execute function overdue_payment_attempted();
+
+alter table order_policy add column queries_early boolean default true, add column early_query_ages interval[];
+comment on column order_policy.queries_early is 'Null, which counts as false, until an upgraded installation chooses.';
+comment on column order_policy.early_query_ages is 'Ages of an attempt at which its trade is queried; null for the standard ones.';
+
+-- The callback of a running shop may not expect an order that is paid already, so an upgrade turns nothing on.
+insert into order_policy (queries_early)
+select null where current_setting('overdue.is_first_run', true) is distinct from 'on'
+on conflict (is_only) do update set queries_early = null;
