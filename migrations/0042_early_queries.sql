@@ -2,6 +2,7 @@
 -- Open trades are queried before the deadline.
 
 alter table payments add column attempt_at timestamptz, add column early_at timestamptz;
+create index payments_to_ask_early on payments (gateway, ask_at) where state = 'open' and ask_at = early_at;
 comment on column payments.attempt_at is 'When Overdue learned of the last attempt to pay. Early queries count from it.';
 comment on column payments.early_at is 'Time of the next query by a worker. While ask_at equals it, the sweep leaves the trade to workers.';
 

@@ -11,7 +11,7 @@ use crate::sql::with_overdue_orders;
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
-const INDEXES: [(&str, &str); 26] = [
+const INDEXES: [(&str, &str); 27] = [
     (
         "orders_pending_by_deadline",
         "the sweep and the metrics read all orders",
@@ -27,6 +27,10 @@ const INDEXES: [(&str, &str); 26] = [
     ("payments_by_transaction", "one payment could pay two orders"),
     ("payments_by_combined", "payments of several orders are slow to find"),
     ("payments_to_ask", "the sweep reads all payments to find the open ones"),
+    (
+        "payments_to_ask_early",
+        "workers read all due payments to find their early queries",
+    ),
     ("refunds_to_follow_up", "refunds are slow to find"),
     ("refunds_by_order", "the refunds of an order are slow to find"),
     ("refunds_by_trade", "each payment reads all refunds"),

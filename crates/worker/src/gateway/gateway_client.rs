@@ -212,3 +212,6 @@ impl GatewayClient {
         &self.circuit_breakers[kind as usize]
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -61,6 +61,9 @@ impl NotificationOutcome {
 
     pub(crate) fn describe(&self) -> String {
         match self {
+            Self::Credited(_, outcome @ (PaymentOutcome::Awaited | PaymentOutcome::Missed)) => {
+                format!("stored: {}", outcome.description())
+            }
             Self::Credited(_, outcome) => format!("recorded: {}", outcome.description()),
             Self::Mismatch(_, why) => format!("not recorded: {why}"),
             Self::UnknownOrder => "no such order".to_owned(),

@@ -180,8 +180,8 @@ impl PlanRules {
     fn is_on_hold(&self, order: &LoadedOrder) -> bool {
         match order.hold {
             Some(Hold::Switch) => true,
-            // A timeout message still closes such an order.
-            Some(Hold::FirstStart) => !self.source.is_queue(),
+            // A timeout message still closes such an order, or finds a payment that must be followed.
+            Some(Hold::FirstStart) => !self.source.is_queue() && self.source != OrderSource::FoundPayment,
             None => false,
         }
     }

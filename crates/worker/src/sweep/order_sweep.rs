@@ -197,7 +197,11 @@ impl OrderSweep {
         for (id, outcome) in outcomes {
             match outcome {
                 Outcome::HandedOver { .. } => {}
-                Outcome::Retried(_) | Outcome::Deferred(_) | Outcome::ReloadLater { .. } | Outcome::Parked { .. } => {
+                Outcome::Unrecorded
+                | Outcome::Retried(_)
+                | Outcome::Deferred(_)
+                | Outcome::ReloadLater { .. }
+                | Outcome::Parked { .. } => {
                     self.back_off.delay(id, now);
                 }
                 Outcome::Closed | Outcome::Paid => {
@@ -207,7 +211,6 @@ impl OrderSweep {
                 Outcome::LatePayment
                 | Outcome::Fired
                 | Outcome::UnderWay
-                | Outcome::Unrecorded
                 | Outcome::Unchanged
                 | Outcome::Waiting(_) => self.back_off.remove(id),
             }

@@ -7,7 +7,7 @@ with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
     select order_id collate "default" as order_id, trade_no, attempt_at
     from payments
-    where state = 'open' and ask_at <= statement_timestamp() and (ask_at = early_at and gateway = $1) is true
+    where state = 'open' and ask_at <= statement_timestamp() and ask_at = early_at and gateway = $1
     order by ask_at
     limit $2
     for update skip locked
@@ -27,7 +27,10 @@ found as materialized (
     cross join lateral (
         select min(received_at) as received_at,
                min(overdue_recordable_at(paid_at, received_at)) filter (
-                   where outcome is null or exists (select from overdue_missed_trades(due.order_id))) as recordable_at
+                   where outcome is null or (outcome, reason) = ('operator', 'undecided')
+                      -- A joint payment has paid another of its orders.
+                      or (outcome = 'applied' and o.is_pending)
+                      or exists (select from overdue_missed_trades(due.order_id))) as recordable_at
         from received_payments m
         where m.trade_no = due.trade_no and m.gateway = split_part($1, '@', 1)) m
 ),

@@ -49,10 +49,13 @@ found as materialized (
 ),
 
 -- Adds the next early query. One that is late stays with the workers, even if the order has ended before its deadline.
+-- A payment that the shop has missed returns to them, because nothing else follows its order.
 planned as materialized (
     select found.*, case
         when extended_at is not null or is_under_way then null
-        when status = 'pending' and early_at is null then overdue_next_early_query(attempt_at, payment_deadline)
+        when status = 'pending' and early_at is null
+            and not exists (select from overdue_missed_trades(order_id) m where m.trade_no = found.trade_no)
+            then overdue_next_early_query(attempt_at, payment_deadline)
         when status = 'pending' or (is_early and payment_deadline > clock_timestamp())
             then greatest(early_at, clock_timestamp())
     end as next_early_at

@@ -90,6 +90,26 @@ fn the_other_trades_of_an_order_wait_until_its_payment_is_recorded() {
 }
 
 #[test]
+fn an_unrecorded_payment_ends_the_work_unless_a_second_one_is_left() {
+    for outcome in [PaymentOutcome::Awaited, PaymentOutcome::Missed] {
+        for (verdict, reloads) in [(Verdict::Unpaid, 0), (Verdict::Paid(receipt()), 1)] {
+            in_round(|progress| {
+                progress.responses.add(response("1", "first"));
+                progress.responses.add(TradeResponse {
+                    verdict,
+                    ..response("1", "second")
+                });
+
+                progress.apply_payment_reply(id("1"), ItemReply::Done(outcome), &[payment("1", "4200")], now());
+
+                assert_eq!(progress.batch.result.outcomes[&id("1")], Outcome::Unrecorded);
+                assert_eq!(progress.batch.open.len(), reloads);
+            });
+        }
+    }
+}
+
+#[test]
 fn a_later_round_replaces_an_outcome_unless_the_order_only_waits() {
     let parked = || Outcome::Parked {
         reason: ParkReason::PaymentMismatch,
