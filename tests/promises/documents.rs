@@ -126,7 +126,7 @@ async fn timeout_kinds_match_in_code_and_schema() {
 }
 
 /// The limit on general settings, so that an operator can read them all.
-const GENERAL_SETTINGS_MAX: usize = 35;
+const GENERAL_SETTINGS_MAX: usize = 36;
 
 /// Excludes `_FILE` variants, and the settings of a gateway, of the shop's service and of `overdue dev`.
 fn is_general_setting(name: &str, all_settings: &BTreeSet<String>) -> bool {

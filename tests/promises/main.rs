@@ -25,6 +25,7 @@ mod doctor_advice;
 mod documents;
 mod early_closes;
 mod early_messages;
+mod early_queries;
 mod edges;
 mod event_items;
 mod event_queues;

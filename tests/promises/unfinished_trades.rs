@@ -90,8 +90,11 @@ async fn an_unconfirmed_close_is_recorded_after_the_order_is_extended() {
 
 /// The gateway sends a notification when the customer opens its checkout page. That must not cause an early query.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_trade_is_not_queried_before_an_unchanged_deadline() {
+async fn without_early_queries_a_trade_is_not_queried_before_an_unchanged_deadline() {
     let (world, simulator) = world_with_simulator().await;
+    world
+        .execute("insert into order_policy (queries_early) values (false)")
+        .await;
     let order = order_at_alipay(&world, &simulator, &[]).await;
 
     // Move the deadline into the future without leaving a record of an extension.

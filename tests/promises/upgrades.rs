@@ -5,15 +5,20 @@ use tests::{World, eventually};
 
 use crate::helpers::{EXIT_INCOMPATIBLE, count_rows, run_failing, run_ok};
 
-/// Creates a world in which migration 12 has failed, because a table named `timers` existed. That table is then
-/// dropped, so the next `migrate` can succeed.
 async fn world_after_failed_migration() -> World {
     let world = World::without_broker().await;
+    stop_at_migration_11(&world).await;
+    world
+}
+
+/// Recreates the schema, and lets migration 12 fail because a table named `timers` exists. That table is then dropped,
+/// so the next `migrate` can succeed.
+async fn stop_at_migration_11(world: &World) {
     world
         .execute("drop schema public cascade; create schema public; create table timers (of text)")
         .await;
 
-    let error = run_failing(&world, &["migrate"], EXIT_INCOMPATIBLE).await;
+    let error = run_failing(world, &["migrate"], EXIT_INCOMPATIBLE).await;
     assert!(
         error.contains("migration 12 could not be applied") && error.contains("already exists"),
         "{error}"
@@ -21,7 +26,6 @@ async fn world_after_failed_migration() -> World {
     assert!(error.contains("run `overdue migrate` again"), "{error}");
 
     world.execute("drop table timers").await;
-    world
 }
 
 /// An old process may restart between two migrations of an upgrade, or after a failed one.
@@ -39,6 +43,23 @@ async fn each_applied_migration_records_the_oldest_compatible_version() {
     );
 
     run_ok(&world, &["migrate"]).await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_leaves_early_queries_off_and_doctor_suggests_them() {
+    let world = World::new().await;
+    let is_on = "overdue_next_early_query(now(), 'infinity') at where at is not null";
+    let is_suggested = async || {
+        let diagnosis = world.run_cli(&["doctor", "--json"]).await.stdout;
+        String::from_utf8_lossy(&diagnosis).contains("early_queries_undecided")
+    };
+    assert_eq!((count_rows(&world, is_on).await, is_suggested().await), (1, false));
+
+    stop_at_migration_11(&world).await;
+    run_ok(&world, &["migrate"]).await;
+
+    assert_eq!((count_rows(&world, is_on).await, is_suggested().await), (0, true));
     world.close().await;
 }
 

@@ -62,9 +62,8 @@ async fn update_resets_the_gateway_state_only_if_it_starts_a_payment() {
     let query = "select order_id from payments where seen_at is null";
     assert_rows(&world, query, &["begun", "reopened"]).await;
 
-    let queried_at_the_deadline =
-        "select id from payments join orders on id = order_id where ask_at = payment_deadline";
-    assert_rows(&world, queried_at_the_deadline, &["begun", "reopened"]).await;
+    let rescheduled = "select order_id from payments where ask_at = attempt_at + interval '1 minute'";
+    assert_rows(&world, rescheduled, &["begun", "reopened"]).await;
 
     let query = "select order_id from payments where state <> 'open'";
     assert_rows(&world, query, &["paid", "still-closed"]).await;

@@ -4,6 +4,7 @@ mod checks;
 mod deadlines;
 mod delayed;
 mod entries;
+mod missed;
 mod overtaken;
 mod reads;
 mod stage;
