@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{
     CloseComparison, CloseGuard, CloseResult, CompareRequest, Connector, ConnectorError, FoundOrders, Lookup,
-    MissedPayment, OrderFeed, Profile, Report, Revision, Sample, SampleDetail, TablePart, Trade,
+    MissedPayment, OrderFeed, Profile, Recording, Report, Revision, Sample, SampleDetail, TablePart, Trade,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
@@ -15,7 +15,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::database::Database;
 use crate::driver::Driver;
-use crate::orders::{GroupState, ids_meeting, newest_ids, paid_with, read, sample, trades};
+use crate::orders::{GroupState, excluded_with_siblings, ids_meeting, newest_ids, paid_with, read, sample, trades};
 use crate::search::NewOrders;
 use crate::settle::{Closer, record_payment};
 
@@ -114,8 +114,19 @@ impl Connector for SqlConnector {
         Ok(self.closer.close(orders, guard).await?)
     }
 
-    async fn record_payment(&self, payment: &MissedPayment) -> Result<Vec<OrderId>, ConnectorError> {
+    async fn record_payment(&self, payment: &MissedPayment) -> Result<Recording, ConnectorError> {
         Ok(record_payment(&self.database, payment).await?)
+    }
+
+    async fn excluded_among(&self, ids: &[OrderId]) -> Result<Vec<OrderId>, ConnectorError> {
+        if ids.is_empty() || self.database.file.payment_condition().is_none() {
+            return Ok(Vec::new());
+        }
+
+        Ok(self
+            .database
+            .read_at_primary(async |connection, schema| excluded_with_siblings(connection, schema, ids).await)
+            .await?)
     }
 
     async fn new_orders(&self, position: Option<&str>) -> Result<Box<dyn OrderFeed>, ConnectorError> {

@@ -9,7 +9,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::comparison::{CloseComparison, CompareRequest};
 use crate::error::ConnectorError;
-use crate::payments::{MissedPayment, Trade};
+use crate::payments::{MissedPayment, Recording, Trade};
 use crate::report::Report;
 use crate::results::{CloseResult, Lookup};
 use crate::sample::{Sample, SampleDetail};
@@ -46,8 +46,12 @@ pub trait Connector: Send + Sync + 'static {
         guard: Option<&dyn CloseGuard>,
     ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), ConnectorError>;
 
-    /// Records a payment for the waiting orders of its trade, and returns them. After an error, the result is unknown.
-    async fn record_payment(&self, payment: &MissedPayment) -> Result<Vec<OrderId>, ConnectorError>;
+    /// Records a payment for all waiting orders of its trade, or for none. After an error, the result is unknown.
+    async fn record_payment(&self, payment: &MissedPayment) -> Result<Recording, ConnectorError>;
+
+    /// Returns those of these orders whose payment would be [`Recording::Excluded`], because they or an order that
+    /// shares a trade with them wait and do not meet `only`. No row is locked or changed.
+    async fn excluded_among(&self, ids: &[OrderId]) -> Result<Vec<OrderId>, ConnectorError>;
 
     /// Opens a feed of new orders at an [`OrderFeed::position`], or else at the end of the table.
     async fn new_orders(&self, position: Option<&str>) -> Result<Box<dyn OrderFeed>, ConnectorError>;

@@ -20,7 +20,7 @@ pub use self::comparison::{Agreement, CloseComparison, CloseDiff, CompareRequest
 pub use self::connector::{CloseGuard, Connector, Profile};
 pub use self::error::{ConnectorError, ErrorKind};
 pub use self::gateway_name::GatewayName;
-pub use self::payments::{MissedPayment, PaymentAttempt, Trade};
+pub use self::payments::{MissedPayment, PaymentAttempt, Recording, Trade};
 pub use self::report::{PlannedStatement, Report, Severity, Trial};
 pub use self::results::{CloseResult, Closed, Lookup, OrderError, PayResult};
 pub use self::row_change::{ColumnChange, RowChange, RowChangeKind};

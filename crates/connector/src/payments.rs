@@ -67,3 +67,12 @@ pub struct MissedPayment {
     /// Amount in the smallest unit of the currency.
     pub amount_minor: i64,
 }
+
+/// Result of recording a [`MissedPayment`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Recording {
+    /// These orders of the trade were still waiting, and are now paid.
+    Paid(Vec<OrderId>),
+    /// Nothing has changed, because a waiting order of the trade does not meet `only` in the shop file.
+    Excluded,
+}

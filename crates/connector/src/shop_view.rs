@@ -30,6 +30,8 @@ pub enum ShopRecord {
     Unknown,
     /// The order is pending, and the shop file has no way to record a payment.
     Unsupported,
+    /// The order is pending, because the shop file excludes it, or another order of the trade, from `[payment]`.
+    Excluded,
     /// The order is pending, because recording the payment has failed with this error.
     Failed(String),
 }
@@ -41,6 +43,9 @@ impl ShopRecord {
         match self {
             Self::Other(Some(detail)) | Self::Internal(detail) | Self::Failed(detail) => Some(detail),
             Self::Unsupported => Some("the shop has not recorded it, and the shop file has no `[payment]`"),
+            Self::Excluded => {
+                Some("the shop has not recorded it, and `only` in `[payment]` excludes an order that it pays")
+            }
             _ => None,
         }
     }

@@ -101,7 +101,7 @@ impl Check<'_> {
             self.report.not_verified.extend(self.coverage.gaps(self.file, "check"));
         }
 
-        // The other orders are closed only to find errors, so their trials are removed from the report again.
+        // The other orders are closed only to find errors, so their closes are removed from the report again.
         let trials_shown = self.report.trials.len();
         for (id, order) in &others {
             if self.report.has_errors() {
@@ -124,7 +124,10 @@ impl Check<'_> {
                 .push(format!("the close runs without an error (orders tried: {closed})"));
         }
 
-        self.report.trials.truncate(trials_shown);
+        let further_trials = self.report.trials.split_off(trials_shown);
+        let payment = further_trials.into_iter().find(|trial| trial.is_payment);
+        self.report.trials.extend(payment);
+        self.note_untried_payment();
 
         if !self.report.has_errors() {
             self.try_together(columns, &[shown, others].concat()).await?;

@@ -61,16 +61,23 @@ impl Check<'_> {
         let cancelled = orders.cancelled.iter().map(|expression| ("cancelled", expression));
         let paid_with = orders.paid_with.iter().map(|expression| ("paid_with", expression));
         for (key, expression) in expressions.into_iter().chain(cancelled).chain(paid_with) {
-            let text = format!("select ({}\n) from {}", expression.text, orders.table.text);
-            if let Ok(statement) = Statement::parse(&text, expression.line, file.syntax) {
-                self.prepare(key, &statement).await?;
-            }
+            self.examine_expression(key, expression).await?;
         }
 
         self.prepare("id", &file.lock).await?;
         if let Some(trades) = &orders.trades {
             let columns = self.prepare("trades", trades).await?;
             self.require_columns(trades, &columns, &["order_id", "gateway", "trade_no"]);
+        }
+
+        Ok(())
+    }
+
+    /// Validates an expression over the columns of the table of orders.
+    async fn examine_expression(&mut self, key: &str, expression: &Statement) -> Result<(), SqlError> {
+        let text = format!("select ({}\n) from {}", expression.text, self.file.orders.table.text);
+        if let Ok(statement) = Statement::parse(&text, expression.line, self.file.syntax) {
+            self.prepare(key, &statement).await?;
         }
 
         Ok(())
@@ -118,6 +125,10 @@ impl Check<'_> {
         order: &Row,
         parameters: &Row,
     ) -> Result<(), SqlError> {
+        if let Some(only) = &settlement.only {
+            self.examine_expression("only", only).await?;
+        }
+
         self.prepare_with("set", &settlement.set.statement, Some(parameters))
             .await?;
 

@@ -9,7 +9,7 @@ use support::finding::{Code, Finding};
 use super::examination::Check;
 use super::preview::Preview;
 use crate::driver::{Cause, Rollback, SqlError};
-use crate::orders::{Columns, GroupState, Schema, ids_meeting, lock_orders};
+use crate::orders::{Columns, GroupState, Schema, excluded, ids_meeting, lock_orders};
 use crate::settle::{Job, LockedRows, Locking, Observer, TRANSACTION_ORDERS_MAX, payment_parameters, run};
 
 /// Orders and statements of a trial. A single group is previewed; several groups run with the batched plan.
@@ -23,6 +23,7 @@ struct TrialSpec<'a> {
 
 impl Check<'_> {
     /// Tries the close of an order. If the file records payments, it also tries a made-up one, until that succeeds.
+    /// Orders that `only` excludes get no payment.
     pub(super) async fn try_order(
         &mut self,
         columns: Columns,
@@ -42,6 +43,7 @@ impl Check<'_> {
 
         if let PaymentRecord::Statements(settlement) = &file.payment
             && !self.report.trials.iter().any(|trial| trial.is_payment)
+            && self.meet_only(columns, &groups[0]).await?
         {
             let payment = sample_payment(id, order);
             let values = payment_parameters(&payment, self.connection, columns).await?;
@@ -55,6 +57,41 @@ impl Check<'_> {
         }
 
         Ok(())
+    }
+
+    /// Returns true if `only` excludes none of these orders. A condition that fails is reported.
+    async fn meet_only(&mut self, columns: Columns, ids: &[OrderId]) -> Result<bool, SqlError> {
+        let schema = self.schema(columns);
+
+        match excluded(self.connection, schema, ids).await {
+            Ok(excluded) => Ok(excluded.is_empty()),
+            Err(error) if error.kind == ErrorKind::Unreachable => Err(error),
+            Err(error) => {
+                let problem = format!("`only` cannot be evaluated: {error}");
+                self.report.error(Code::TrialFailed, None, problem, advice(&error));
+                Ok(false)
+            }
+        }
+    }
+
+    /// Lists the payment as not verified if `only` has excluded every order of the trials.
+    pub(super) fn note_untried_payment(&mut self) {
+        let Some(only) = self.file.payment_condition() else {
+            return;
+        };
+        if self.report.has_errors() || self.report.trials.iter().any(|trial| trial.is_payment) {
+            return;
+        }
+
+        self.report.not_verified.push(Finding::new(
+            Code::TrialSkipped,
+            self.file.place(only.line),
+            "`only` excludes these orders, so no payment was tried",
+            format!(
+                "name an order that meets it: overdue shop check {} ORDER",
+                self.file.name
+            ),
+        ));
     }
 
     /// Tries to close the orders in one transaction, as a worker would.

@@ -2,6 +2,7 @@
 
 mod amount;
 mod columns;
+mod exclusions;
 mod groups;
 mod load;
 mod revision;
@@ -10,6 +11,7 @@ mod sample;
 mod trades;
 
 pub(crate) use self::columns::{Columns, Schema, padded};
+pub(crate) use self::exclusions::{excluded, excluded_with_siblings};
 pub(crate) use self::load::{Snapshot, ids_meeting, lock_orders, newest_ids, now, read};
 pub(crate) use self::revision::GroupState;
 pub(crate) use self::row::{OrderRow, creation_time, meets_waiting, select_order_ids, select_orders};

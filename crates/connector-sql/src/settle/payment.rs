@@ -1,59 +1,57 @@
 //! Records a payment that the shop has missed in its tables, with the statements under `[payment]` in the shop file.
 
-use connector::MissedPayment;
+use connector::{ErrorKind, MissedPayment, Recording};
 use order::OrderId;
-use shop_file::{Catalog, ORDER_ID, PaymentRecord, Plan, Query, Row, Value};
+use shop_file::{Catalog, ORDER_ID, PaymentRecord, Plan, Query, Row, Settlement, Value};
 use time::OffsetDateTime;
 
 use super::job::Job;
 use super::locked_rows::LockedRows;
 use super::locking::Locking;
 use super::runner::run;
+use super::transaction::{BUSY_PAUSE, BUSY_RETRIES};
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Columns, OrderRow, Schema, lock_orders, read};
+use crate::orders::{Columns, OrderRow, Schema, excluded, lock_orders, read};
 
-/// Records a payment for those orders of its trade that still wait, and returns them.
-pub(crate) async fn record_payment(database: &Database, payment: &MissedPayment) -> Result<Vec<OrderId>, SqlError> {
+/// Records a payment for those orders of its trade that still wait. The transaction is restarted after a deadlock,
+/// because the shop's callback may lock the same rows in another order.
+pub(crate) async fn record_payment(database: &Database, payment: &MissedPayment) -> Result<Recording, SqlError> {
     let PaymentRecord::Statements(settlement) = &database.file.payment else {
-        return Ok(Vec::new());
+        return Ok(Recording::Paid(Vec::new()));
     };
 
-    let plan = Plan::sequential(settlement);
+    let ids = orders_of_trade(database, payment).await?;
+    let mut retries = 0;
 
-    database
-        .pool
-        .call(async |connection| {
+    loop {
+        let attempt = database.pool.call(async |connection| {
             let schema = database.schema(connection).await?;
+
             connection.begin().await?;
-
-            let ids = lock_trade(payment, connection, schema).await?;
-            let values = payment_parameters(payment, connection, schema.columns).await?;
-            let job = Job {
-                schema,
-                settlement,
-                plan: &plan,
-                catalog: &Catalog::new(),
-                payment: Some(&values),
-                locking: &Locking::always_wait(),
-                locked_rows: &LockedRows::default(),
-            };
-
-            run(connection, job, std::slice::from_ref(&ids), None).await?;
-
+            let recording = pay_waiting(connection, schema, settlement, payment, ids.clone()).await?;
             connection.commit().await?;
-            Ok(ids)
-        })
-        .await
+            Ok(recording)
+        });
+
+        match attempt.await {
+            Err(error) if error.kind == ErrorKind::Busy && retries < BUSY_RETRIES => {
+                retries += 1;
+                tokio::time::sleep(BUSY_PAUSE * retries).await;
+            }
+            result => return result,
+        }
+    }
 }
 
-/// Locks the paid order and the others of its trade, and returns those that still wait once they are locked.
-async fn lock_trade(
-    payment: &MissedPayment,
-    connection: &mut Connection,
-    schema: Schema<'_>,
-) -> Result<Vec<OrderId>, SqlError> {
-    let snapshot = read(connection, schema, std::slice::from_ref(&payment.id)).await?;
+/// Returns the paid order and the others of its trade. This needs a transaction of its own: with REPEATABLE READ, a
+/// read before the lock would hide the changes that the shop commits in between.
+async fn orders_of_trade(database: &Database, payment: &MissedPayment) -> Result<Vec<OrderId>, SqlError> {
+    let paid = std::slice::from_ref(&payment.id);
+    let snapshot = database
+        .read_at_primary(async |connection, schema| read(connection, schema, paid).await)
+        .await?;
+
     let mut ids: Vec<OrderId> = snapshot
         .trades
         .into_iter()
@@ -64,13 +62,39 @@ async fn lock_trade(
     ids.push(payment.id.clone());
     ids.sort_unstable();
     ids.dedup();
+    Ok(ids)
+}
 
-    let values: Vec<Value> = ids.iter().filter_map(|id| schema.columns.id(id)).collect();
-    lock_orders(connection, schema.file, &values).await?;
+/// Locks the orders, and runs the statements for those that still wait, unless `only` excludes one of them.
+async fn pay_waiting(
+    connection: &mut Connection,
+    schema: Schema<'_>,
+    settlement: &Settlement,
+    payment: &MissedPayment,
+    mut ids: Vec<OrderId>,
+) -> Result<Recording, SqlError> {
+    let keys: Vec<Value> = ids.iter().filter_map(|id| schema.columns.id(id)).collect();
+    lock_orders(connection, schema.file, &keys).await?;
 
     let locked = read(connection, schema, &ids).await?;
     ids.retain(|id| locked.valid_row(id).is_some_and(OrderRow::is_waiting));
-    Ok(ids)
+    if !excluded(connection, schema, &ids).await?.is_empty() {
+        return Ok(Recording::Excluded);
+    }
+
+    let values = payment_parameters(payment, connection, schema.columns).await?;
+    let job = Job {
+        schema,
+        settlement,
+        plan: &Plan::sequential(settlement),
+        catalog: &Catalog::new(),
+        payment: Some(&values),
+        locking: &Locking::always_wait(),
+        locked_rows: &LockedRows::default(),
+    };
+
+    run(connection, job, std::slice::from_ref(&ids), None).await?;
+    Ok(Recording::Paid(ids))
 }
 
 /// Returns the values of the parameters. Times are in the session's time zone.

@@ -22,8 +22,8 @@ use crate::orders::{GroupState, lock_orders, read};
 pub(crate) const TRANSACTION_ORDERS_MAX: usize = 32;
 
 /// Retries after a deadlock, and the pause before each.
-const BUSY_RETRIES: u32 = 3;
-const BUSY_PAUSE: Duration = Duration::from_millis(20);
+pub(super) const BUSY_RETRIES: u32 = 3;
+pub(super) const BUSY_PAUSE: Duration = Duration::from_millis(20);
 
 /// State that the closes of a process share.
 pub(crate) struct Closer {

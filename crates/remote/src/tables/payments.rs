@@ -7,7 +7,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{Lookup, MissedPayment, OrderError, PayResult, Trade};
+use connector::{Lookup, MissedPayment, OrderError, PayResult, Recording, Trade};
 use order::OrderId;
 use store::{Actor, PaidWith, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
 
@@ -147,8 +147,9 @@ impl TableBackend {
             };
 
             let result = match self.connector.record_payment(&missed).await {
-                Ok(paid) if paid.contains(id) => ShopRecord::Accepted,
-                Ok(_) => continue,
+                Ok(Recording::Paid(paid)) if paid.contains(id) => ShopRecord::Accepted,
+                Ok(Recording::Paid(_)) => continue,
+                Ok(Recording::Excluded) => ShopRecord::Excluded,
                 Err(error) => ShopRecord::Failed(format!("it cannot be recorded: {error}")),
             };
             results.insert(id.clone(), result);

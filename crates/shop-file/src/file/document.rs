@@ -61,6 +61,7 @@ pub(super) struct CloseTable {
 #[serde(deny_unknown_fields)]
 pub(super) struct PaymentTable {
     pub(super) url: Option<Spanned<String>>,
+    pub(super) only: Option<Spanned<String>>,
     pub(super) set: Option<Spanned<String>>,
     #[serde(default)]
     pub(super) step: Vec<Spanned<StepTable>>,

@@ -135,6 +135,11 @@ impl ShopFile {
         std::iter::once(&self.close).chain(payment)
     }
 
+    /// Returns `only` of `[payment]`: the condition of the orders whose payment the statements can record.
+    pub fn payment_condition(&self) -> Option<&Statement> {
+        self.settlements().find_map(|settlement| settlement.only.as_ref())
+    }
+
     /// Returns the statements that change rows.
     pub fn changes(&self) -> impl Iterator<Item = &Change> {
         self.settlements().flat_map(Settlement::changes)

@@ -12,6 +12,8 @@ use crate::statement::{ORDERS, Statement};
 /// Statements that settle orders: they close them, or record their payment.
 #[derive(Debug, Clone)]
 pub struct Settlement {
+    /// Condition of the orders that the statements can handle. `None` means all, as for every close.
+    pub only: Option<Statement>,
     /// Statement that changes the orders themselves, if they still wait.
     pub set: Change,
     /// Like `set`, for the other orders of a shared trade. It does not repeat `waiting`, which was tested under the
@@ -102,6 +104,7 @@ impl Settlement {
         let update = format!("update {table}\n set {}\n where {in_orders}", assignments.text);
 
         Ok(Self {
+            only: None,
             set: Change {
                 statement: parse(format!("{update} and ({waiting}\n)"))?,
                 must_match: false,
@@ -130,6 +133,14 @@ impl PaymentRecord {
         let start = table.span().start;
         let table = table.into_inner();
 
+        if let (Some(only), Some(_)) = (&table.only, &table.url) {
+            let problem = "`only` cannot be combined with `url`: remove it, and let the service reject these orders";
+            return Err(source.error_at(only.span().start, problem));
+        }
+
+        let only = table.only.map(|sql| source.statement("only", &sql, check_expression));
+        let only = only.transpose()?;
+
         match (table.set, table.url) {
             (None, Some(url)) if table.step.is_empty() => Ok(Self::Service(url.into_inner())),
             (Some(set), None) => {
@@ -140,7 +151,7 @@ impl PaymentRecord {
                 };
 
                 let settlement = Settlement::compose(source, orders, &set, table.step, rules)?;
-                Ok(Self::Statements(Box::new(settlement)))
+                Ok(Self::Statements(Box::new(Settlement { only, ..settlement })))
             }
             _ => Err(source.error_at(start, "`payment` needs either `url`, or `set` with its steps")),
         }

@@ -169,3 +169,27 @@ fn a_closed_row_is_recognized_by_the_constants_that_waiting_tests() {
         assert_eq!(file.closed.unwrap_or_default(), expected, "{waiting}; {set}");
     }
 }
+
+#[test]
+fn only_is_a_condition_for_the_statements_of_a_payment() {
+    let parse = |keys: &str| ShopFile::parse("shop.toml", &format!("{FILE}\n[payment]\n{keys}"));
+
+    let file = parse("only = 'kind = 0'\nset = 'status = 1'").unwrap();
+    assert_eq!(file.payment_condition().unwrap().text, "kind = 0");
+
+    for (keys, expected) in [
+        (
+            "only = 'kind = :gateway'\nset = 'status = 1'",
+            "`only`: it cannot have the parameter",
+        ),
+        ("only = ''\nset = 'status = 1'", "`only`: "),
+        (
+            "only = 'kind = 0'\nurl = 'http://127.0.0.1'",
+            "`only` cannot be combined with `url`",
+        ),
+        ("only = 'kind = 0'", "needs either `url`, or `set`"),
+    ] {
+        let error = parse(keys).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
