@@ -30,6 +30,7 @@ mod payment_outcomes;
 mod payments;
 mod previews;
 mod proxies;
+mod recording;
 mod reminders;
 mod search;
 mod shop;

@@ -12,7 +12,7 @@ use shop_file::ShopFile;
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Column as _, MySqlConnection, Row as _};
 use store::{OrderStore, RemoteOrderTable};
-use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_file_text, shop_tables};
+use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_file_text, shop_tables, split_off_payment};
 use tokio::process::Command;
 
 /// SQL for the current time as the shops store it, in the time zone of Shanghai.
@@ -42,6 +42,7 @@ const WITHOUT_GATEWAYS: [(&str, &str); 2] = [
 pub(crate) type Tables = BTreeMap<(String, String), BTreeMap<String, Option<String>>>;
 
 impl Shop {
+    /// Opens a shop whose file has no `[payment]`; see [`Shop::enable_payments`].
     pub(crate) async fn open(world: &World, name: &'static str) -> Self {
         Self::open_with(world, name, &[]).await
     }
@@ -59,7 +60,7 @@ impl Shop {
             name,
             folder,
         };
-        shop.write_file(&shop_file_text(name), &WITHOUT_GATEWAYS);
+        shop.write_file(split_off_payment(&shop_file_text(name)).0, &WITHOUT_GATEWAYS);
 
         let mut connection = shop.connect("mysql").await;
         let create = format!("create database `{name}`");
@@ -210,6 +211,12 @@ impl Shop {
             &read(&format!("tests/shops/released/schema-{schema}/{}.toml", self.name)),
             &WITHOUT_GATEWAYS,
         );
+    }
+
+    /// Adds the section `[payment]` of the included file.
+    pub(crate) fn enable_payments(&self) {
+        let (_, section) = split_off_payment(&read(&format!("examples/shops/{}.toml", self.name)));
+        self.write_file(&(self.file_text() + &section), &[]);
     }
 
     /// States in the file that the test backdates its orders.

@@ -47,6 +47,20 @@ pub fn shop_file_text(name: &str) -> String {
     read(&format!("{folder}/{name}.toml"))
 }
 
+/// Splits the file of a known shop before its last section, `[payment]`. The section is uncommented if necessary, and
+/// empty if the file has none.
+#[must_use]
+pub fn split_off_payment(text: &str) -> (&str, String) {
+    if let Some(line_end) = text.find("\n# [payment]\n") {
+        let (rest, section) = text.split_at(line_end);
+        return (rest, section.replace("\n#\n", "\n\n").replace("\n# ", "\n"));
+    }
+
+    let start = text.find("\n[payment]\n").map_or(text.len(), |line_end| line_end + 1);
+    let (rest, section) = text.split_at(start);
+    (rest, section.to_owned())
+}
+
 /// Returns the contents of the SQL files in a folder of the repository, sorted by file name.
 ///
 /// # Panics

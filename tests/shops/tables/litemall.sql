@@ -1,4 +1,4 @@
--- Tables of linlinjava/litemall that a close reads or changes, with sample rows. Times are those of Shanghai.
+-- Tables of linlinjava/litemall that a close or payment reads or changes, with sample rows. Times are those of Shanghai.
 create table litemall_order (
     id int not null auto_increment primary key, user_id int not null, order_sn varchar(63) not null, order_status smallint not null,
     actual_price decimal(10, 2) not null, pay_id varchar(63), pay_time datetime, end_time datetime, add_time datetime,
@@ -15,6 +15,10 @@ create table litemall_goods_product (
 create table litemall_coupon_user (
     id int not null auto_increment primary key, user_id int not null, coupon_id int not null, status smallint default 0,
     used_time datetime, end_time datetime, order_id int, update_time datetime, deleted tinyint(1) default 0
+) engine=InnoDB default charset=utf8mb4;
+create table litemall_groupon (
+    id int not null auto_increment primary key, order_id int not null, groupon_id int default 0, status smallint default 0,
+    deleted tinyint(1) default 0
 ) engine=InnoDB default charset=utf8mb4;
 create table litemall_system (
     id int not null auto_increment primary key, key_name varchar(255) not null, key_value varchar(255) not null
