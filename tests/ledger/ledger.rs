@@ -51,7 +51,7 @@ pub(crate) async fn differences<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> V
     execute(&mut ledger, "set autocommit = 0").await.unwrap();
     for sale in sales {
         if let Some(state) = orders.get(&sale.order.number) {
-            replay::<S>(&mut shop, &mut ledger, sale, *state)
+            replay::<S>(stage, &mut shop, &mut ledger, sale, *state)
                 .await
                 .unwrap_or_else(|error| panic!("{sale:?}: {error}"));
         }
@@ -106,6 +106,7 @@ pub(crate) async fn load_orders<S: ShopCode>(shop: &mut MySqlConnection) -> Orde
 
 /// Replays a sale from the customer's view. The shop's tables are read only for outcomes that the customer cannot know.
 async fn replay<S: ShopCode>(
+    stage: &Stage,
     shop: &mut MySqlConnection,
     ledger: &mut MySqlConnection,
     sale: &Sale,
@@ -148,7 +149,9 @@ async fn replay<S: ShopCode>(
         S::end(ledger, &order, end, &order.lines).await?;
     }
 
-    if sale.action == Action::Paid {
+    // A payment that Overdue records must give the same rows as the shop's callback.
+    let is_recovered = stage.records_payments && sale.action == Action::PaidUnrecorded && end.is_none();
+    if sale.action == Action::Paid || is_recovered {
         for step in 0..S::PAYMENT_STEPS {
             match S::record_payment(ledger, &order, step).await {
                 Err(sqlx::Error::RowNotFound) => {}

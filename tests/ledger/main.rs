@@ -48,7 +48,7 @@ const COLUMNS: [&str; 14] = [
     "interventions",
     "closed",
     "paid",
-    "paid, unrecorded",
+    "callback lost",
     "cancelled",
     "paid after the close",
     "refunded",

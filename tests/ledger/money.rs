@@ -16,6 +16,8 @@ use crate::stage::{SHOP, Stage};
 enum Expectation {
     /// The shop has recorded the payment on time.
     PaysOrder,
+    /// The shop has missed the payment, and Overdue has recorded it without an operator.
+    Recovered,
     /// The payment is certainly surplus: it is a second one, or came after the close.
     Refund,
     /// The shop has missed the payment, and its order still waits.
@@ -86,7 +88,7 @@ pub(crate) async fn unsettled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec
             continue;
         }
 
-        let expectation = expectation::<S>(sale, order, &trade_no);
+        let expectation = expectation::<S>(stage, sale, order, &trade_no);
         if let Some(problem) = trade_problem(trade.state, expectation, records) {
             let report = format!("trade {trade_no} {problem}: {expectation:?}, {records:?}, {order:?}, {sale:?}");
             problems.push((order.id, report));
@@ -108,11 +110,13 @@ fn order_problem(sale: &Sale, order: OrderState) -> Option<&'static str> {
 }
 
 /// Derives the required outcome of a trade's payment from the shop's and the customer's view alone.
-fn expectation<S: ShopCode>(sale: &Sale, order: OrderState, trade_no: &str) -> Expectation {
+fn expectation<S: ShopCode>(stage: &Stage, sale: &Sale, order: OrderState, trade_no: &str) -> Expectation {
     let was_shop_notified = sale.action == Action::Paid;
 
     if order.end.is_none() {
-        return if !was_shop_notified {
+        return if !was_shop_notified && stage.records_payments {
+            Expectation::Recovered
+        } else if !was_shop_notified {
             Expectation::Operator
         } else if trade_no == S::trade_no(&sale.order) {
             Expectation::PaysOrder
@@ -149,6 +153,8 @@ fn trade_problem(state: State, expectation: Expectation, records: Records) -> Op
 fn kept_payment_problem(expectation: Expectation, records: Records) -> Option<&'static str> {
     match expectation {
         Expectation::PaysOrder => records.has_refund_entry.then_some("was on time, but raised an alarm"),
+        Expectation::Recovered if records.has_refund_entry => Some("was missed, and listed for an operator"),
+        Expectation::Recovered => (!records.is_applied).then_some("was missed, and is not recorded"),
         Expectation::Refund => Some("is surplus, but was not refunded"),
         Expectation::OperatorEvenIfRefunded { may_look_on_time: true } if records.is_applied => None,
         Expectation::Operator | Expectation::RefundOrOperator | Expectation::OperatorEvenIfRefunded { .. } => {
@@ -161,7 +167,9 @@ fn kept_payment_problem(expectation: Expectation, records: Records) -> Option<&'
 fn refunded_payment_problem(expectation: Expectation, records: Records) -> Option<&'static str> {
     match expectation {
         Expectation::Refund | Expectation::RefundOrOperator => None,
-        Expectation::PaysOrder | Expectation::Operator => Some("was refunded, but is not surplus"),
+        Expectation::PaysOrder | Expectation::Recovered | Expectation::Operator => {
+            Some("was refunded, but is not surplus")
+        }
         Expectation::OperatorEvenIfRefunded { .. } => {
             (!records.needs_operator).then_some("was refunded, but its order ships")
         }

@@ -2,6 +2,9 @@
 
 use crate::shop_code::Order;
 
+/// Start of the numbers of orders with an [`Intervention`]. The shop file leaves their missed payments to the staff.
+pub(crate) const STAFF_PREFIX: &str = "9999";
+
 /// An order and its history, as the customer saw it.
 #[derive(Debug)]
 pub(crate) struct Sale {

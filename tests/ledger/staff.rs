@@ -7,7 +7,7 @@ use sqlx::MySqlConnection;
 use tokio::time::sleep;
 
 use crate::ledger::history;
-use crate::sale::{Action, Extent, Intervention, Payment, Sale};
+use crate::sale::{Action, Extent, Intervention, Payment, STAFF_PREFIX, Sale};
 use crate::shop_code::{End, Order, ShopCode, lines_of};
 use crate::stage::Stage;
 use crate::transaction::{Outcome, REPEAT_AFTER, in_transaction, until_answered};
@@ -29,7 +29,9 @@ pub(crate) fn of_customer(number: u64) -> Option<Intervention> {
 }
 
 /// Places a paid order, and intervenes as soon as Overdue has processed its payment.
-pub(crate) async fn intervene<S: ShopCode>(stage: &Stage, order: Order, intervention: Intervention) -> Sale {
+pub(crate) async fn intervene<S: ShopCode>(stage: &Stage, mut order: Order, intervention: Intervention) -> Sale {
+    order.number.replace_range(..STAFF_PREFIX.len(), STAFF_PREFIX);
+
     // The payment comes first, so that no outage lets the order close unpaid.
     let trade_no = S::trade_no(&order);
     open_and_pay(stage, &trade_no, &order);

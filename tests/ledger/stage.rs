@@ -10,6 +10,7 @@ use tests::{
     wechat_environment,
 };
 
+use crate::sale::STAFF_PREFIX;
 use crate::shop_code::{ShopCode, execute};
 
 /// Time that customers have to pay, in seconds.
@@ -21,9 +22,13 @@ pub(crate) const SHOP: &str = "shop";
 /// Name of the database in which the sales are replayed.
 pub(crate) const LEDGER: &str = "ledger";
 
+const PAYMENT_SECTION: &str = "\n[payment]\n";
+
 pub(crate) struct Stage {
     pub(crate) world: World,
     pub(crate) gateway: Simulator,
+    /// True if the shop file has `[payment]`.
+    pub(crate) records_payments: bool,
     credentials: Vec<(&'static str, String)>,
     port: u16,
     file: PathBuf,
@@ -36,7 +41,7 @@ impl Stage {
         // Commits must survive a killed process, but need not survive a power failure.
         let server = MySqlServer::start(&world, MySqlKind::MariaDb, &["--innodb-flush-log-at-trx-commit=2"]).await;
 
-        let text = shop_file_text(S::NAME);
+        let text = exclude_staff_orders::<S>(&shop_file_text(S::NAME));
         let original_timeout = text.lines().find(|line| line.starts_with("minutes = ")).unwrap();
         let short_timeout = format!("minutes = 'if(by_transfer, 10080, {})'", TIMEOUT_S as f64 / 60.0);
         let file = std::env::temp_dir().join(format!("overdue-{}.toml", world.vhost));
@@ -53,6 +58,7 @@ impl Stage {
         let stage = Self {
             world,
             gateway,
+            records_payments: text.contains(PAYMENT_SECTION),
             credentials,
             port: server.port,
             file,
@@ -148,5 +154,17 @@ impl Stage {
     pub(crate) async fn close(self) {
         std::fs::remove_file(&self.file).unwrap();
         self.world.close().await;
+    }
+}
+
+/// Excludes the orders in which staff intervene from `[payment]`, if the file has that section.
+fn exclude_staff_orders<S: ShopCode>(file: &str) -> String {
+    const ONLY: &str = "\nonly = \"";
+    let condition = format!("{} not like '{STAFF_PREFIX}%'", S::TABLE.number);
+
+    if file.contains(ONLY) {
+        file.replace(ONLY, &format!("{ONLY}{condition} and "))
+    } else {
+        file.replace(PAYMENT_SECTION, &format!("{PAYMENT_SECTION}{ONLY}{condition}\"\n"))
     }
 }

@@ -32,7 +32,7 @@ impl ShopCode for Litemall {
     const LINES_QUERY: &str = "
         select g.product_id, g.number from litemall_order_goods g join litemall_order o on o.id = g.order_id
         where o.order_sn =";
-    const NONDETERMINISTIC_COLUMNS: &[&str] = &["litemall_order_goods.id"];
+    const NONDETERMINISTIC_COLUMNS: &[&str] = &["litemall_order.pay_id", "litemall_order_goods.id"];
     const ACCEPTS_CLOSED: bool = true;
 
     async fn create(shop: &mut MySqlConnection, order: &Order) -> sqlx::Result<u64> {
