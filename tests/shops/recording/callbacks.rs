@@ -74,6 +74,12 @@ pub(super) const MALL4J: Callback = Callback {
     ],
 };
 
+/// The same payment at a merchant account that has been replaced since.
+pub(super) const MALL4J_AT_OLD_ACCOUNT: Callback = Callback {
+    gateway: "wechat@1900000001",
+    ..MALL4J
+};
+
 /// `PayOrderServiceImpl.notifyOrder`, which leaves `trade_order` to the task. The fee of 49.5 is rounded up.
 pub(super) const YUDAO: Callback = Callback {
     shop: "yudao",

@@ -3,7 +3,7 @@
 use connector::Recording;
 use tests::World;
 
-use super::callbacks::{LITEMALL, MALL4J, finish};
+use super::callbacks::{LITEMALL, MALL4J, MALL4J_AT_OLD_ACCOUNT, finish};
 use crate::shop::Shop;
 use crate::support::orders::id;
 
@@ -24,7 +24,9 @@ async fn one_excluded_order_leaves_all_orders_of_its_trade_unchanged() {
         let before = shop.tables().await;
 
         assert_eq!(shop.connector().excluded_among(&orders).await.unwrap(), [id("801")]);
-        assert_eq!(MALL4J.record_by_file(&shop).await, Ok(Recording::Excluded));
+        for payment in [MALL4J, MALL4J_AT_OLD_ACCOUNT] {
+            assert_eq!(payment.record_by_file(&shop).await, Ok(Recording::Excluded));
+        }
         assert_eq!(shop.tables().await, before);
     }
 

@@ -1,6 +1,6 @@
 //! Records a payment that the shop has missed in its tables, with the statements under `[payment]` in the shop file.
 
-use connector::{ErrorKind, MissedPayment, Recording};
+use connector::{ErrorKind, MissedPayment, Recording, Trade};
 use order::OrderId;
 use shop_file::{Catalog, ORDER_ID, PaymentRecord, Plan, Query, Row, Settlement, Value};
 use time::OffsetDateTime;
@@ -52,10 +52,14 @@ async fn orders_of_trade(database: &Database, payment: &MissedPayment) -> Result
         .read_at_primary(async |connection, schema| read(connection, schema, paid).await)
         .await?;
 
+    // A replaced merchant account is named `gateway@account`, whereas the shop's tables name only the gateway.
+    let Trade { gateway, trade_no } = &payment.trade;
+    let gateway = gateway.split_once('@').map_or(gateway.as_str(), |(name, _)| name);
+
     let mut ids: Vec<OrderId> = snapshot
         .trades
         .into_iter()
-        .filter(|(_, trade)| *trade == payment.trade)
+        .filter(|(_, trade)| trade.gateway == gateway && trade.trade_no == *trade_no)
         .map(|(id, _)| id)
         .collect();
 
