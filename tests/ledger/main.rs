@@ -32,7 +32,7 @@ use crate::outages::{Kills, assert_running, cause_outages};
 use crate::sale::{Action, Sale};
 use crate::shop_code::{End, ShopCode};
 use crate::shops::{Litemall, Mall, Mall4j, Yudao};
-use crate::stage::{SHOP, Stage, TIMEOUT_S};
+use crate::stage::{ENTRY_AGE_S, RETRY_AGE_S, SHOP, Stage, TIMEOUT_S};
 use crate::totals::{imbalance, misreported_refunds};
 
 /// Time without progress after which unsettled orders count as lost.
@@ -129,12 +129,17 @@ async fn wait_until_settled<S: ShopCode>(stage: &Stage, sales: &[Sale]) -> Vec<S
         .filter(|sale| sale.action == Action::PaidUnrecorded)
         .flat_map(|sale| [S::trade_no(&sale.order), sale.order.second_trade_no()])
         .collect();
+    let age_s = if stage.records_payments {
+        RETRY_AGE_S
+    } else {
+        ENTRY_AGE_S
+    };
 
     let mut fewest_remaining = usize::MAX;
     let mut last_progress = Instant::now();
     loop {
         // All callbacks have arrived.
-        stage.skip_wait_for_callbacks(&unrecorded_trades).await;
+        stage.skip_wait_for_callbacks(&unrecorded_trades, age_s).await;
 
         let mut remaining = interventions::unsettled::<S>(stage, sales).await;
         let outdated_trades: Vec<String> = sales

@@ -9,7 +9,7 @@ use tokio::time::sleep;
 use crate::ledger::history;
 use crate::sale::{Action, Extent, Intervention, Payment, STAFF_PREFIX, Sale};
 use crate::shop_code::{End, Order, ShopCode, lines_of};
-use crate::stage::Stage;
+use crate::stage::{ENTRY_AGE_S, Stage};
 use crate::transaction::{Outcome, REPEAT_AFTER, in_transaction, until_answered};
 
 pub(crate) const INTERVENTIONS: [Intervention; 6] = [
@@ -139,7 +139,7 @@ async fn wait_for_entry<S: ShopCode>(stage: &Stage, order: &Order) -> (String, S
                  where trade_no = $1 and state = 'needs_person' and cause = 'missed_by_shop'";
 
     poll(stage, order, "is not listed", async || {
-        stage.skip_wait_for_callbacks(&[S::trade_no(order)]).await;
+        stage.skip_wait_for_callbacks(&[S::trade_no(order)], ENTRY_AGE_S).await;
         sqlx::query_as(entry)
             .bind(S::trade_no(order))
             .fetch_optional(&stage.world.pool)

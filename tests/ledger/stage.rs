@@ -16,6 +16,12 @@ use crate::shop_code::{ShopCode, execute};
 /// Time that customers have to pay, in seconds.
 pub(crate) const TIMEOUT_S: u64 = 6;
 
+/// Age of a missed payment from which Overdue repeats a failed recording, in seconds.
+pub(crate) const RETRY_AGE_S: u32 = 30;
+
+/// Age from which the missed payment of a due order is listed for an operator, in seconds.
+pub(crate) const ENTRY_AGE_S: u32 = 60;
+
 /// Name of the shop's database.
 pub(crate) const SHOP: &str = "shop";
 
@@ -134,12 +140,27 @@ impl Stage {
         output.stdout
     }
 
-    /// Skips the minute for which Overdue waits for the shop to record the payments of these trades.
-    pub(crate) async fn skip_wait_for_callbacks(&self, trades: &[String]) {
-        let skip = "update received_payments set received_at = now() - interval '1 minute'
-                    where trade_no in (select trade_no from received_payments
-                                       where reason = 'missed_by_shop' and trade_no = any($1) for update skip locked)";
-        sqlx::query(skip).bind(trades).execute(&self.world.pool).await.unwrap();
+    /// Ages the payments of these trades that await the shop's callback, and lets Overdue decide about them again.
+    pub(crate) async fn skip_wait_for_callbacks(&self, trades: &[String], age_s: u32) {
+        let skip = "
+            with aged as (
+                update received_payments set received_at = least(received_at, now() - make_interval(secs => $2))
+                where trade_no in (select trade_no from received_payments
+                                   where reason = 'missed_by_shop' and outcome is null and trade_no = any($1)
+                                   for update skip locked)
+                returning trade_no
+            )
+            update payments set ask_at = now(), early_at = now()
+            where (order_id, trade_no) in (select order_id, trade_no from payments
+                                           where trade_no in (table aged) and ask_at = early_at
+                                           for update skip locked)";
+
+        sqlx::query(skip)
+            .bind(trades)
+            .bind(f64::from(age_s))
+            .execute(&self.world.pool)
+            .await
+            .unwrap();
     }
 
     /// Ages the open entries of these trades, so that Overdue reviews them at once, and before all others.

@@ -31,19 +31,27 @@ async fn a_group_buy_and_a_failed_recording_go_to_an_operator() {
     wait_for_rows(&world, 1, "orders where id = '501' and status = 'paid'").await;
     amqp.wait_for_message_count("listener", 2).await;
 
-    let entries = "select count(*) from refunds where cause = 'missed_by_shop' and state = 'needs_person'
-                   and problem like case order_id when '502' then '%`only`%' when '503' then '%frozen%' end";
-    eventually("each entry has its reason", async || {
-        world
-            .execute("update received_payments set received_at = now() - interval '11 minutes'")
-            .await;
-        world.query_i64(entries).await == 2
-    })
-    .await;
+    for (order, reason) in [(502, "`only`"), (503, "frozen")] {
+        let of_order = format!("where order_id = '{order}'");
+        let age = format!("update received_payments set received_at = now() - interval '1 minute' {of_order}");
+        let decide = format!("update payments set ask_at = now(), early_at = now() {of_order}");
+        let entries = format!(
+            "select count(*) from refunds {of_order}
+             and cause = 'missed_by_shop' and state = 'needs_person' and problem like '%{reason}%'"
+        );
+
+        eventually(&entries, async || {
+            world.execute(&age).await;
+            world.execute(&decide).await;
+            world.query_i64(&entries).await == 1
+        })
+        .await;
+    }
 
     let statuses = "select order_status from litemall_order where id > 500 order by id";
     assert_eq!(shop.query_column(statuses).await, [PAID, UNPAID, UNPAID]);
     assert_eq!(world.query_i64("select count(*) from refunds").await, 2);
+    assert_eq!(world.query_i64("select count(*) from parked").await, 0);
 
     process.stop().await;
     world.close().await;
