@@ -304,6 +304,19 @@ async fn assert_reports_lack_of_pending_orders(fixture: &Fixture) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn orders_that_a_slow_trial_leaves_open_need_not_meet_cancelled() {
+    let mut fixture = Fixture::open("mall").await;
+    fixture.edit(
+        "use_integration as points",
+        "use_integration as points, sleep(0.11) as pause",
+    );
+
+    let (code, text) = fixture.check(&[]).await;
+    assert_eq!(code, Some(0), "{text}");
+    fixture.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_printed_grants_fix_missing_privileges() {
     let fixture = Fixture::open("mall").await;
     fixture

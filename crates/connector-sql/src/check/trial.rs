@@ -230,7 +230,7 @@ impl Check<'_> {
         };
 
         lock_orders(self.connection, file, &columns.padded_ids(&groups.concat())).await?;
-        run(self.connection, job, groups, observer).await?;
+        let settled_count = run(self.connection, job, groups, observer).await?;
         self.connection.run_deferred().await?;
 
         let rows = preview.rows;
@@ -240,7 +240,8 @@ impl Check<'_> {
         }
 
         if payment.is_none() {
-            self.examine_closed(columns, &groups.concat()).await?;
+            // Slow statements leave the last groups open.
+            self.examine_closed(columns, &groups[..settled_count].concat()).await?;
         }
 
         rows.compare(self.connection, &self.catalog).await
