@@ -1,5 +1,6 @@
 //! `overdue shop init` for an unknown shop marks its guesses, and leaves money and stock to the owner.
 
+use shop_file::{PaymentRecord, ShopFile};
 use tests::World;
 
 use crate::shop::Shop;
@@ -57,6 +58,30 @@ async fn a_draft_shows_candidates_and_the_check_lists_its_blanks() {
             "must_change"
         ]
     );
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_drafted_payment_is_off_until_it_is_enabled_and_completed() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    shop.execute(TABLES).await;
+    let draft = String::from_utf8(world.run_cli(&["shop", "init", &shop.url()]).await.stdout).unwrap();
+
+    let complete = |text: &str| {
+        text.replace("[\"…\"]", "[\"update ls_goods set stock = :sku\"]")
+            .replace('…', "1")
+    };
+    let file = ShopFile::parse("shop.toml", &complete(&draft)).unwrap();
+    assert!(matches!(file.payment, PaymentRecord::Event));
+
+    let enabled = draft.replace("# [payment]\n# set", "[payment]\nset");
+    let error = ShopFile::parse("shop.toml", &enabled).unwrap_err().to_string();
+    assert_contains_all(&enabled, &["order_status = …, pay_time = unix_timestamp(:paid_at)"]);
+    assert_contains_all(&error, &["payment.set"]);
+
+    let file = ShopFile::parse("shop.toml", &complete(&enabled)).unwrap();
+    assert_eq!(file.guessed_keys.last().unwrap(), "payment.set");
     world.close().await;
 }
 

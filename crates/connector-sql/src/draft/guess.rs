@@ -31,6 +31,7 @@ pub(super) const CREATED: &str = "\
     gmt_create date_add placed_at ordered_at order_time order_date date_added inserted_at";
 pub(super) const PAID_AT: &str = "pay_time payment_time paid_at paid_time pay_date paytime payment_date";
 pub(super) const IS_PAID: &str = "paid is_paid is_payed";
+pub(super) const TRANSACTION_ID: &str = "transaction_id transaction_no pay_transaction_id channel_order_no";
 const AMOUNT: &str = "\
     pay_amount actual_price actual_total flow_price total_price total_amount order_amount pay_price amount total \
     grand_total";

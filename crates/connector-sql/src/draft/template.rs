@@ -1,10 +1,12 @@
 //! Fills in `draft.toml` for an unknown shop. Values that follow from names alone are marked as guesses. Those that
 //! move money or stock stay blank, because names do not show what the shop charges or when it takes stock.
+//! `[payment]` is also commented out, so that completing the close does not let a guess mark orders as paid.
 
 use shop_file::{BLANK, GUESS, Syntax, TableName};
 
 use super::guess::{
-    CREATED, DELETED, Guess, IS_PAID, ORDER_ID, ORDER_NUMBER, PAID_AT, QUANTITY, SKU, STATUS, STOCK, Table,
+    CREATED, DELETED, Guess, IS_PAID, ORDER_ID, ORDER_NUMBER, PAID_AT, QUANTITY, SKU, STATUS, STOCK, TRANSACTION_ID,
+    Table,
 };
 use super::samples::{comment, frequencies, values};
 use super::tables::{Column, Tables};
@@ -68,6 +70,7 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
         set = entry("set", &format!("{status} = {BLANK}")),
         rows = other_tables(&guess.lines) + &items + &entry("rows", &select_lines(orders, lines, syntax)),
         stock = stock,
+        payment = comment(&entry("set", &payment_assignments(orders, syntax))),
         columns = appendix(&guess, tables),
     ))
 }
@@ -109,6 +112,32 @@ fn paid_condition(orders: Table<'_>, syntax: Syntax) -> String {
         (None, Some(flag)) => flag_condition(flag, true, syntax),
         (None, None) => BLANK.to_owned(),
     }
+}
+
+/// Returns `set` of `[payment]`. The new status is always blank.
+fn payment_assignments(orders: Table<'_>, syntax: Syntax) -> String {
+    let assign = |column, value: &str| format!("{} = {value}", column_sql(column, syntax));
+    let mut assignments = vec![assign(orders.find(STATUS), BLANK)];
+
+    if let Some(status) = orders.find("pay_status payment_status") {
+        assignments.push(assign(Some(status), BLANK));
+    }
+    if let Some(flag) = orders.find(IS_PAID) {
+        assignments.push(flag_condition(flag, true, syntax));
+    }
+    if let Some(time) = orders.find(PAID_AT) {
+        let value = match syntax {
+            _ if !time.type_name.contains("int") => ":paid_at",
+            Syntax::MySql => "unix_timestamp(:paid_at)",
+            Syntax::Postgres => "extract(epoch from cast(:paid_at as timestamptz))",
+        };
+        assignments.push(assign(Some(time), value));
+    }
+    if let Some(number) = orders.find(TRANSACTION_ID) {
+        assignments.push(assign(Some(number), ":transaction_id"));
+    }
+
+    assignments.join(", ")
 }
 
 /// Returns the condition that a boolean or 0/1 column equals `value`.

@@ -17,6 +17,16 @@ pub const GUESS: &str = "# GUESS";
 /// Key of the file, with its SQL.
 type Entry<'a> = (&'static str, &'a Spanned<String>);
 
+/// Full names of the keys of a step.
+type StepKeys = [&'static str; 3];
+
+const CLOSE_STEP: StepKeys = ["close.step.rows", "close.step.must_change", "close.step.may_change"];
+const PAYMENT_STEP: StepKeys = [
+    "payment.step.rows",
+    "payment.step.must_change",
+    "payment.step.may_change",
+];
+
 /// Fails with a list of all keys that have a blank. Inside an SQL string or comment, `…` is ordinary text.
 pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<(), BadShopFile> {
     let Document { orders, close, .. } = document;
@@ -36,7 +46,23 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
 
     entries.extend(orders.cancelled.iter().map(|sql| ("orders.cancelled", sql)));
     entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
-    entries.extend(close.step.iter().flat_map(|step| step_entries(step.get_ref())));
+    entries.extend(
+        close
+            .step
+            .iter()
+            .flat_map(|step| step_entries(step.get_ref(), CLOSE_STEP)),
+    );
+
+    if let Some(payment) = document.payment.as_ref().map(Spanned::get_ref) {
+        entries.extend(payment.only.iter().map(|sql| ("payment.only", sql)));
+        entries.extend(payment.set.iter().map(|sql| ("payment.set", sql)));
+        entries.extend(
+            payment
+                .step
+                .iter()
+                .flat_map(|step| step_entries(step.get_ref(), PAYMENT_STEP)),
+        );
+    }
 
     entries.retain(|(_, sql)| has_blank(sql.get_ref(), source.syntax));
     entries.sort_by_key(|(_, sql)| sql.span().start);
@@ -56,10 +82,11 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
     )))
 }
 
-fn step_entries(step: &StepTable) -> impl Iterator<Item = Entry<'_>> {
-    let rows = step.rows.iter().map(|sql| ("close.step.rows", sql));
-    let required = step.must_change.0.iter().map(|sql| ("close.step.must_change", sql));
-    let optional = step.may_change.0.iter().map(|sql| ("close.step.may_change", sql));
+fn step_entries(step: &StepTable, keys: StepKeys) -> impl Iterator<Item = Entry<'_>> {
+    let [rows_key, required_key, optional_key] = keys;
+    let rows = step.rows.iter().map(move |sql| (rows_key, sql));
+    let required = step.must_change.0.iter().map(move |sql| (required_key, sql));
+    let optional = step.may_change.0.iter().map(move |sql| (optional_key, sql));
 
     rows.chain(required).chain(optional)
 }
@@ -68,12 +95,22 @@ fn has_blank(sql: &str, syntax: Syntax) -> bool {
     sql.contains(BLANK) && Statement::parse(sql, 0, syntax).is_ok_and(|statement| statement.mentions(BLANK))
 }
 
-/// Returns the keys that are still marked as guesses.
+/// Returns the keys that are still marked as guesses. Those of a payment have a prefix, because a close has the same.
 pub(super) fn guessed_keys(text: &str) -> Vec<String> {
-    text.lines()
-        .map(str::trim)
-        .filter(|line| line.contains(GUESS) && !line.starts_with('#'))
-        .filter_map(|line| line.split_once('='))
-        .map(|(key, _)| key.trim().to_owned())
-        .collect()
+    let mut keys = Vec::new();
+    let mut prefix = String::new();
+
+    for line in text.lines().map(str::trim).filter(|line| !line.starts_with('#')) {
+        if line.starts_with('[') {
+            let section = line.trim_start_matches(['[', ' ']).split([']', ' ']).next();
+            let payment = section.filter(|name| name.starts_with("payment"));
+            prefix = payment.map(|name| format!("{name}.")).unwrap_or_default();
+        } else if line.contains(GUESS)
+            && let Some((key, _)) = line.split_once('=')
+        {
+            keys.push(format!("{prefix}{}", key.trim()));
+        }
+    }
+
+    keys
 }
