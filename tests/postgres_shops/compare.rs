@@ -1,8 +1,8 @@
-//! `overdue shop compare`, which compares the shop file's close with the shop's own. SQL simulates the latter.
+//! `overdue shop compare`, which compares the shop file's close or payment with the shop's own, simulated by SQL.
 
 use std::time::Duration;
 
-use connector::{Agreement, CloseComparison, CompareRequest};
+use connector::{Agreement, CompareRequest, CompareSubject, Comparison, MissedPayment, Trade};
 use tokio::sync::Notify;
 
 use crate::shop::{Shop, id, trigger_function};
@@ -14,12 +14,17 @@ const OWN_CLOSE: &str = r#"
     insert into order_log ("orderId", note) values (1, 'it''s :late; 1');"#;
 
 /// Compares order 1, and runs `own_close` once the comparison is waiting. Its argument is notified on each later poll.
-async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> CloseComparison {
+async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> Comparison {
+    compare_subject(CompareSubject::Close, shop, own_close).await
+}
+
+async fn compare_subject(subject: CompareSubject, shop: &Shop, as_shop: impl AsyncFnOnce(&Notify)) -> Comparison {
     let connector = shop.connector();
     let polled = Notify::new();
     let ids = [id("1")];
     let on_wait = |_: &[_], _| polled.notify_one();
     let request = CompareRequest {
+        subject,
         ids: &ids,
         timeout: Duration::from_mins(1),
         grace: Duration::ZERO,
@@ -28,7 +33,7 @@ async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> Clos
 
     let closing = async {
         polled.notified().await;
-        own_close(&polled).await;
+        as_shop(&polled).await;
         // Never completes, so that `select!` returns the comparison.
         std::future::pending().await
     };
@@ -38,7 +43,7 @@ async fn compare_with(shop: &Shop, own_close: impl AsyncFnOnce(&Notify)) -> Clos
     }
 }
 
-async fn compare(shop: &Shop, statements: &str) -> CloseComparison {
+async fn compare(shop: &Shop, statements: &str) -> Comparison {
     compare_with(shop, async |_| {
         shop.execute(statements).await;
     })
@@ -179,5 +184,100 @@ async fn a_serial_id_is_ignored_although_another_column_is_a_foreign_key() {
     assert_eq!(comparison.result, Agreement::Same, "{comparison:#?}");
     let not_verified = &comparison.evidence.not_verified;
     assert!(not_verified.iter().all(|finding| finding.object != "order_log.id"));
+    shop.finish().await;
+}
+
+/// The shop's payment callback for order 1, with the same effect as the file of `open_with_payment`.
+const CALLBACK: &str = r#"
+    update "Order" set "orderStatus" = 'PAID', "paidAt" = now(),
+        details = jsonb_build_object('id', '4200001234', 'by', 'wechat') where id = 1;
+    insert into order_log ("orderId", note) values (1, extract(epoch from now())::bigint)"#;
+
+/// Opens a shop whose file has `[payment]`, for a user without special privileges.
+async fn open_with_payment() -> Shop {
+    let mut shop = Shop::open().await;
+    shop.use_new_user().await;
+    shop.grant_all_tables().await;
+
+    let trades = r#"select id as order_id, 'wechat' as gateway, id as trade_no from "Shop"."Order""#;
+    shop.edit_file(
+        "[close]",
+        &format!("trades = '''{trades} where id in (:orders)'''\n[close]"),
+    );
+    shop.append_to_file(
+        r#"[payment]
+        set = '''"orderStatus" = 'PAID', "paidAt" = :paid_at,
+            details = jsonb_build_object('id', :transaction_id, 'by', :gateway)'''
+        [[payment.step]]
+        must_change = ['''insert into "Shop".order_log ("orderId", note)
+            values (:order_id, extract(epoch from cast(:paid_at as timestamptz))::bigint)''']"#,
+    );
+    shop
+}
+
+#[tokio::test]
+async fn a_payment_is_compared_except_for_its_transaction_id() {
+    for (gateway, expected) in [("wechat", Agreement::Same), ("wx", Agreement::Different)] {
+        let shop = open_with_payment().await;
+
+        let comparison = compare_subject(CompareSubject::Payment, &shop, async |_| {
+            assert_eq!(shop.state().await, "UNPAID UNPAID UNPAID, stock 94");
+            shop.execute(&CALLBACK.replace("wechat", gateway)).await;
+        })
+        .await;
+
+        assert_eq!(comparison.result, expected, "{comparison:#?}");
+        assert_eq!(
+            comparison.diff.uncompared.len(),
+            usize::from(expected == Agreement::Same)
+        );
+        shop.finish().await;
+    }
+}
+
+#[tokio::test]
+async fn a_payment_that_overdue_records_proves_nothing() {
+    let shop = open_with_payment().await;
+    let payment = MissedPayment {
+        id: id("1"),
+        trade: Trade {
+            gateway: "wechat".into(),
+            trade_no: "1".into(),
+        },
+        transaction_id: "4200001234".into(),
+        paid_at: None,
+        amount_minor: 1999,
+    };
+
+    let comparison = compare_subject(CompareSubject::Payment, &shop, async |_| {
+        shop.connector().record_payment(&payment).await.unwrap();
+    })
+    .await;
+
+    assert_eq!(comparison.result, Agreement::NotVerified, "{comparison:#?}");
+    assert!(
+        comparison.evidence.not_verified[0]
+            .problem
+            .contains("Overdue ran [payment]")
+    );
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_payment_is_not_verified_if_a_recording_could_go_unnoticed() {
+    let shop = open_with_payment().await;
+
+    let comparison = compare_subject(CompareSubject::Payment, &shop, async |_| {
+        shop.execute(
+            "select pg_terminate_backend(pid) from pg_locks join pg_stat_activity using (pid)
+             where locktype = 'advisory' and datname = current_database()",
+        )
+        .await;
+        shop.execute(CALLBACK).await;
+    })
+    .await;
+
+    assert_eq!(comparison.result, Agreement::NotVerified, "{comparison:#?}");
+    assert!(comparison.evidence.not_verified[0].problem.contains("unnoticed"));
     shop.finish().await;
 }

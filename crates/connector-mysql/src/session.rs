@@ -126,6 +126,22 @@ impl Session for MySqlSession {
         self.run(&format!("do release_lock({LOCK_NAME})")).await.map(drop)
     }
 
+    async fn try_lock(&mut self, name: &'static str) -> Result<bool, SqlError> {
+        let rows = self.run(&format!("select get_lock({}, 0)", lock_name(name))).await?;
+        Ok(rows.iter().any(|row| row.at(0).is_true()))
+    }
+
+    async fn is_locked(&mut self, name: &'static str) -> Result<bool, SqlError> {
+        let sql = format!("select is_used_lock({}) is not null", lock_name(name));
+        Ok(self.run(&sql).await?.iter().any(|row| row.at(0).is_true()))
+    }
+
+    async fn unlock(&mut self, name: &'static str) -> Result<(), SqlError> {
+        self.run(&format!("do release_lock({})", lock_name(name)))
+            .await
+            .map(drop)
+    }
+
     async fn describe(&mut self, query: &Query) -> Result<Vec<ResultColumn>, SqlError> {
         let sql = AssertSqlSafe(query.render(|_| "?".to_owned())).into_sql_str();
         let prepared = self.connection.prepare(sql).await.map_err(sql_error)?;
@@ -202,4 +218,9 @@ impl Session for MySqlSession {
     async fn close(self: Box<Self>) -> Result<(), SqlError> {
         self.connection.close().await.map_err(sql_error)
     }
+}
+
+/// Returns the SQL for the name of an advisory lock. It includes the database, because names apply to the whole server.
+fn lock_name(name: &str) -> String {
+    format!("left(concat('{name} ', database()), 64)")
 }

@@ -84,6 +84,13 @@ impl PostgresSession {
     async fn row(&mut self, sql: &str) -> Result<Row, SqlError> {
         Ok(self.wire.fetch(sql).await?.pop().unwrap_or_default())
     }
+
+    /// Evaluates a condition. An error leaves the transaction usable.
+    async fn is_true(&mut self, condition: &str) -> Result<bool, SqlError> {
+        let sql = format!("select 1 where {condition}");
+        let rows = self.wire.run(&[&sql], Scope::Guarded).await.into_last_rows()?;
+        Ok(!rows.is_empty())
+    }
 }
 
 #[async_trait]
@@ -168,6 +175,25 @@ impl Session for PostgresSession {
 
     async fn unlock_closes(&mut self) -> Result<(), SqlError> {
         self.uses_advisory_lock = false;
+        Ok(())
+    }
+
+    async fn try_lock(&mut self, name: &'static str) -> Result<bool, SqlError> {
+        self.is_true(&format!("pg_try_advisory_xact_lock(hashtext('{name}'), 0)"))
+            .await
+    }
+
+    async fn is_locked(&mut self, name: &'static str) -> Result<bool, SqlError> {
+        let condition = format!(
+            "exists (select from pg_locks l join pg_database d on d.oid = l.database \
+             where d.datname = current_database() and l.locktype = 'advisory' \
+             and l.classid = hashtext('{name}')::oid and l.objid = 0)"
+        );
+        self.is_true(&condition).await
+    }
+
+    /// Does nothing, because the lock ends with its transaction, as PgBouncer requires.
+    async fn unlock(&mut self, _name: &'static str) -> Result<(), SqlError> {
         Ok(())
     }
 

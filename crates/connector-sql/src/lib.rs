@@ -11,6 +11,7 @@ mod database;
 mod draft;
 mod driver;
 mod orders;
+mod recording_signal;
 mod search;
 mod settle;
 mod sql_connector;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    CloseComparison, CloseGuard, CloseResult, CompareRequest, Connector, ConnectorError, FoundOrders, Lookup,
-    MissedPayment, OrderFeed, Profile, Recording, Report, Revision, Sample, SampleDetail, TablePart, Trade,
+    CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, FoundOrders, Lookup, MissedPayment,
+    OrderFeed, Profile, Recording, Report, Revision, Sample, SampleDetail, TablePart, Trade,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
@@ -168,7 +168,7 @@ impl Connector for SqlConnector {
         Ok(self.database.check(ids, gateways).await?)
     }
 
-    async fn compare(&self, request: CompareRequest<'_>) -> Result<CloseComparison, ConnectorError> {
+    async fn compare(&self, request: CompareRequest<'_>) -> Result<Comparison, ConnectorError> {
         Ok(crate::compare::compare(&self.database, request).await?)
     }
 

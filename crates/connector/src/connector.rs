@@ -7,7 +7,7 @@ use order::OrderId;
 use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
 
-use crate::comparison::{CloseComparison, CompareRequest};
+use crate::comparison::{CompareRequest, Comparison};
 use crate::error::ConnectorError;
 use crate::payments::{MissedPayment, Recording, Trade};
 use crate::report::Report;
@@ -78,8 +78,8 @@ pub trait Connector: Send + Sync + 'static {
     /// gateways that the caller can query.
     async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError>;
 
-    /// Closes orders and rolls back, waits until the shop ends them itself, and compares the changes of both.
-    async fn compare(&self, request: CompareRequest<'_>) -> Result<CloseComparison, ConnectorError>;
+    /// Closes or pays orders and rolls back, waits until the shop does so itself, and compares the changes of both.
+    async fn compare(&self, request: CompareRequest<'_>) -> Result<Comparison, ConnectorError>;
 
     /// Returns the most recent orders with their statuses.
     async fn sample(&self, detail: SampleDetail) -> Result<Sample, ConnectorError>;

@@ -16,7 +16,7 @@ mod shop_order;
 mod shop_status;
 mod shop_view;
 
-pub use self::comparison::{Agreement, CloseComparison, CloseDiff, CompareRequest};
+pub use self::comparison::{Agreement, CompareRequest, CompareSubject, ComparedRows, Comparison};
 pub use self::connector::{CloseGuard, Connector, Profile};
 pub use self::error::{ConnectorError, ErrorKind};
 pub use self::gateway_name::GatewayName;

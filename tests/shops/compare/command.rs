@@ -10,7 +10,12 @@ use super::{OWN_CLOSE, commit, open_small_shop};
 use crate::shop::Shop;
 
 /// Runs the command, and commits `statements` once it waits for the shop. Returns the exit code and output.
-async fn run_compare(world: &World, shop: &Shop, options: &[&str], statements: &str) -> (Option<i32>, String) {
+pub(super) async fn run_compare(
+    world: &World,
+    shop: &Shop,
+    options: &[&str],
+    statements: &str,
+) -> (Option<i32>, String) {
     let mut command = shop.command(world, &["shop", "compare", &shop.file_path(), "--grace", "1s"]);
     let mut child = command
         .args(options)

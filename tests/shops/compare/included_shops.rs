@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connector::{Agreement, CloseComparison};
+use connector::{Agreement, Comparison};
 use shop_file::{ShopFile, Statement, Syntax};
 use tests::{World, read, shop_tables};
 
@@ -84,7 +84,7 @@ fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
     variants
 }
 
-async fn compare_on_fresh_tables(shop: &Shop, file: ShopFile) -> CloseComparison {
+async fn compare_on_fresh_tables(shop: &Shop, file: ShopFile) -> Comparison {
     let name = shop.name;
     shop.execute(&format!(
         "drop database {name}; create database {name}; use {name}; {}",

@@ -1,12 +1,12 @@
 //! Concurrent changes or missing privileges make a comparison inconclusive, and a comparison never blocks the shop.
 
-use connector::{Agreement, CloseComparison};
+use connector::{Agreement, Comparison};
 use tests::World;
 
 use super::{OWN_CLOSE, commit, compare, compare_with, not_verified, open_small_shop};
 use crate::support::orders::id;
 
-fn assert_not_verified(comparison: &CloseComparison, reason: &str) {
+fn assert_not_verified(comparison: &Comparison, reason: &str) {
     assert_eq!(comparison.result, Agreement::NotVerified, "{comparison:#?}");
     assert!(comparison.evidence.failed.is_empty(), "{comparison:#?}");
     assert!(not_verified(comparison).contains(reason), "{comparison:#?}");

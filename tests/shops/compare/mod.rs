@@ -4,11 +4,12 @@
 mod command;
 mod included_shops;
 mod interference;
+mod payments;
 mod rows;
 
 use std::time::Duration;
 
-use connector::{CloseComparison, CompareRequest, Connector, RowChange};
+use connector::{CompareRequest, CompareSubject, Comparison, Connector, RowChange};
 use order::OrderId;
 use tests::World;
 use tokio::sync::Notify;
@@ -28,14 +29,20 @@ async fn open_small_shop(world: &World) -> Shop {
 }
 
 /// Runs a comparison, and `own_close` as soon as it waits. `own_close` receives a signal for each further poll.
-async fn compare_with(
+async fn compare_with(connector: &dyn Connector, ids: &[OrderId], own_close: impl AsyncFnOnce(&Notify)) -> Comparison {
+    compare_subject(CompareSubject::Close, connector, ids, own_close).await
+}
+
+async fn compare_subject(
+    subject: CompareSubject,
     connector: &dyn Connector,
     ids: &[OrderId],
-    own_close: impl AsyncFnOnce(&Notify),
-) -> CloseComparison {
+    as_shop: impl AsyncFnOnce(&Notify),
+) -> Comparison {
     let polled = Notify::new();
     let on_wait = |_: &[OrderId], _| polled.notify_one();
     let request = CompareRequest {
+        subject,
         ids,
         timeout: Duration::from_mins(1),
         grace: Duration::ZERO,
@@ -45,7 +52,7 @@ async fn compare_with(
     // This future never completes, so `select!` always returns the comparison.
     let shop = async {
         polled.notified().await;
-        own_close(&polled).await;
+        as_shop(&polled).await;
         std::future::pending().await
     };
     tokio::select! {
@@ -55,7 +62,7 @@ async fn compare_with(
 }
 
 /// Compares order 9 of the small shop, which closes it with these statements in one transaction.
-async fn compare(shop: &Shop, statements: &str) -> CloseComparison {
+async fn compare(shop: &Shop, statements: &str) -> Comparison {
     compare_with(&*shop.connector(), &[id("9")], async |_| commit(shop, statements).await).await
 }
 
@@ -75,7 +82,7 @@ fn describe_changes(rows: &[RowChange]) -> Vec<String> {
 }
 
 /// Returns the findings that the comparison could not verify, one per line.
-fn not_verified(comparison: &CloseComparison) -> String {
+fn not_verified(comparison: &Comparison) -> String {
     comparison
         .evidence
         .not_verified

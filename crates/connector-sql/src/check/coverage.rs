@@ -1,8 +1,8 @@
-//! Finds the statements that no trial close has exercised. They may be wrong although nothing has failed.
+//! Finds the statements that no trial has exercised. They may be wrong although nothing has failed.
 
 use std::collections::BTreeSet;
 
-use shop_file::{Change, ShopFile, Statement};
+use shop_file::{Change, Settlement, ShopFile, Statement};
 use support::finding::{Code, Finding};
 
 /// Statements that have returned or matched a row, by line and text, because several may share a line.
@@ -22,15 +22,15 @@ impl Coverage {
         self.0.contains(&(statement.line, statement.text.clone()))
     }
 
-    /// Reports the steps and statements of the close that found no row. `command` is the one that would test them.
-    pub(crate) fn gaps(&self, file: &ShopFile, command: &str) -> Vec<Finding> {
+    /// Reports the steps and statements that found no row. `command` is the one that would test them.
+    pub(crate) fn gaps(&self, file: &ShopFile, settlement: &Settlement, command: &str) -> Vec<Finding> {
         let advice = format!(
             "correct it, or name an order that needs it: overdue shop {command} {} ORDER",
             file.name
         );
         let mut findings = Vec::new();
 
-        for step in &file.close.steps {
+        for step in &settlement.steps {
             if let Some(rows) = step.rows.as_ref().filter(|rows| !self.contains(rows)) {
                 let problem = "`rows` found nothing for these orders, so this step did not run";
                 findings.push(Finding::new(

@@ -15,7 +15,7 @@ mod trial;
 
 use connector::Report;
 use order::OrderId;
-use shop_file::{Change, GUESS, ShopFile};
+use shop_file::{Change, GUESS, PaymentRecord, ShopFile};
 use support::finding::{Code, Finding};
 
 pub(crate) use self::coverage::Coverage;
@@ -98,7 +98,9 @@ impl Check<'_> {
         }
 
         if !self.report.trials.is_empty() {
-            self.report.not_verified.extend(self.coverage.gaps(self.file, "check"));
+            self.report
+                .not_verified
+                .extend(self.coverage.gaps(self.file, &self.file.close, "check"));
         }
 
         // The other orders are closed only to find errors, so their closes are removed from the report again.
@@ -200,6 +202,15 @@ impl Check<'_> {
             problem,
             format!("overdue shop compare {name}"),
         ));
+
+        if matches!(self.file.payment, PaymentRecord::Statements(_)) {
+            limits.push(Finding::new(
+                Code::PaymentNotCompared,
+                "[payment]",
+                "may differ from the shop's own callback in status, stock or points",
+                format!("overdue shop compare --payment {name}"),
+            ));
+        }
 
         let advice = "compare them with real orders: overdue watch start";
         limits.push(Finding::new(

@@ -1,14 +1,15 @@
-//! Pairs the rows that the shop file's close and the shop's own close have changed, and sorts their columns into the
-//! lists of the diff. Generated IDs, timestamps and random tokens differ between any two closes, so they do not count.
+//! Pairs the rows that the shop file and the shop have changed, and sorts their columns into the lists of the diff.
+//! Generated IDs, timestamps and random tokens differ between any two runs, so they do not count.
 
 use std::collections::{BTreeSet, HashSet};
 
-use connector::{CloseDiff, RowChange, RowChangeKind};
+use connector::{ComparedRows, RowChange, RowChangeKind};
 use shop_file::{KeyType, Table, TableName};
 
 use super::delta::{Changes, RowDelta, changed_rows};
 use super::hints::MissingChange;
 use super::scope::is_ignored;
+use super::unknowns::{Cell, TRANSACTION_ID, Unknown, Unknowns};
 use super::values::Period;
 use crate::driver::Dialect;
 
@@ -24,7 +25,20 @@ impl Pair<'_> {
     /// Returns the report entry for those of `columns` that one side has changed.
     fn report(&self, side: Option<&RowDelta>, columns: &[usize]) -> Option<RowChange> {
         let row = side?;
-        row.report(self.name, self.table, &row.changed_among(columns))
+        let mut report = row.report(self.name, self.table, &row.changed_among(columns))?;
+
+        for value in report.columns.iter_mut().filter_map(|change| change.after.as_mut()) {
+            *value = value.replace(TRANSACTION_ID, ":transaction_id");
+        }
+        Some(report)
+    }
+
+    /// Returns the file's value of a column.
+    fn cell(&self, column: usize) -> Cell {
+        Cell {
+            column: format!("{}.{}", self.name, self.table.columns[column].name),
+            value: self.by_file.and_then(|row| row.new_value(column)).map(str::to_owned),
+        }
     }
 }
 
@@ -69,6 +83,21 @@ pub(super) fn pairs<'a>(by_file: &'a Changes, by_shop: &'a Changes, period: Peri
     pairs
 }
 
+/// Returns the values of one prediction that are different in another.
+pub(super) fn varying_cells(one: &Changes, other: &Changes, period: Period, dialect: &dyn Dialect) -> Vec<Cell> {
+    let pairs = pairs(one, other, period);
+    let unknowns = Unknowns::default();
+    let matcher = Matcher::new(&pairs, period, dialect, &[], &unknowns);
+
+    let mut cells = Vec::new();
+    for pair in pairs.iter().filter(|pair| pair.by_file.is_some()) {
+        let varying = (0..pair.table.columns.len()).filter(|&column| !matcher.is_same(pair, column));
+        cells.extend(varying.map(|column| pair.cell(column)));
+    }
+
+    cells
+}
+
 /// Two changes that may concern the same row.
 struct Candidate {
     distance: usize,
@@ -104,7 +133,7 @@ fn distance(table: &Table, file: &RowDelta, shop: &RowDelta, period: Period) -> 
         .count()
 }
 
-/// IDs that the server has generated for the same new row in the two closes.
+/// IDs that the server has generated for the same new row on the two sides.
 struct GeneratedId<'a> {
     table: &'a TableName,
     by_file: &'a str,
@@ -125,9 +154,10 @@ impl<'a> GeneratedId<'a> {
 
 /// Builder of a diff.
 pub(super) struct Matcher<'a> {
-    pub(super) diff: CloseDiff,
-    /// Columns into which both sides have written generated tokens, which cannot be compared.
-    pub(super) random_columns: BTreeSet<String>,
+    pub(super) diff: ComparedRows,
+    /// Columns whose values cannot be compared, with the reason.
+    pub(super) uncompared_columns: BTreeSet<(String, Unknown)>,
+    unknowns: &'a Unknowns,
     period: Period,
     dialect: &'a dyn Dialect,
     ignored: &'a [String],
@@ -137,12 +167,19 @@ pub(super) struct Matcher<'a> {
 }
 
 impl<'a> Matcher<'a> {
-    pub(super) fn new(pairs: &[Pair<'a>], period: Period, dialect: &'a dyn Dialect, ignored: &'a [String]) -> Self {
+    pub(super) fn new(
+        pairs: &[Pair<'a>],
+        period: Period,
+        dialect: &'a dyn Dialect,
+        ignored: &'a [String],
+        unknowns: &'a Unknowns,
+    ) -> Self {
         let old_rows = pairs.iter().filter_map(|pair| pair.by_shop?.before.as_ref());
 
         Self {
-            diff: CloseDiff::default(),
-            random_columns: BTreeSet::new(),
+            diff: ComparedRows::default(),
+            uncompared_columns: BTreeSet::new(),
+            unknowns,
             period,
             dialect,
             ignored,
@@ -156,21 +193,24 @@ impl<'a> Matcher<'a> {
         let mut same = Vec::new();
         let mut ignored = Vec::new();
         let mut different = Vec::new();
+        let mut uncompared = Vec::new();
 
-        for (column, definition) in pair.table.columns.iter().enumerate() {
-            let name = format!("{}.{}", pair.name, definition.name);
-            if self.is_same(pair, column) {
+        for column in 0..pair.table.columns.len() {
+            let cell = pair.cell(column);
+            if self.is_same(pair, column) && !self.unknowns.contains(&cell, Unknown::Trade) {
                 same.push(column);
-            } else if is_ignored(self.ignored, &name) {
+            } else if is_ignored(self.ignored, &cell.column) {
                 ignored.push(column);
-            } else if self.is_random(pair, column) {
-                self.random_columns.insert(name);
+            } else if let Some(unknown) = self.unknown(pair, column, &cell) {
+                uncompared.push(column);
+                self.uncompared_columns.insert((cell.column, unknown));
             } else {
                 different.push(column);
             }
         }
 
         self.diff.both.extend(pair.report(pair.by_shop, &same));
+        self.diff.uncompared.extend(pair.report(pair.by_shop, &uncompared));
         self.diff.only_shop.extend(pair.report(pair.by_shop, &different));
         self.diff.only_file.extend(pair.report(pair.by_file, &different));
         self.diff.ignored.extend(pair.report(pair.by_shop, &ignored));
@@ -229,6 +269,28 @@ impl<'a> Matcher<'a> {
         self.generated_ids
             .iter()
             .any(|id| id.table != pair.name && file == Some(id.by_file) && shop == Some(id.by_shop))
+    }
+
+    /// Returns the reason why a column counts neither as agreement nor as a difference.
+    fn unknown(&self, pair: &Pair<'_>, column: usize, cell: &Cell) -> Option<Unknown> {
+        // The trade was chosen because it fits best, so a value that depends on it proves nothing.
+        if self.is_same(pair, column) {
+            return Some(Unknown::Trade);
+        }
+
+        let by_shop = pair.by_shop.filter(|row| row.changes(column))?.new_value(column)?;
+        let is_old = |value: &str| self.known_values.contains(value);
+        if let Some(unknown) = self.unknowns.explain(cell, by_shop, self.period, is_old) {
+            return Some(unknown);
+        }
+
+        // The numbers of a payment look like random tokens.
+        let is_of_payment = |value: &str| value.contains(TRANSACTION_ID) || self.unknowns.is_trade_no(value);
+        if is_of_payment(cell.value.as_deref()?) || is_of_payment(by_shop) {
+            return None;
+        }
+
+        self.is_random(pair, column).then_some(Unknown::Generated)
     }
 
     /// Returns true if both sides have inserted a generated token, such as a serial number.

@@ -1,8 +1,9 @@
-//! Compares the close of a shop file with the shop's own close of the same orders.
+//! Compares the close or payment of a shop file with the shop's own, for the same orders.
 //!
-//! One connection holds a snapshot, the `baseline`. A second one closes the `orders` and rolls back (`prediction`), and
-//! then waits for the shop (`wait`). Both closes are read as differences to the baseline, so changes by triggers and in
-//! unmentioned tables count. `matching` pairs the changes, and `conclusion` judges them.
+//! One connection holds a snapshot, the `baseline`. A second one settles the `orders` and rolls back (`prediction`),
+//! and then waits for the shop (`wait`). Both results are read as differences to the baseline, so changes by triggers
+//! and in unmentioned tables count. `matching` pairs the changes, and `conclusion` judges them. A `payment` also has
+//! values that are not known in advance, the `unknowns`.
 
 mod activity;
 mod baseline;
@@ -11,33 +12,51 @@ mod delta;
 mod hints;
 mod matching;
 mod orders;
+mod payment;
 mod prediction;
 mod scope;
 mod stop;
+mod unknowns;
 mod values;
 mod wait;
 
 use std::time::Duration;
 
-use connector::{Agreement, CloseComparison, CompareRequest};
+use connector::{Agreement, CompareRequest, CompareSubject, Comparison};
+use support::finding::{Code, Finding};
 
 use self::baseline::Baseline;
 use self::conclusion::Observation;
+use self::prediction::Predictor;
 use self::scope::Scope;
 use self::stop::Stop;
 use self::values::Period;
 use crate::database::Database;
 use crate::driver::{Connection, SqlError};
 use crate::orders::now;
+use crate::recording_signal::RecordingListener;
 
 /// Runs a comparison. It has dedicated connections, because it outlasts the time limits of the pool.
-pub(crate) async fn compare(database: &Database, request: CompareRequest<'_>) -> Result<CloseComparison, SqlError> {
+pub(crate) async fn compare(database: &Database, request: CompareRequest<'_>) -> Result<Comparison, SqlError> {
     let mut connection = database.pool.driver().connect().await?;
-    let mut comparison = CloseComparison::default();
+    let mut comparison = Comparison::default();
+    let subject = request.subject;
 
-    match observe(database, &mut connection, request, &mut comparison.orders).await {
+    let listener = match subject {
+        CompareSubject::Close => None,
+        CompareSubject::Payment => Some(RecordingListener::start(database.pool.driver().connect().await?).await?),
+    };
+    let mut observed = observe(database, &mut connection, request, &mut comparison.orders).await;
+    if let Some(listener) = listener {
+        observed = exclude_own_recording(observed, listener).await;
+    }
+
+    match observed {
         Ok(observation) => observation.conclude(&database.file, connection.dialect(), &mut comparison),
-        Err(Stop::NotVerified(finding)) => comparison.evidence.not_verified.push(finding),
+        Err(Stop::NotVerified { reason, advice }) => {
+            let finding = Finding::new(subject.not_compared(), subject.name(), reason, advice);
+            comparison.evidence.not_verified.push(finding);
+        }
         Err(Stop::Failed(findings)) => {
             comparison.result = Agreement::Different;
             comparison.evidence.failed = findings;
@@ -49,7 +68,7 @@ pub(crate) async fn compare(database: &Database, request: CompareRequest<'_>) ->
     Ok(comparison)
 }
 
-/// Collects the changes of both closes. `chosen` receives the IDs of the orders as soon as they are known.
+/// Collects the changes of both sides. `chosen` receives the IDs of the orders as soon as they are known.
 async fn observe(
     database: &Database,
     connection: &mut Connection,
@@ -65,7 +84,14 @@ async fn observe(
     let catalog = database.catalog(connection).await?;
     let scope = Scope::read(connection, schema.file).await?;
 
-    let groups = orders::choose(connection, schema, request.ids).await?;
+    let (groups, payments) = match request.subject {
+        CompareSubject::Close => (orders::choose(connection, schema, request.ids).await?, Vec::new()),
+        CompareSubject::Payment => {
+            let ids = orders::choose_for_payment(connection, schema, request.ids).await?;
+            let payments = payment::candidates(connection, schema, &ids).await?;
+            (vec![ids], payments)
+        }
+    };
     let ids = groups.concat();
     chosen.extend(ids.iter().map(ToString::to_string));
 
@@ -75,7 +101,17 @@ async fn observe(
     tokio::time::sleep(until_next_second).await;
 
     let mut baseline = Baseline::open(database.pool.driver().connect().await?, &scope).await?;
-    let prediction = prediction::predict(connection, &mut baseline, &scope, schema, &catalog, &groups).await?;
+    let mut predictor = Predictor {
+        connection,
+        baseline: &mut baseline,
+        scope: &scope,
+        schema,
+        catalog: &catalog,
+    };
+    let predictions = match request.subject {
+        CompareSubject::Close => vec![predictor.predict(&schema.file.close, &groups, None).await?],
+        CompareSubject::Payment => payment::predict(&mut predictor, &payments, start).await?,
+    };
 
     let request = CompareRequest { ids: &ids, ..request };
     let ending = wait::until_ended(connection, &mut baseline, &scope, schema, request).await?;
@@ -85,17 +121,48 @@ async fn observe(
         start,
         end: now(connection).await?,
     };
-    let tables = scope.changed_since(connection, start, &prediction.changes).await?;
+    let predicted = predictions
+        .iter()
+        .flat_map(|prediction| prediction.changes.keys())
+        .collect();
+    let tables = scope.changed_since(connection, start, &predicted).await?;
     let by_shop = baseline.changes(connection, &tables).await?;
 
     let unread = baseline.close().await;
 
     Ok(Observation {
+        subject: request.subject,
         scope,
         period,
-        prediction,
+        predictions,
         ending,
         by_shop,
         unread,
+        doubt: None,
     })
+}
+
+/// Keeps a payment that Overdue has recorded, or may have, from counting as the shop's.
+async fn exclude_own_recording(
+    observed: Result<Observation, Stop>,
+    listener: RecordingListener,
+) -> Result<Observation, Stop> {
+    let has_recorded = listener.finish().await;
+    let mut observation = observed?;
+    let advice = "stop Overdue on this copy, check that the gateway can reach the shop, and repeat with a new order";
+
+    match has_recorded {
+        Ok(false) => {}
+        Ok(true) => {
+            let reason = "a running Overdue ran [payment] meanwhile, so the changes may not be the shop's";
+            return Err(Stop::not_verified(reason, advice));
+        }
+        Err(error) => {
+            let problem = format!("a running Overdue could have recorded it unnoticed: {error}");
+            let advice = "repeat with a new order, or make sure that no Overdue is live on this copy";
+            observation.doubt = Some(Finding::new(Code::ComparisonDisturbed, "the payment", problem, advice));
+        }
+    }
+
+    Ok(observation)
 }

@@ -1,4 +1,4 @@
-//! Chooses the unpaid orders on which `overdue shop compare` runs both the shop file's close and the shop's own.
+//! Chooses the unpaid orders on which `overdue shop compare` runs both the shop file and the shop's own code.
 
 use connector::{Lookup, ShopOrder, ShopStatus};
 use order::OrderId;
@@ -59,7 +59,29 @@ pub(super) async fn choose(
     Ok(groups)
 }
 
-/// Returns the order if the file can close it.
+/// Returns the named orders, or else the newest waiting one.
+pub(super) async fn choose_for_payment(
+    connection: &mut Connection,
+    schema: Schema<'_>,
+    named: &[OrderId],
+) -> Result<Vec<OrderId>, Stop> {
+    let mut ids = named.to_vec();
+    if named.is_empty() {
+        ids = newest_ids(connection, schema, &schema.file.orders.waiting.text, 1).await?;
+    }
+    if ids.is_empty() {
+        return Err(Stop::not_verified("no order is waiting for payment", PLACE_ORDER));
+    }
+
+    let found = read(connection, schema, &ids).await?.orders();
+    for id in &ids {
+        require_waiting(id, found.get(id))?;
+    }
+
+    Ok(ids)
+}
+
+/// Returns the order if the file can settle it.
 pub(super) fn require_waiting<'a>(id: &OrderId, lookup: Option<&'a Lookup>) -> Result<&'a ShopOrder, Stop> {
     match lookup {
         Some(Ok(order)) if order.status == ShopStatus::Pending => Ok(order),

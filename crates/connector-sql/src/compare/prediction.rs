@@ -1,11 +1,11 @@
-//! First half of `overdue shop compare`: finds the rows that the shop file's close would change. It closes the orders
+//! First half of `overdue shop compare`: finds the rows that the shop file would change. It closes or pays the orders
 //! as a worker does, reads the differences from the baseline, and rolls back.
 
 use std::collections::BTreeSet;
 
-use connector::ErrorKind;
+use connector::{CompareSubject, ErrorKind, MissedPayment};
 use order::OrderId;
-use shop_file::{Action, Catalog, Plan, Reason, ShopFile, TableName};
+use shop_file::{Action, Catalog, Plan, Reason, Settlement, TableName};
 use support::finding::{Code, Finding};
 
 use super::baseline::Baseline;
@@ -13,97 +13,127 @@ use super::delta::Changes;
 use super::orders::require_waiting;
 use super::scope::Scope;
 use super::stop::Stop;
+use super::unknowns::Unknowns;
 use crate::check::{Coverage, Preview, advice};
 use crate::driver::{Connection, Rollback, SqlError, TableStatus};
 use crate::orders::{Schema, lock_orders, read};
-use crate::settle::{Job, LockedRows, Locking, run};
+use crate::settle::{Job, LockedRows, Locking, payment_parameters, run};
 
 /// Number of rows that are searched for the effects of triggers which may not exist. The orders stay locked meanwhile.
 const SPECULATIVE_ROWS_MAX: u64 = 200_000;
 
-/// Effects of the file's close.
+/// Effects of the file's close or payment.
 pub(super) struct Prediction {
+    pub(super) orders: Vec<OrderId>,
     pub(super) changes: Changes,
-    pub(super) coverage: Coverage,
+    pub(super) unknowns: Unknowns,
+    /// Statements that these orders did not need.
+    pub(super) gaps: Vec<Finding>,
     /// Large tables that were not searched, although a hidden trigger may have changed them.
     pub(super) unsearched: Vec<TableName>,
 }
 
-pub(super) async fn predict(
-    connection: &mut Connection,
-    baseline: &mut Baseline,
-    scope: &Scope,
-    schema: Schema<'_>,
-    catalog: &Catalog,
-    groups: &[Vec<OrderId>],
-) -> Result<Prediction, Stop> {
-    let (tables, unsearched) = tables_to_search(scope, schema.file, catalog);
-
-    connection.begin_snapshot().await?;
-    let trial = async {
-        let coverage = close(connection, schema, catalog, groups).await?;
-
-        Ok(Prediction {
-            changes: baseline.changes(connection, &tables).await?,
-            coverage,
-            unsearched,
-        })
-    };
-    let prediction = trial.await;
-
-    if connection.rollback().await? == Rollback::Incomplete {
-        let problem = "was incomplete: a trigger or stored function has changed a table without transactions";
-        let advice = "find that table, undo the change, and give it a transactional engine";
-        return Err(Stop::Failed(vec![Finding::new(
-            Code::RollbackIncomplete,
-            "the rollback",
-            problem,
-            advice,
-        )]));
-    }
-
-    prediction
+/// Runner of trials against one baseline.
+pub(super) struct Predictor<'a> {
+    pub(super) connection: &'a mut Connection,
+    pub(super) baseline: &'a mut Baseline,
+    pub(super) scope: &'a Scope,
+    pub(super) schema: Schema<'a>,
+    pub(super) catalog: &'a Catalog,
 }
 
-async fn close(
-    connection: &mut Connection,
-    schema: Schema<'_>,
-    catalog: &Catalog,
-    groups: &[Vec<OrderId>],
-) -> Result<Coverage, Stop> {
-    let ids = groups.concat();
-    lock_orders(connection, schema.file, &schema.columns.padded_ids(&ids))
-        .await
-        .map_err(stop_for)?;
+impl Predictor<'_> {
+    /// Runs a settlement for these groups of orders, and rolls it back.
+    pub(super) async fn predict(
+        &mut self,
+        settlement: &Settlement,
+        groups: &[Vec<OrderId>],
+        payment: Option<&MissedPayment>,
+    ) -> Result<Prediction, Stop> {
+        let subject = payment.map_or(CompareSubject::Close, |_| CompareSubject::Payment);
+        let (tables, unsearched) = tables_to_search(self.scope, settlement, self.catalog);
 
-    let orders = read(connection, schema, &ids).await?.orders();
-    for id in &ids {
-        require_waiting(id, orders.get(id))?;
+        self.connection.begin_snapshot().await?;
+        let trial = async {
+            let coverage = self
+                .settle(settlement, groups, payment)
+                .await
+                .map_err(|stop| match stop {
+                    Stop::Error(error) => stop_for(error, subject),
+                    stop => stop,
+                })?;
+
+            Ok(Prediction {
+                orders: groups.concat(),
+                changes: self.baseline.changes(self.connection, &tables).await?,
+                unknowns: Unknowns::default(),
+                gaps: coverage.gaps(self.schema.file, settlement, subject.command()),
+                unsearched,
+            })
+        };
+        let prediction = trial.await;
+
+        if self.connection.rollback().await? == Rollback::Incomplete {
+            let problem = "was incomplete: a trigger or stored function has changed a table without transactions";
+            let advice = "find that table, undo the change, and give it a transactional engine";
+            return Err(Stop::Failed(vec![Finding::new(
+                Code::RollbackIncomplete,
+                "the rollback",
+                problem,
+                advice,
+            )]));
+        }
+
+        prediction
     }
 
-    let settlement = &schema.file.close;
-    let job = Job {
-        schema,
-        settlement,
-        plan: &Plan::sequential(settlement),
-        catalog,
-        payment: None,
-        locking: &Locking::always_wait(),
-        locked_rows: &LockedRows::default(),
-    };
+    async fn settle(
+        &mut self,
+        settlement: &Settlement,
+        groups: &[Vec<OrderId>],
+        payment: Option<&MissedPayment>,
+    ) -> Result<Coverage, Stop> {
+        let Self { schema, catalog, .. } = *self;
+        let connection = &mut *self.connection;
 
-    let mut preview = Preview::new(catalog);
-    for group in groups.chunks(1) {
-        run(connection, job, group, Some(&mut preview))
-            .await
-            .map_err(stop_for)?;
+        let ids = groups.concat();
+        lock_orders(connection, schema.file, &schema.columns.padded_ids(&ids)).await?;
+
+        let orders = read(connection, schema, &ids).await?.orders();
+        for id in &ids {
+            require_waiting(id, orders.get(id))?;
+        }
+
+        let parameters = match payment {
+            Some(payment) => Some(payment_parameters(payment, connection, schema.columns).await?),
+            None => None,
+        };
+        let job = Job {
+            schema,
+            settlement,
+            plan: &Plan::sequential(settlement),
+            catalog,
+            payment: parameters.as_ref(),
+            locking: &Locking::always_wait(),
+            locked_rows: &LockedRows::default(),
+        };
+
+        let mut preview = Preview::new(catalog);
+        for group in groups.chunks(1) {
+            run(connection, job, group, Some(&mut preview)).await?;
+        }
+
+        connection.run_deferred().await?;
+        Ok(preview.coverage)
     }
-
-    connection.run_deferred().await.map_err(stop_for)?;
-    Ok(preview.coverage)
 }
 
-fn stop_for(error: SqlError) -> Stop {
+fn stop_for(error: SqlError, subject: CompareSubject) -> Stop {
+    let failure = match subject {
+        CompareSubject::Close => "the file cannot close the orders",
+        CompareSubject::Payment => "the file cannot record the payment",
+    };
+
     match error.kind {
         ErrorKind::Unreachable => Stop::Error(error),
         ErrorKind::Slow | ErrorKind::Busy => Stop::not_verified(
@@ -112,24 +142,23 @@ fn stop_for(error: SqlError) -> Stop {
         ),
         _ => Stop::Failed(vec![Finding::new(
             Code::TrialFailed,
-            "the file cannot close the orders",
+            failure,
             &error.text,
             advice(&error),
         )]),
     }
 }
 
-/// Returns the tables that the close may change, and the ones that are skipped because of their size.
-fn tables_to_search(scope: &Scope, file: &ShopFile, catalog: &Catalog) -> (Vec<TableStatus>, Vec<TableName>) {
-    let targets: BTreeSet<_> = file
-        .close
+/// Returns the tables that a settlement may change, and the ones that are skipped because of their size.
+fn tables_to_search(scope: &Scope, settlement: &Settlement, catalog: &Catalog) -> (Vec<TableStatus>, Vec<TableName>) {
+    let targets: BTreeSet<_> = settlement
         .changes()
         .flat_map(|change| change.statement.possibly_changed_tables(catalog))
         .filter_map(|name| scope.find(&name))
         .map(|table| &table.name)
         .collect();
 
-    let Some(mut budget) = side_effect_budget(file, catalog) else {
+    let Some(mut budget) = side_effect_budget(settlement, catalog) else {
         let searched = targets.into_iter().map(|name| scope.tables[name].clone()).collect();
         return (searched, Vec::new());
     };
@@ -153,11 +182,10 @@ fn tables_to_search(scope: &Scope, file: &ShopFile, catalog: &Catalog) -> (Vec<T
     (searched, skipped)
 }
 
-/// Returns how many rows to search in tables that the close does not name, or `None` if it cannot affect them.
-fn side_effect_budget(file: &ShopFile, catalog: &Catalog) -> Option<u64> {
+/// Returns how many rows to search in tables that the SQL does not name, or `None` if it cannot affect them.
+fn side_effect_budget(settlement: &Settlement, catalog: &Catalog) -> Option<u64> {
     // A deletion may cascade to any table.
-    let may_delete = file
-        .close
+    let may_delete = settlement
         .changes()
         .any(|change| !matches!(change.statement.action(), Some(Action::Update | Action::Insert)));
     if may_delete {
@@ -165,7 +193,7 @@ fn side_effect_budget(file: &ShopFile, catalog: &Catalog) -> Option<u64> {
     }
 
     // The planner has already checked for triggers, views and stored functions.
-    match Plan::batched(&file.close, catalog).batching_blocker()? {
+    match Plan::batched(settlement, catalog).batching_blocker()? {
         Reason::Form | Reason::Conflict(..) => None,
         Reason::HiddenTriggers(_) => Some(SPECULATIVE_ROWS_MAX),
         _ => Some(u64::MAX),

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use shop_file::{Catalog, ShopFile, TableName};
 use time::OffsetDateTime;
 
-use super::delta::Changes;
 use super::stop::Stop;
 use crate::driver::{Connection, SqlError, TableStatus};
 
@@ -61,12 +60,12 @@ impl Scope {
         self.tables.get(name).or_else(|| self.tables.values().find(has_name))
     }
 
-    /// Returns the tables that the shop may have changed since `start`, and those of the `predicted` changes.
+    /// Returns the tables that the shop may have changed since `start`, and the `predicted` ones.
     pub(super) async fn changed_since(
         &self,
         connection: &mut Connection,
         start: OffsetDateTime,
-        predicted: &Changes,
+        predicted: &BTreeSet<&TableName>,
     ) -> Result<Vec<TableStatus>, SqlError> {
         let mut tables = self.current(connection).await?;
         let is_changed =
@@ -75,10 +74,9 @@ impl Scope {
         // The orders have ended, so statistics that show no such change are stale, as behind some proxies.
         let are_statistics_fresh = tables
             .iter()
-            .any(|table| is_changed(table) && predicted.contains_key(&table.name));
+            .any(|table| is_changed(table) && predicted.contains(&table.name));
         if are_statistics_fresh {
-            tables
-                .retain(|table| is_changed(table) || table.changed_at.is_none() || predicted.contains_key(&table.name));
+            tables.retain(|table| is_changed(table) || table.changed_at.is_none() || predicted.contains(&table.name));
         }
 
         Ok(tables)

@@ -18,7 +18,7 @@ const TOKEN_DIGITS_MIN: usize = 3;
 /// Upper bound of the offset between any local time and UTC.
 const UTC_OFFSET_MAX: Duration = Duration::hours(15);
 
-/// Time from before the file's close until after the shop's.
+/// Time from before the file's changes until after the shop's.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Period {
     pub(super) start: OffsetDateTime,
@@ -26,7 +26,7 @@ pub(super) struct Period {
 }
 
 impl Period {
-    /// Returns true for equal values, equal JSON, and times that differ only because the shop closed later. A time in
+    /// Returns true for equal values, equal JSON, and times that differ only because the shop wrote later. A time in
     /// another zone or unit is a difference.
     pub(super) fn is_equivalent(self, by_file: Option<&str>, by_shop: Option<&str>) -> bool {
         let (Some(file), Some(shop)) = (by_file, by_shop) else {
@@ -52,7 +52,7 @@ impl Period {
     }
 
     /// Reads Unix seconds or milliseconds, or a local time as if it were in UTC.
-    fn time(self, value: &str) -> Option<OffsetDateTime> {
+    pub(super) fn time(self, value: &str) -> Option<OffsetDateTime> {
         if let Ok(number) = value.parse() {
             let time = shop_file::Value::Int(number).instant()?;
             return ((time - self.start).abs() < UNIX_TIME_RANGE).then_some(time);

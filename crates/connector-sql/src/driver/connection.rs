@@ -70,6 +70,15 @@ pub trait Session: Send + Sync {
     /// Releases that lock.
     async fn unlock_closes(&mut self) -> Result<(), SqlError>;
 
+    /// Takes an advisory lock of this database within a transaction. Returns false if another session holds it.
+    async fn try_lock(&mut self, name: &'static str) -> Result<bool, SqlError>;
+
+    /// Returns true if a session holds this lock. A server that rejects the call leaves the transaction usable.
+    async fn is_locked(&mut self, name: &'static str) -> Result<bool, SqlError>;
+
+    /// Releases a lock of [`Self::try_lock`], at the latest when the transaction ends.
+    async fn unlock(&mut self, name: &'static str) -> Result<(), SqlError>;
+
     /// Validates a statement without running it, and returns its result columns.
     async fn describe(&mut self, query: &Query) -> Result<Vec<ResultColumn>, SqlError>;
 

@@ -13,6 +13,7 @@ use super::transaction::{BUSY_PAUSE, BUSY_RETRIES};
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
 use crate::orders::{Columns, OrderRow, Schema, excluded, lock_orders, read};
+use crate::recording_signal::announce_recording;
 
 /// Records a payment for those orders of its trade that still wait. The transaction is restarted after a deadlock,
 /// because the shop's callback may lock the same rows in another order.
@@ -84,6 +85,9 @@ async fn pay_waiting(
     ids.retain(|id| locked.valid_row(id).is_some_and(OrderRow::is_waiting));
     if !excluded(connection, schema, &ids).await?.is_empty() {
         return Ok(Recording::Excluded);
+    }
+    if !ids.is_empty() {
+        announce_recording(connection).await?;
     }
 
     let values = payment_parameters(payment, connection, schema.columns).await?;

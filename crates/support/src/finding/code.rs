@@ -295,11 +295,15 @@ pub enum Code {
     /// `trades` returns a gateway's trades only for paid orders.
     UnpaidOrdersWithoutTrade,
 
-    // Comparison with the shop's own close.
+    // Comparison with the shop's own close or payment.
     /// The file and the shop change a table differently.
     CloseDiffers,
     /// A close, or a part of it, was not compared.
     CloseNotCompared,
+    /// The file and the shop record a payment differently.
+    PaymentDiffers,
+    /// The recording of a payment, or a part of it, was not compared.
+    PaymentNotCompared,
     /// Other changes happened during the comparison.
     ComparisonDisturbed,
     /// The file excludes tables or columns from the comparison.

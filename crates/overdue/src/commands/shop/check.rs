@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use connector::{Connector, PlannedStatement, Report, SampleDetail, Severity, Trial};
+use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Severity, Trial};
 use doctor::gateway_checks::{Accounts, find_unrecorded_payments, verify_paid_orders};
 use order::{Deadline, OrderId};
 use support::finding::{Evidence, Finding};
@@ -30,7 +30,7 @@ pub(super) async fn run(
         print_trial(&report, trial, &profile.unqueried_gateways);
     }
     print_plan(&report.plan);
-    print_notes(&report, profile.own_timeout.as_deref());
+    print_notes(&report, profile);
 
     let mut evidence = report.evidence();
     let (accounts, credentials) = Accounts::probe(&gateways).await;
@@ -128,14 +128,19 @@ fn print_plan(plan: &[PlannedStatement]) {
     print("");
 }
 
-fn print_notes(report: &Report, own_timeout: Option<&str>) {
+fn print_notes(report: &Report, profile: &Profile) {
     for (severity, Finding { problem, advice, .. }) in &report.findings {
         if *severity == Severity::Note {
             print(format_args!("- note: {}\n  -> {advice}", escape(problem)));
         }
     }
 
-    if let Some(advice) = own_timeout {
+    if !profile.records_payments && profile.payment_service.is_none() {
+        print("- note: the file has no [payment], so payments that the shop misses will need an operator");
+        print("  -> add the section; `overdue shop compare --payment FILE` shows how the shop records a payment");
+    }
+
+    if let Some(advice) = &profile.own_timeout {
         print("- note: when you go live, stop the shop's own timeout, because it does not query the gateway");
         print(format_args!("  -> {}", escape(advice)));
     }
