@@ -33,7 +33,7 @@ async fn compare_with(connector: &dyn Connector, ids: &[OrderId], own_close: imp
     compare_subject(CompareSubject::Close, connector, ids, own_close).await
 }
 
-async fn compare_subject(
+pub(crate) async fn compare_subject(
     subject: CompareSubject,
     connector: &dyn Connector,
     ids: &[OrderId],

@@ -12,7 +12,7 @@ const DEADLOCK: &str = "40001";
 /// A shop's callback for a payment with the transaction ID 4200.
 pub(super) struct Callback {
     pub(super) shop: &'static str,
-    order: &'static str,
+    pub(super) order: &'static str,
     gateway: &'static str,
     trade_no: &'static str,
     amount_minor: i64,

@@ -2,6 +2,7 @@
 
 mod callbacks;
 mod checks;
+mod comparison;
 mod exclusions;
 mod processes;
 mod races;
