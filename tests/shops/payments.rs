@@ -15,8 +15,8 @@ use tests::{SHOP_KEY, World, eventually, eventually_within, simulator};
 
 use crate::shop::{NOW, Shop};
 use crate::support::litemall::{self, PAID, UNPAID, start_with_wechat};
-use crate::support::orders::{actor, assert_all_done, assert_locked, id, load_for_close, reply_of, settle};
-use crate::support::process::{SLOW_POLL_LIMIT, assert_cli_succeeds, wait_for_rows};
+use crate::support::orders::{actor, assert_all_done, id, load_for_close, reply_of, settle};
+use crate::support::process::{SLOW_POLL_LIMIT, assert_cli_succeeds, skip_wait_for_poll, wait_for_rows};
 
 /// Places an order that is paid at the gateway, but whose notification never reaches the shop.
 async fn place_order_with_missed_payment(shop: &Shop, simulator: &Simulator, trade_no: &str) {
@@ -50,6 +50,7 @@ async fn a_payment_that_the_shop_has_missed_is_announced_and_keeps_the_order_ope
     // The shop records the payment.
     let update = format!("update litemall_order set order_status = 201, pay_time = {NOW} where order_sn = 'order-1'");
     shop.execute(&update).await;
+    skip_wait_for_poll(&world).await;
     amqp.wait_for_message_count("listener", 1).await;
     assert_eq!(amqp.take("listener", 1).await.remove(0).routing_key, "order.paid");
 
@@ -149,7 +150,7 @@ async fn a_service_of_the_shop_can_record_a_payment() {
 
     // The service accepts the payment, but the tables do not show it yet.
     let reply = store.pay(&payments, &actor(), None).await.unwrap();
-    assert_locked(&reply, "401", "still waits");
+    assert_eq!(*reply_of(&reply, "401"), ItemReply::Done(PaymentOutcome::Awaited));
     assert_eq!(service.status("401"), "paid");
 
     let update = "update litemall_order set order_status = 201, pay_time = now() where id = 401";

@@ -4,7 +4,7 @@ use gateway_sim::{Simulator, State, stripe_charge_id};
 use tests::{Process, World, simulator};
 
 use crate::shop::{NOW, Shop};
-use crate::support::process::{wait_for_rows, wait_for_search};
+use crate::support::process::{skip_wait_for_poll, wait_for_rows, wait_for_search};
 
 const FILE: &str = r#"time_zone = "+08:00"
 [orders]
@@ -104,6 +104,7 @@ async fn an_event_that_arrives_before_the_shop_records_the_payment_needs_no_rede
     wait_for_rows(&world, 1, "received_payments where reason = 'missed_by_shop'").await;
 
     shop.execute("update orders set status = 1").await;
+    skip_wait_for_poll(&world).await;
     wait_for_rows(&world, 1, "received_payments where outcome = 'applied'").await;
 
     process.stop().await;

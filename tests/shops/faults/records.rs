@@ -7,7 +7,7 @@ use tests::World;
 
 use crate::shop::Shop;
 use crate::support::mall;
-use crate::support::orders::{actor, assert_locked, id, load_for_close, reply_of, settle};
+use crate::support::orders::{actor, id, load_for_close, reply_of, settle};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_is_attributed_to_overdue_even_if_recording_it_fails_at_first() {
@@ -130,7 +130,7 @@ async fn a_payment_is_refunded_only_if_overdue_closed_the_order() {
     let reply = store.pay(&payments, &actor(), None).await.unwrap();
 
     assert_eq!(*reply_of(&reply, "101"), ItemReply::Done(PaymentOutcome::Late));
-    assert_locked(&reply, "102", "not recorded");
+    assert_eq!(*reply_of(&reply, "102"), ItemReply::Done(PaymentOutcome::Awaited));
     assert_eq!(*reply_of(&reply, "103"), ItemReply::Done(PaymentOutcome::Paid));
     assert_eq!(*reply_of(&reply, "104"), ItemReply::Done(PaymentOutcome::Unclassified));
     let query = "select count(*) from refunds where kind = 'refund'";

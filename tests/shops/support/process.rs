@@ -42,3 +42,9 @@ pub(crate) async fn wait_for_rows(world: &World, count: i64, rows: &str) {
 pub(crate) async fn wait_for_search(world: &World) {
     wait_for_rows(world, 1, "order_book where searched_to is not null").await;
 }
+
+/// Makes Overdue read its pending orders now, by a message for each.
+pub(crate) async fn skip_wait_for_poll(world: &World) {
+    let messages = "insert into outbox (order_id, due_at) select id, now() from orders where status = 'pending'";
+    world.execute(messages).await;
+}
