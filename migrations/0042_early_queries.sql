@@ -20,3 +20,33 @@ comment on column order_policy.early_query_ages is 'Ages of an attempt at which 
 insert into order_policy (queries_early)
 select null where current_setting('overdue.is_first_run', true) is distinct from 'on'
 on conflict (is_only) do update set queries_early = null;
+
+-- Recovered payments are counted.
+alter table payments add column is_applied_by_overdue boolean;
+comment on column payments.is_applied_by_overdue is 'True if Overdue, and not the shop, has marked the waiting order as paid with this trade.';
+alter table received_payments add column recovered_at timestamptz;
+comment on column received_payments.recovered_at is 'When Overdue paid a waiting order with this payment, if a query had found it.';
+
+create table recovery_totals (
+    minute       timestamptz not null,
+    currency     text not null,
+    payments     bigint not null,
+    amount_minor numeric not null,
+    primary key (minute, currency)
+);
+comment on table recovery_totals is 'Number and sum of the recovered payments, per minute of the last 31 days and currency.';
+
+-- Each role gets the privileges that it has on minute_totals.
+do $$
+declare
+    held record;
+begin
+    for held in
+        select a.privilege_type, case a.grantee when 0 then 'public' else a.grantee::regrole::text end as grantee
+        from pg_class c, aclexplode(c.relacl) a
+        where c.oid = 'minute_totals'::regclass and a.grantee <> c.relowner
+    loop
+        execute format('grant %s on recovery_totals to %s', held.privilege_type, held.grantee);
+    end loop;
+end
+$$;

@@ -40,6 +40,7 @@ mod payment_outcomes;
 mod payment_triggers;
 mod pruning;
 mod received_payments;
+mod recovered_payments;
 mod refunding;
 mod released_refunds;
 mod reminders;

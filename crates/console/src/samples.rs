@@ -7,7 +7,7 @@ use std::time::Duration;
 use axum::http::HeaderMap;
 use broker::QueueState;
 use serde_json::json;
-use store::{Count, Heartbeat, Lateness, Overview, ProcessRow, RegisteredGateway, Totals, Waiting};
+use store::{Count, Heartbeat, Lateness, Overview, ProcessRow, RecoveryTotals, RegisteredGateway, Totals, Waiting};
 use time::OffsetDateTime;
 
 use crate::access::Visitor;
@@ -101,6 +101,7 @@ pub(crate) fn database() -> DatabaseState {
             at,
             lateness,
             paid: Some(3_713),
+            recovered: RecoveryTotals::default(),
             parked_messages: None,
             outbox_rows: None,
         }]),

@@ -2,7 +2,7 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 39] = [
+pub const TABLES: [&str; 40] = [
     "api_requests",
     "checks",
     "freed_stock",
@@ -27,6 +27,7 @@ pub const TABLES: [&str; 39] = [
     "process_minutes",
     "processes",
     "received_payments",
+    "recovery_totals",
     "refunds",
     "registered_services",
     "reminders",

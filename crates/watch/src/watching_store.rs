@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use order::{OrderId, OrderStatus, Prepay};
+use order::{Money, OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
 use store::{
     Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, CurrentOrder, EarlyQuery, EarlyTimeout,
@@ -196,6 +196,11 @@ impl PaymentRecords for WatchingStore {
             }
         }
         Ok(())
+    }
+
+    /// A dry run pays no order.
+    async fn count_recovered(&self, _: &[Payment]) -> Result<Vec<Money>, StoreError> {
+        Ok(Vec::new())
     }
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {

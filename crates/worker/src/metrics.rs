@@ -3,6 +3,7 @@
 
 mod close_lateness;
 mod outcome_counts;
+mod recovery_counts;
 mod table;
 mod timer_lateness;
 
@@ -18,6 +19,7 @@ use strum::VariantArray;
 
 use self::close_lateness::CloseLateness;
 use self::outcome_counts::OutcomeCounts;
+use self::recovery_counts::RecoveryCounts;
 use self::table::metrics_table;
 use self::timer_lateness::TimerLateness;
 use crate::outcome::{Outcome, OutcomeKind};
@@ -61,6 +63,7 @@ metrics_table! {
         pub(crate) batch_orders: Histogram = Histogram::new(exponential_buckets(1.0, 4.0, 9)),
         pub(crate) close_lateness: CloseLateness = CloseLateness::default(),
         pub(crate) timer_lateness: TimerLateness = TimerLateness::default(),
+        pub(crate) recoveries: RecoveryCounts = RecoveryCounts::default(),
         order_outcomes: OutcomeCounts = OutcomeCounts::new(order_outcomes()),
         timer_outcomes: OutcomeCounts = OutcomeCounts::new(TIMER_OUTCOMES),
     }
@@ -90,6 +93,7 @@ impl WorkerMetrics {
     /// Registers all metrics for export.
     pub fn register(&self, registry: &mut Registry) {
         self.register_table(registry);
+        self.recoveries.register(registry);
 
         let help = "Orders per batch";
         registry.register("batch_orders", help, self.batch_orders.clone());

@@ -88,7 +88,10 @@ async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
         from generate_series(0, 19) n;
 
         insert into minute_totals (minute, paid)
-        select now() - days * interval '1 day', 3600 from unnest('{30, 32, -1}'::int[]) days";
+        select now() - days * interval '1 day', 3600 from unnest('{30, 32, -1}'::int[]) days;
+
+        insert into recovery_totals (minute, currency, payments, amount_minor)
+        select minute, currency, 2, 150 from minute_totals, unnest('{CNY, JPY}'::text[]) currency";
     world.execute(insert).await;
     let console = TestConsole::start_console_only(&world).await;
 
@@ -112,12 +115,22 @@ async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
     // The month has a row per six hours, in which 3,600 payments average 10 per minute.
     let month = chart_rows(&console.page("/console?period=month").await);
     assert_eq!(month.iter().filter(|row| row[PAID] == "10").count(), 1, "{month:?}");
+
+    // Recovered payments are summed up per currency over the 21 minutes of the month.
+    let page = console.page("/console?period=month").await;
+    assert!(page.contains("84 (31.50 CNY + 3,150 JPY)"), "{page}");
     console.stop().await;
 
     // The cleanup deletes the minute that is 32 days old.
     Processes::new(world.client(1, Purpose::Shop)).tidy().await.unwrap();
     let old_minutes = "select count(*) from minute_totals where paid = 3600 and minute < now()";
     assert_eq!(world.query_i64(old_minutes).await, 1);
+    assert_eq!(
+        world
+            .query_i64("select count(distinct minute) from recovery_totals")
+            .await,
+        22
+    );
 
     world.close().await;
 }

@@ -81,6 +81,7 @@ async fn start_worker_and_settle_orders(world: &World, roles: &DatabaseRoles<'_>
     world.wait_for_status(&order.id, "closed").await;
     world.amqp_client().await.publish_due(paid.id.as_str().as_bytes()).await;
     world.wait_for_status(&paid.id, "paid").await;
+    wait_for_count(world, "select count(*) from recovery_totals", 1).await;
     world.amqp_client().await.publish_due(late.id.as_str().as_bytes()).await;
     wait_for_count(world, "select count(*) from refunds where state = 'succeeded'", 1).await;
 

@@ -35,6 +35,32 @@ async fn an_id_is_recorded_over_http_only_while_the_order_can_be_paid() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_payment_counts_as_recovered_only_if_its_event_was_lost() {
+    let shop = StripeShop::open().await;
+    for trade_no in ["pi_notified", "pi_lost"] {
+        shop.checkout(trade_no).await;
+        assert!(shop.ledger().pay(trade_no));
+    }
+    shop.notify("pi_notified").await.unwrap();
+    shop.let_a_week_pass().await;
+
+    let mut command = shop.command();
+    command.args(["--listen", "127.0.0.1:0"]);
+    let process = shop.world.start_command(command);
+    let url = format!("{}/metrics", process.http_base().await);
+    eventually("the metrics have the payment", async || {
+        let metrics = reqwest::get(&url).await.unwrap().text().await.unwrap();
+        metrics.contains("overdue_recovered_payments_total 1\n")
+            && metrics.contains("overdue_recovered_amount_minor_total{currency=\"CNY\"} 1999\n")
+    })
+    .await;
+
+    assert_eq!(shop.count("orders where status = 'paid'").await, 2);
+    assert_eq!(shop.count("received_payments where recovered_at is not null").await, 1);
+    shop.finish(process).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_intent_of_a_session_is_closed_through_its_session() {
     let shop = StripeShop::open().await;
     for session in ["cs_declined", "cs_bounced"] {

@@ -21,6 +21,9 @@ texts! {
     help_of_paid:
         "Payments that your shop records itself count only with the event order.paid.",
         "商城自行记录的支付，仅在写入 order.paid 事件时计入。";
+    recovered:
+        "Payments recovered by a gateway query in this period: {} ({}).",
+        "此期间通过主动查单补回的支付：{} 笔（{}）。";
     values: "Values as a table", "数值表格";
     incomplete: "incomplete", "未统计完";
 }

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use order::OrderId;
+use order::{Money, OrderId};
 use store::{
-    EarlyQuery, EarlyTimeout, Mismatch, OverduePage, PageRequest, PaymentRecords, ReceivedPayment, ServerTime,
+    EarlyQuery, EarlyTimeout, Mismatch, OverduePage, PageRequest, Payment, PaymentRecords, ReceivedPayment, ServerTime,
     StoreError, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 
@@ -17,6 +17,10 @@ use super::RemoteStore;
 impl PaymentRecords for RemoteStore {
     async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {
         self.table.store().receive_payments(payments, wait).await
+    }
+
+    async fn count_recovered(&self, payments: &[Payment]) -> Result<Vec<Money>, StoreError> {
+        self.table.store().count_recovered(payments).await
     }
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {

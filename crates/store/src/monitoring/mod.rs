@@ -8,6 +8,7 @@ mod lateness;
 mod operator_actions;
 mod overview;
 mod processes;
+mod recoveries;
 mod step_log;
 mod totals;
 
@@ -17,5 +18,6 @@ pub use self::lateness::{LATENESS_BOUNDS_S, Lateness};
 pub use self::operator_actions::{ACTION_DEAD_AFTER, ActionEnd, ActionRow, ActionStart, NewAction, OperatorActions};
 pub use self::overview::{COUNT_MAX, Count, OutboxCounts, Overview, Waiting, overview, waiting_in_outbox};
 pub use self::processes::{HEARTBEAT_EVERY, Heartbeat, ProbeRequest, ProcessRow, Processes, SILENT_AFTER};
+pub use self::recoveries::{RecoveredPayment, RecoveryTotals, recovered_payments};
 pub use self::step_log::{OrderStep, OrderStepRow, StepLog, StepLogWriter, delete_old_steps, order_steps};
 pub use self::totals::{TOTALS_RETENTION, Totals, record_minute, totals};

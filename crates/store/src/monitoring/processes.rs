@@ -204,8 +204,9 @@ impl Processes {
             let delete = format!(
                 "delete from processes where seen_at < statement_timestamp() - interval '{RETENTION}';
                  delete from process_minutes where minute < statement_timestamp() - interval '{MINUTES_RETENTION}';
-                 delete from minute_totals where minute < statement_timestamp() - interval '{} s'",
-                TOTALS_RETENTION.as_secs()
+                 delete from minute_totals where minute < statement_timestamp() - interval '{totals_s} s';
+                 delete from recovery_totals where minute < statement_timestamp() - interval '{totals_s} s'",
+                totals_s = TOTALS_RETENTION.as_secs()
             );
             client.batch_execute(&delete).await
         });

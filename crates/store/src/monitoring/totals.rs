@@ -1,5 +1,6 @@
 //! Totals over time, for the charts of the console. Heartbeats add the work of each process to `process_minutes`, which
 //! keeps a day. Once a minute, `record_minute` sums that up in `minute_totals`, which has one row per minute.
+//! Recovered payments are added to `recovery_totals` directly, because their sums must survive a crash.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 
 use crate::sql::{bigint, seconds, unsigned};
-use crate::{Count, Lateness, StoreError};
+use crate::{Count, Lateness, RecoveryTotals, StoreError};
 
 /// Work of all processes in an interval, and the largest backlogs in it. `None` means a value that no process has
 /// counted.
@@ -20,6 +21,8 @@ pub struct Totals {
     pub lateness: Lateness,
     /// Number of paid orders.
     pub paid: Option<u64>,
+    /// Recovered payments.
+    pub recovered: RecoveryTotals,
     /// Number of messages that waited for an operator.
     pub parked_messages: Option<Count>,
     /// Number of rows in the outbox.
@@ -67,10 +70,18 @@ fn totals_of(row: &Row) -> Result<Totals, StoreError> {
             .map(|counted| Count::up_to(BACKLOG_MAX, counted)))
     };
 
+    let currencies: Vec<String> = row.try_get("currencies")?;
+    let amounts_minor: Vec<i64> = row.try_get("amounts_minor")?;
+    let recovered = RecoveryTotals {
+        payments: unsigned(row.try_get("recovered")?),
+        amounts_minor: currencies.into_iter().zip(amounts_minor).collect(),
+    };
+
     Ok(Totals {
         at: row.try_get("at")?,
         lateness: Lateness::from_columns(row.try_get("late")?, row.try_get("late_max_ms")?),
         paid: row.try_get::<_, Option<i64>>("paid")?.map(unsigned),
+        recovered,
         parked_messages: backlog("parked_messages")?,
         outbox_rows: backlog("outbox_rows")?,
     })

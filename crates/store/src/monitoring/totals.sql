@@ -32,8 +32,22 @@ histograms as (
           from minutes, unnest(late) with ordinality as bucket (closed, place)
           group by start_s, place) buckets
     group by start_s
+),
+
+-- The sums are limited to the range of `bigint`.
+recoveries as (
+    select start_s, sum(payments)::bigint as recovered, array_agg(currency order by currency) as currencies,
+           array_agg(least(amount_minor, 9e18)::bigint order by currency) as amounts_minor
+    from (select floor(date_part('epoch', minute) / $1) * $1 as start_s, currency, sum(payments) as payments,
+                 sum(amount_minor) as amount_minor
+          from recovery_totals
+          where minute between (select first from bounds) and statement_timestamp()
+          group by 1, 2) per_currency
+    group by start_s
 )
 
-select to_timestamp(start_s) as at, coalesce(late, '{}') as late, late_max_ms, paid, parked_messages, outbox_rows
-from sums left join histograms using (start_s)
+select to_timestamp(start_s) as at, coalesce(late, '{}') as late, coalesce(late_max_ms, 0) as late_max_ms, paid,
+       parked_messages, outbox_rows, coalesce(recovered, 0) as recovered, coalesce(currencies, '{}') as currencies,
+       coalesce(amounts_minor, '{}') as amounts_minor
+from sums left join histograms using (start_s) full join recoveries using (start_s)
 order by start_s

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use order::{Deadline, OrderFacts, OrderId, OrderStatus, PaymentState};
+use order::{Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentState};
 use parking_lot::{Mutex, MutexGuard};
 use store::{
     Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyQuery, EarlyTimeout, ItemReply, LoadedOrder,
@@ -298,6 +298,10 @@ impl PaymentRecords for FakeStore {
     async fn receive_payments(&self, payments: &[ReceivedPayment], _: Duration) -> Result<(), StoreError> {
         self.state().received.extend_from_slice(payments);
         Ok(())
+    }
+
+    async fn count_recovered(&self, payments: &[Payment]) -> Result<Vec<Money>, StoreError> {
+        Ok(payments.iter().map(|payment| payment.receipt.amount.clone()).collect())
     }
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {

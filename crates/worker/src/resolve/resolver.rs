@@ -14,6 +14,7 @@
 
 mod logging;
 mod order_progress;
+mod recoveries;
 mod shortcuts;
 
 use std::collections::{BTreeMap, HashSet};
@@ -350,6 +351,8 @@ impl Resolver {
         let paid = isolator.call(&plan.pay, |payment| &payment.id, time, pay).await?;
 
         self.apply_closes(Reply { time, ..closed }, &plan.late_by_design, progress);
+
+        self.count_recovered(&plan.pay, &paid).await;
 
         self.logger.log_locked(&paid);
         let now = time.now();

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use store::{Count, Totals};
+use store::{Count, RecoveryTotals, Totals};
 use time::OffsetDateTime;
 
 use self::axis::Unit;
@@ -21,7 +21,7 @@ use self::chart::{Chart, Series};
 use self::period::Period;
 use self::point::Point;
 use crate::console::Console;
-use crate::format::{count, duration_in};
+use crate::format::{count, duration_in, money, number};
 use crate::layout::{Layout, MenuEntry};
 use crate::text::{charts, fill};
 
@@ -35,6 +35,8 @@ pub(super) struct Charts<'a> {
     charts: Vec<Chart>,
     /// Intervals of the period, the oldest first.
     points: Vec<Point>,
+    /// Recovered payments of the whole period.
+    recovered: RecoveryTotals,
     /// Reason why the totals are missing or old.
     error: Option<String>,
 }
@@ -83,12 +85,18 @@ impl<'a> Charts<'a> {
             Chart::new(layout, period, &points, texts.outbox, Unit::Number, &[outbox]),
         ];
 
+        let mut recovered = RecoveryTotals::default();
+        for interval in totals {
+            recovered.add(&interval.recovered);
+        }
+
         Self {
             layout,
             texts,
             period,
             charts,
             points,
+            recovered,
             error: None,
         }
     }
@@ -100,6 +108,16 @@ impl<'a> Charts<'a> {
             is_current: period == self.period,
         };
         Period::ALL.map(entry).into()
+    }
+
+    /// Returns the sentence about the recovered payments.
+    fn recoveries(&self) -> String {
+        let amounts = self.recovered.amounts_minor.iter();
+        let sums: Vec<String> = amounts.map(|(currency, minor)| money(*minor, currency)).collect();
+        fill(
+            self.texts.recovered,
+            &[&number(self.recovered.payments), &sums.join(" + ")],
+        )
     }
 
     fn help(&self) -> String {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use store::{Count, Lateness, Totals};
+use store::{Count, Lateness, RecoveryTotals, Totals};
 
 use super::axis::{Axis, Unit};
 use super::{Charts, Period};
@@ -18,6 +18,7 @@ fn totals(minutes_ago: u64, closed: u64) -> Totals {
             max: Duration::from_millis(30),
         },
         paid: Some(3),
+        recovered: RecoveryTotals::default(),
         parked_messages: Some(Count {
             number: 100_000,
             is_more: true,

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use database::ServerTime;
-use order::OrderId;
+use order::{Money, OrderId};
 
 use super::early_query::EarlyQuery;
 use super::early_timeout::EarlyTimeout;
 use super::page::{OverduePage, PageRequest};
-use super::payment::TradeNote;
+use super::payment::{Payment, TradeNote};
 use super::received_payment::{ReceivedPayment, UnmatchedPayment};
 use crate::StoreError;
 
@@ -20,6 +20,10 @@ pub trait PaymentRecords: Send + Sync {
     /// Stores payments that gateways have reported, before anything is decided. A decision is expected within `wait`;
     /// without one, the payment goes to an operator.
     async fn receive_payments(&self, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError>;
+
+    /// Counts recovered payments in the stored totals, and returns their amounts. `payments` were found by a query and
+    /// have just paid their orders. Those that the shop had recorded itself, or that were counted before, are ignored.
+    async fn count_recovered(&self, payments: &[Payment]) -> Result<Vec<Money>, StoreError>;
 
     /// Records what gateways have reported about trades that are not paid. A trade that is recorded as paid stays paid.
     /// `notes` has each trade once.

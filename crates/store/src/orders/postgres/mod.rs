@@ -24,12 +24,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use database::{Client, ServerTime};
-use order::OrderId;
+use order::{Money, OrderId};
 use trace::TraceParent;
 
 use self::locks::{LOCK_ORDERS, LOCK_VIEW_STOCK, OrderLocks};
 use self::payments::{
-    cancelled_authorizations, early_queries, open_payments, received_payments, trade_notes, unmatched_payments,
+    cancelled_authorizations, early_queries, open_payments, received_payments, recovered_payments, trade_notes,
+    unmatched_payments,
 };
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
@@ -233,6 +234,13 @@ impl PaymentRecords for PostgresStore {
 
         let payments: Vec<_> = payments.iter().map(|payment| self.with_stored_id(payment)).collect();
         received_payments::record(&self.client, &payments, wait).await
+    }
+
+    async fn count_recovered(&self, payments: &[Payment]) -> Result<Vec<Money>, StoreError> {
+        match self.spellings.translate(payments, |payment| &mut payment.id) {
+            Some(translation) => recovered_payments::count(&self.client, &translation.items).await,
+            None => recovered_payments::count(&self.client, payments).await,
+        }
     }
 
     async fn record_trade_notes(&self, notes: &[TradeNote]) -> Result<(), StoreError> {

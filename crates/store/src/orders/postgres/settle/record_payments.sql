@@ -428,13 +428,18 @@ effective as materialized (
 ),
 
 -- The trades are stored as paid. A joint payment that was refunded under another of its orders is not.
+--
+-- For a shop's tables, `accepted` proves that Overdue has paid the order, even if another process has updated the copy
+-- since. A service also accepts a payment that it has recorded itself.
 noted as (
-    insert into payments (order_id, gateway, trade_no, state, transaction_id, paid_at, combined)
-    select id, gateway, trade_no, 'paid', transaction_id, paid_at, combined from effective
+    insert into payments (order_id, gateway, trade_no, state, transaction_id, paid_at, combined, is_applied_by_overdue)
+    select id, gateway, trade_no, 'paid', transaction_id, paid_at, combined,
+           reason = 'on_time' or (shop_record = 'accepted' and (select place is not null from order_book where is_only))
+    from effective
     where is_final and not is_counted and other_order is null and not (is_joint and is_refunded)
     on conflict (order_id, gateway, trade_no) do update
     set state = 'paid', transaction_id = excluded.transaction_id, paid_at = excluded.paid_at,
-        combined = excluded.combined
+        combined = excluded.combined, is_applied_by_overdue = excluded.is_applied_by_overdue
     where payments.state <> 'paid'
 ),
 
