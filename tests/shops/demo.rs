@@ -19,6 +19,7 @@ async fn assert_demo_passes(world: &World, setting: &str, value: &str) {
         "Stock: exact",
         "Points and coupons: exact",
         "Audit: all",
+        " recovered; ",
     ];
     assert_contains_all(&text, &expected);
 }

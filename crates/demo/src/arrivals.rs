@@ -33,6 +33,11 @@ impl Arrivals {
         self.orders.unwrap_or(ORDERS_MAX)
     }
 
+    /// Returns true if customers arrive for a fixed time, so that the demo lasts about half a minute.
+    pub fn is_timed(self) -> bool {
+        self.orders.is_none()
+    }
+
     /// Returns true if another customer arrives after `served` customers, when the shop has been open for `open_for`.
     pub(crate) fn has_next(self, served: u32, open_for: Duration) -> bool {
         served < self.orders_max() && (self.orders.is_some() || open_for < OPEN_FOR)

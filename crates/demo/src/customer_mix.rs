@@ -58,6 +58,12 @@ const TIMEOUTS_S: [(u64, usize); 3] = [(5, 14), (2, 3), (9, 3)];
 /// moment.
 const ACTIVE_CUSTOMER_TIMEOUT_MIN_S: u64 = 5;
 
+/// Payment timeout that outlasts the half minute which Overdue leaves to the shop's own callback.
+pub(crate) const LONG_TIMEOUT_S: u64 = 60;
+
+/// Only this many first customers can have the long timeout, because the demo would have to wait for later ones.
+const LONG_TIMEOUT_CUSTOMERS: u32 = 180;
+
 /// Maximum time until a customer pays or cancels.
 pub(crate) const THINKING_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -83,6 +89,11 @@ pub(crate) fn timeout_s(number: u32, behaviour: Behaviour) -> u64 {
     } else {
         seconds
     }
+}
+
+/// Returns true if a customer's order shows a recovery before the deadline, in a demo that lasts long enough.
+pub(crate) fn has_long_timeout(number: u32) -> bool {
+    number < LONG_TIMEOUT_CUSTOMERS && behaviour(number) == Behaviour::PayAtGateway
 }
 
 /// Returns the behaviour of a customer. The pattern repeats every 30 customers, who form ten groups of three. The

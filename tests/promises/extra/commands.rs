@@ -111,6 +111,7 @@ async fn a_small_demo_passes_its_audit() {
         "Money: exact",
         "Stock: exact",
         "Audit: all",
+        "Lost notifications: 4 of 4 recovered",
     ] {
         assert!(text.contains(expected), "{expected:?} is not in {text}");
     }

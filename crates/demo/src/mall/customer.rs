@@ -48,9 +48,12 @@ impl Customer {
                 }
 
                 // The shop records the payment, as on Alipay's notification. If the deadline has passed meanwhile,
-                // Overdue may already have reported the payment to the shop, so the result is ignored.
-                self.mall.record_payment(self.id).await?;
-                Ok(VisitOutcome::PaidInShop)
+                // Overdue may have recovered it already.
+                if self.mall.record_payment(self.id).await? {
+                    Ok(VisitOutcome::PaidInShop)
+                } else {
+                    Ok(VisitOutcome::Done)
+                }
             }
             Behaviour::PayAtGateway => {
                 if self.pay().await {

@@ -1,22 +1,20 @@
 //! Simulated shop with the tables of macrozheng/mall, an open-source e-commerce system.
 
-use std::convert::Infallible;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use database::SqlxPool;
+use database::{Client, SqlxPool};
 use mall_sim::{Line, Mall, NewOrder, SeedData};
-use serde_json::Value;
 use shop::Counts;
 use store::Audit;
-use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::customer::Customer;
 use super::shop_file;
 use super::summary::Outcome;
-use crate::customer_mix::{THINKING_TIME_MAX, behaviour};
+use crate::customer_mix::{THINKING_TIME_MAX, behaviour, has_long_timeout};
 use crate::error::DemoError;
 use crate::gateway::DemoGateway;
+use crate::recovery::Recoveries;
 use crate::report::Report;
 use crate::visits::{self, DemoShop, Traffic, Visit, VisitCounts};
 
@@ -28,6 +26,8 @@ pub struct MallShop {
     pub(super) overdue: SqlxPool,
     /// Initial stock, coupons and order ID.
     pub(super) seed: SeedData,
+    /// True if some orders last long enough for a recovery before their deadline.
+    pub(super) has_long_orders: bool,
 }
 
 impl DemoShop for MallShop {
@@ -85,19 +85,17 @@ impl MallShop {
 
     /// Serves the customers, and waits until their orders are settled.
     pub async fn serve(&self, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
-        tokio::select! {
-            visits = visits::serve(self, traffic) => visits,
-            Err(error) = self.record_reported_payments(self.gateway.events()) => Err(error),
-        }
+        visits::serve(self, traffic).await
     }
 
     /// Compares the shop's tables with the visits and the trades. Overdue's roles must have stopped.
-    pub async fn report(&self, visits: VisitCounts, audit: Audit) -> Result<Report, DemoError> {
+    pub async fn report(&self, client: &Client, visits: VisitCounts, audit: Audit) -> Result<Report, DemoError> {
         let outcome = Outcome {
             visits,
             seed: self.seed,
             tables: self.mall.reconcile(&self.seed, shop_file::TIMEOUTS).await?,
             trades: self.gateway.trade_states(),
+            recoveries: Recoveries::read(client, &self.gateway).await?,
             hooks: self.gateway.hooks(),
             audit,
         };
@@ -106,20 +104,6 @@ impl MallShop {
             lines: outcome.summary(),
             problems: outcome.problems(),
         })
-    }
-
-    /// Records the payments that Overdue reports because their notification was lost, as the shop's own service does.
-    async fn record_reported_payments(&self, mut events: UnboundedReceiver<Value>) -> Result<Infallible, DemoError> {
-        while let Some(event) = events.recv().await {
-            let id = event["data"]["order_id"]
-                .as_str()
-                .and_then(|id| id.parse().ok())
-                .ok_or_else(|| anyhow::anyhow!("an event names no order of the shop: {event}"))?;
-
-            self.mall.record_payment(id).await?;
-        }
-
-        Err(anyhow::anyhow!("the shop's own service receives no more events").into())
     }
 
     /// Returns the order of customer `number`. The arithmetic only varies SKUs, quantities, coupons and points, in the
@@ -135,8 +119,11 @@ impl MallShop {
         // The lines are sorted so that all transactions lock the SKUs in the same sequence, which prevents deadlocks.
         lines.sort_unstable_by_key(|line| line.sku);
 
+        let is_long = self.has_long_orders && has_long_timeout(number);
+        let prefix = if is_long { shop_file::LONG_PREFIX } else { "" };
+
         NewOrder {
-            number: format!("{}{number:06}", self.seed.last_id),
+            number: format!("{prefix}{}{number:06}", self.seed.last_id),
             customer: number.into(),
             amount_minor: 1_000 + i64::from(number),
             is_flash_sale: !behaviour(number).acts() && number.is_multiple_of(4),

@@ -25,7 +25,7 @@ use crate::arrivals::Arrivals;
 use crate::error::DemoError;
 use crate::gateway::{DemoGateway, ShopProfile};
 
-/// The shop's own service receives `payment.unrecorded`, and records the payment whose notification was lost. The flags
+/// The shop's own service receives `payment.unrecorded`, which means that the file's `[payment]` has failed. The flags
 /// shorten the waits before Overdue queries a missing trade again, because orders last only seconds.
 const PROFILE: ShopProfile = ShopProfile {
     event: "payment.unrecorded",
@@ -71,6 +71,7 @@ impl MallDatabase {
             gateway: Arc::new(DemoGateway::start(PROFILE).await?),
             overdue,
             seed,
+            has_long_orders: arrivals.is_timed(),
         })
     }
 

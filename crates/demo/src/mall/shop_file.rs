@@ -3,6 +3,8 @@
 
 use mall_sim::Timeouts;
 
+use crate::customer_mix::LONG_TIMEOUT_S;
+
 /// Time that customers have to pay. The shop has two, because the demo shows that a short timeout does not wait for a
 /// long one.
 pub(super) const TIMEOUTS: Timeouts = Timeouts {
@@ -10,18 +12,20 @@ pub(super) const TIMEOUTS: Timeouts = Timeouts {
     flash_sale_s: 2,
 };
 
+/// Prefix of the numbers of orders with the long timeout.
+pub(super) const LONG_PREFIX: &str = "L";
+
 /// Line of the file that the demo replaces.
 const MINUTES: &str = "\nminutes = 120\n";
 
-/// Returns the bundled shop file for mall, with its timeout replaced by [`TIMEOUTS`].
+/// Returns the bundled shop file for mall, with its timeout replaced by those of the demo.
 pub(super) fn text() -> String {
     let Timeouts { normal_s, flash_sale_s } = TIMEOUTS;
 
     // The value is an SQL expression in minutes. `order_type = 1` is a flash sale.
-    connector_mysql::MALL.replace(
-        MINUTES,
-        &format!("\nminutes = \"if(order_type = 1, {flash_sale_s}, {normal_s}) / 60e0\"\n"),
-    )
+    let short_s = format!("if(order_type = 1, {flash_sale_s}, {normal_s})");
+    let minutes = format!("if(order_sn like '{LONG_PREFIX}%', {LONG_TIMEOUT_S}, {short_s}) / 60e0");
+    connector_mysql::MALL.replace(MINUTES, &format!("\nminutes = \"{minutes}\"\n"))
 }
 
 #[cfg(test)]

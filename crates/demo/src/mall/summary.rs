@@ -7,6 +7,7 @@ use gateway_sim::{HookCounts, State};
 use mall_sim::{Counts, Reconciliation, SeedData};
 use store::Audit;
 
+use crate::recovery::Recoveries;
 use crate::report::{audit_lines, audit_problem, exceptions, verdict};
 use crate::visits::VisitCounts;
 
@@ -21,6 +22,7 @@ pub(super) struct Outcome {
     /// States of the trades at Alipay, by their numbers.
     pub(super) trades: BTreeMap<String, State>,
     pub(super) hooks: HookCounts,
+    pub(super) recoveries: Recoveries,
     pub(super) audit: Audit,
 }
 
@@ -28,11 +30,7 @@ impl Outcome {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
         let Self {
-            visits,
-            tables,
-            hooks,
-            audit,
-            ..
+            visits, tables, audit, ..
         } = self;
         let Counts {
             waiting,
@@ -40,12 +38,11 @@ impl Outcome {
             cancelled,
             closed,
         } = tables.counts;
-        let missed = hooks.events;
         let latest = tables.closed_after_s.map_or(0, |(_, latest)| latest);
 
         let mut lines = vec![
             format!("{} orders", waiting + paid + cancelled + closed),
-            format!("{paid:7} paid at Alipay; the shop had missed {missed} payments, which Overdue has reported"),
+            format!("{paid:7} paid at Alipay"),
             format!("{cancelled:7} cancelled"),
             format!("{closed:7} closed unpaid, at most {latest} s after their deadline"),
         ];
@@ -73,6 +70,7 @@ impl Outcome {
         ));
 
         lines.extend(audit_lines(audit));
+        lines.push(self.recoveries.line(self.lost_notifications()));
         lines
     }
 
@@ -128,17 +126,19 @@ impl Outcome {
             problems.push(format!("an order was closed {latest} s after its deadline"));
         }
 
-        // Each payment whose notification the shop has missed must have been reported by an event.
-        let missed = counts.paid - visits.paid_in_shop;
-        let HookCounts { events, refused, .. } = *hooks;
-        if (events as i64) < missed || refused > 0 {
-            problems.push(format!(
-                "the shop has missed {missed} payments, {events} were reported, {refused} webhooks were rejected"
-            ));
+        if hooks.events > 0 {
+            problems.push(format!("Overdue could not record {} payments", hooks.events));
         }
 
+        problems.extend(self.recoveries.problem(self.lost_notifications()));
         problems.extend(audit_problem(audit));
         problems
+    }
+
+    /// Returns the number of paid orders that the shop has not recorded itself. `is_money_exact` compares the paid
+    /// orders with Alipay's trades.
+    fn lost_notifications(&self) -> i64 {
+        self.tables.counts.paid - self.visits.paid_in_shop
     }
 
     /// Returns true if Alipay has payments for exactly the paid orders, and no trade can still be paid.
@@ -174,6 +174,8 @@ impl Outcome {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
     use crate::report;
 
@@ -216,10 +218,10 @@ mod tests {
                 .into_iter()
                 .map(|(number, state)| (number.to_owned(), state))
                 .collect(),
-            hooks: HookCounts {
-                received: 1,
-                events: 1,
-                refused: 0,
+            hooks: HookCounts::default(),
+            recoveries: Recoveries {
+                at_deadline: vec![Duration::from_secs(4)],
+                ..Recoveries::default()
             },
             audit: Audit {
                 clean: true,
@@ -243,7 +245,7 @@ mod tests {
 
     #[test]
     fn each_problem_is_reported() {
-        let cases: [report::tests::ProblemCase<Outcome>; 12] = [
+        let cases: [report::tests::ProblemCase<Outcome>; 13] = [
             ("still wait", |outcome| outcome.tables.counts.waiting = 1),
             ("Alipay", |outcome| outcome.tables.paid[0] = "3".to_owned()),
             ("Alipay", |outcome| {
@@ -261,7 +263,8 @@ mod tests {
             ("after its deadline", |outcome| {
                 outcome.tables.closed_after_s = Some((0, 60))
             }),
-            ("missed", |outcome| outcome.hooks.events = 0),
+            ("could not record", |outcome| outcome.hooks.events = 1),
+            ("were lost", |outcome| outcome.recoveries.at_deadline.clear()),
         ];
 
         report::tests::assert_each_problem_is_reported(successful_demo, Outcome::problems, &cases);

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use database::SqlxPool;
+use database::{Client, SqlxPool};
 use order::OrderId;
 use shop::{Counts, Item, NewOrder, Stock};
 use store::Audit;
@@ -13,9 +13,10 @@ use tokio::sync::watch;
 use super::customer::{Customer, Delay, trades};
 use super::summary::{Outcome, payments_match_orders};
 use crate::arrivals::Arrivals;
-use crate::customer_mix::{Behaviour, THINKING_TIME_MAX, behaviour, timeout_s};
+use crate::customer_mix::{Behaviour, LONG_TIMEOUT_S, THINKING_TIME_MAX, behaviour, has_long_timeout, timeout_s};
 use crate::error::DemoError;
 use crate::gateway::{DemoGateway, ShopProfile};
+use crate::recovery::Recoveries;
 use crate::report::Report;
 use crate::visits::{self, DemoShop, Traffic, Visit, VisitCounts};
 
@@ -33,6 +34,7 @@ pub struct OverdueShop {
     /// Prefix of the IDs and SKUs of this run, which separates them from those of other runs.
     prefix: String,
     skus: u32,
+    arrivals: Arrivals,
     /// IDs of the orders whose reminders have arrived.
     reminded: watch::Receiver<HashSet<String>>,
 }
@@ -82,6 +84,7 @@ impl OverdueShop {
             gateway: Arc::new(gateway),
             prefix,
             skus,
+            arrivals,
             reminded,
         };
 
@@ -101,7 +104,13 @@ impl OverdueShop {
     }
 
     /// Compares orders and stock with the visits and the trades. Overdue's roles must have stopped.
-    pub async fn report(&self, visits: VisitCounts, stock_before: Stock, audit: Audit) -> Result<Report, DemoError> {
+    pub async fn report(
+        &self,
+        client: &Client,
+        visits: VisitCounts,
+        stock_before: Stock,
+        audit: Audit,
+    ) -> Result<Report, DemoError> {
         let mut connection = self.pool.get().await?;
         let outcome = Outcome {
             visits,
@@ -110,6 +119,7 @@ impl OverdueShop {
             stock_before,
             stock_after: shop::stock(&mut connection, &self.prefix).await?,
             revived: shop::revived(&mut connection, &self.prefix).await?,
+            recoveries: Recoveries::read(client, &self.gateway).await?,
             hooks: self.gateway.hooks(),
             audit,
         };
@@ -131,7 +141,13 @@ impl OverdueShop {
 
     fn customer(&self, number: u32) -> Customer {
         let behaviour = behaviour(number);
-        let order = self.order(number, behaviour);
+        let is_long = self.arrivals.is_timed() && has_long_timeout(number);
+        let timeout_s = if is_long {
+            LONG_TIMEOUT_S
+        } else {
+            timeout_s(number, behaviour)
+        };
+        let order = self.order(number, timeout_s);
 
         Customer {
             pool: self.pool.clone(),
@@ -140,7 +156,7 @@ impl OverdueShop {
             // Some of the paying customers pay only after a reminder or after the close, so that the demo shows both.
             delay: match behaviour {
                 Behaviour::Pay if number.is_multiple_of(4) => Delay::UntilReminder(self.reminded.clone()),
-                Behaviour::PayAtGateway if number % 3 == 1 => Delay::UntilClosed,
+                Behaviour::PayAtGateway if number % 3 == 1 && !is_long => Delay::UntilClosed,
                 _ => Delay::Thinking(THINKING_TIME_MAX * (1 + number % 10) / 10),
             },
             trades: if behaviour.has_trade() {
@@ -153,7 +169,7 @@ impl OverdueShop {
     }
 
     /// Returns the order of customer `number`. The arithmetic only varies SKUs, quantities and amounts.
-    fn order(&self, number: u32, behaviour: Behaviour) -> NewOrder {
+    fn order(&self, number: u32, timeout_s: u64) -> NewOrder {
         let items = (0..=number % 3).map(|line| Item {
             sku: self.sku(number + line * 31),
             quantity: i64::from(1 + (number + line) % 3),
@@ -166,7 +182,7 @@ impl OverdueShop {
             currency: "CNY".to_owned(),
             items: items.collect(),
             gateway: None,
-            payment_timeout: Duration::from_secs(timeout_s(number, behaviour)),
+            payment_timeout: Duration::from_secs(timeout_s),
         }
     }
 }

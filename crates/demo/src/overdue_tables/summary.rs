@@ -5,6 +5,7 @@ use shop::{Counts, Stock, Summary};
 use store::Audit;
 
 use crate::gateway::LedgerCounts;
+use crate::recovery::Recoveries;
 use crate::report::{audit_lines, audit_problem, exceptions, verdict};
 use crate::visits::VisitCounts;
 
@@ -18,6 +19,7 @@ pub(super) struct Outcome {
     /// Number of orders that a late payment has revived.
     pub(super) revived: i64,
     pub(super) hooks: HookCounts,
+    pub(super) recoveries: Recoveries,
     pub(super) audit: Audit,
 }
 
@@ -33,6 +35,7 @@ impl Outcome {
             revived,
             hooks,
             audit,
+            ..
         } = self;
         let Counts {
             pending,
@@ -79,6 +82,7 @@ impl Outcome {
         ));
 
         lines.extend(audit_lines(audit));
+        lines.push(self.recoveries.line(self.lost_notifications()));
         lines
     }
 
@@ -114,8 +118,15 @@ impl Outcome {
             problems.push(format!("{} reminders had a wrong signature", hooks.refused));
         }
 
+        problems.extend(self.recoveries.problem(self.lost_notifications()));
         problems.extend(audit_problem(audit));
         problems
+    }
+
+    /// Returns the number of orders that were paid on time at a gateway, which notifies nobody. `is_money_exact`
+    /// compares the paid orders with the ledger.
+    fn lost_notifications(&self) -> i64 {
+        self.orders.counts.paid - self.visits.paid_in_shop - self.revived
     }
 
     fn is_money_exact(&self) -> bool {
@@ -137,6 +148,8 @@ pub(super) fn payments_match_orders(visits: &VisitCounts, counts: Counts, ledger
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use store::Check;
 
     use super::*;
@@ -188,6 +201,10 @@ mod tests {
                 events: 7,
                 refused: 0,
             },
+            recoveries: Recoveries {
+                at_deadline: vec![Duration::from_secs(4)],
+                ..Recoveries::default()
+            },
             audit: Audit {
                 balances: Vec::new(),
                 balance_period: store::BalancePeriod::empty(std::time::UNIX_EPOCH.into()),
@@ -210,7 +227,7 @@ mod tests {
 
     #[test]
     fn each_problem_is_reported() {
-        let cases: [report::tests::ProblemCase<Outcome>; 8] = [
+        let cases: [report::tests::ProblemCase<Outcome>; 10] = [
             ("still pending", |outcome| outcome.orders.counts.pending = 1),
             ("ledger", |outcome| outcome.ledger.paid = 2),
             ("ledger", |outcome| outcome.ledger.open = 1),
@@ -218,6 +235,8 @@ mod tests {
             ("stock", |outcome| outcome.stock_after.available = 14),
             ("late payments", |outcome| outcome.visits.paid_late = 1),
             ("reminders", |outcome| outcome.hooks.refused = 1),
+            ("were lost", |outcome| outcome.recoveries.at_deadline.clear()),
+            ("do not confirm", |outcome| outcome.recoveries.unconfirmed = 1),
             ("audit", |outcome| outcome.audit.clean = false),
         ];
 

@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::args::Args;
 use super::progress_line::ProgressLine;
+use super::short_schedule::ShortSchedule;
 use crate::diagnosis::Scope;
 use crate::failure::Failure;
 use crate::output::print;
@@ -28,6 +29,8 @@ pub(super) struct Deployment {
     shutdown: CancellationToken,
     /// Cancelled by the first signal, which stops the arrival of customers.
     closing: CancellationToken,
+    /// `None` if no order lasts long enough for an early query.
+    short_schedule: Option<ShortSchedule>,
     /// Settings of the roles, in the form that `overdue doctor` and the report of a dry run take.
     pub(super) scope: Scope,
 }
@@ -43,7 +46,7 @@ const CATCH_UP_MAX: Duration = Duration::from_mins(1);
 
 /// Message after the first signal.
 const CLOSING: &str =
-    "\nNo more customers arrive. The last orders settle within seconds; press Ctrl-C again to stop immediately.";
+    "\nNo more customers arrive. The last orders settle within 40 s; press Ctrl-C again to stop immediately.";
 
 impl Deployment {
     /// Starts the roles for a shop, with these gateways.
@@ -113,11 +116,18 @@ impl Deployment {
             print("Customers place orders. Some pay, some cancel, and Overdue closes the other orders.");
         }
 
+        let short_schedule = if Arrivals::of(args.orders).is_timed() && !args.watch {
+            Some(ShortSchedule::register(servers::single_client(&args.database)?).await?)
+        } else {
+            None
+        };
+
         let scope = Scope::of(&settings, &lane_settings, &args.management);
         Ok(Self {
             roles,
             shutdown,
             closing,
+            short_schedule,
             scope,
         })
     }
@@ -156,6 +166,10 @@ impl Deployment {
 
     /// Stops the roles after they have finished their work.
     pub(super) async fn stop(self) -> Result<(), Failure> {
+        if let Some(schedule) = self.short_schedule {
+            schedule.restore().await?;
+        }
+
         self.shutdown.cancel();
         self.roles.finish(SHUTDOWN_TIMEOUT, REPORT_EVERY).await
     }

@@ -83,13 +83,14 @@ async fn run_shop(
 
 /// Scenario in which Overdue closes the orders.
 async fn close_orders(shop: MallShop, arrivals: Arrivals, deployment: Deployment) -> Result<Report, Failure> {
-    print("Overdue warns of payments that the shop has missed, and of trades that Alipay cannot find yet.");
+    print("Overdue warns of trades that Alipay cannot find yet.");
     let visits = shop.serve(&deployment.traffic(arrivals)).await?;
 
+    let client = servers::single_client(&deployment.scope.database)?;
     let audit = deployment.audit().await?;
     deployment.stop().await?;
 
-    Ok(shop.report(visits, audit).await?)
+    Ok(shop.report(&client, visits, audit).await?)
 }
 
 /// Scenario in which the shop's cron job closes the orders, and Overdue only watches.

@@ -6,6 +6,7 @@ mod deployment;
 mod mall;
 mod preparation;
 mod progress_line;
+mod short_schedule;
 
 use database::Purpose;
 use demo::{Arrivals, OverdueShop, Report};
@@ -68,5 +69,6 @@ async fn run_overdue_shop(args: &Args) -> Result<Report, Failure> {
     let audit = deployment.audit().await?;
     deployment.stop().await?;
 
-    Ok(shop.report(visits, stock_before, audit).await?)
+    let client = servers::single_client(&args.database)?;
+    Ok(shop.report(&client, visits, stock_before, audit).await?)
 }

@@ -93,7 +93,11 @@ impl ShopWithJob {
     /// Adds the job to a shop. `client` connects to Overdue's database.
     pub fn new(shop: MallShop, client: Client) -> Self {
         Self {
-            shop,
+            // The job would close long orders before their deadline.
+            shop: MallShop {
+                has_long_orders: false,
+                ..shop
+            },
             client,
             closed_by_job: Mutex::default(),
         }
