@@ -19,7 +19,7 @@ pub(crate) const WITHOUT_PAYMENT: &str = "p99 of orders without a payment (ms)";
 pub(crate) const AT_OTHER_GATEWAY: &str = "p99 of orders at another gateway (ms)";
 
 /// How long the simulator takes for a call.
-const CALL_LATENCY: Duration = Duration::from_millis(20);
+pub(crate) const CALL_LATENCY: Duration = Duration::from_millis(20);
 
 /// Query, close, and query again.
 const CALLS_PER_ORDER: f64 = 3.0;
@@ -112,7 +112,20 @@ fn spread(prefix: &str, start: OffsetDateTime, period: Duration) -> Orders<'_> {
     }
 }
 
-async fn seed_with_payments(stage: &Stage, orders: Orders<'_>, gateway: &str, simulator: &Simulator) -> Result<()> {
+/// Returns the number of calls that a simulator has received for the trades with this prefix.
+pub(crate) fn calls_for(simulator: &Simulator, prefix: &str) -> f64 {
+    let trades = simulator.ledger().trades();
+    let matching = trades.iter().filter(|(trade_no, _)| trade_no.starts_with(prefix));
+    matching.flat_map(|(_, trade)| trade.calls).map(f64::from).sum()
+}
+
+/// Seeds orders that each have an open trade at this gateway.
+pub(crate) async fn seed_with_payments(
+    stage: &Stage,
+    orders: Orders<'_>,
+    gateway: &str,
+    simulator: &Simulator,
+) -> Result<()> {
     stage.seed(orders).await?;
 
     let prefix = orders.prefix;

@@ -1,7 +1,7 @@
 //! Performance goals. A goal is evaluated only if the measurements that it needs were run.
 
 use crate::results::{Goal, Measurement};
-use crate::{backlog, bursts, flows, gateway, idle, shops};
+use crate::{backlog, bursts, flows, gateway, idle, recovery, shops};
 
 pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     let mut goals = Goals {
@@ -16,6 +16,7 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     goals.check_bursts();
     goals.check_single_orders();
     goals.check_gateway();
+    goals.check_recovery();
     goals.check_idle();
     goals.check_shops();
     goals.check_backlog();
@@ -138,6 +139,37 @@ impl<'a> Goals<'a> {
         self.at_least(0.9, "gateway: burst / rate limit", burst.ratio());
         for others in [gateway::WITHOUT_PAYMENT, gateway::AT_OTHER_GATEWAY] {
             self.at_most(100.0, &format!("gateway: {others}"), burst.extra(others));
+        }
+    }
+
+    fn check_recovery(&mut self) {
+        if let Some(lost) = self.find("recovery") {
+            self.at_least(30.0, recovery::SHORTEST_S, lost.extra(recovery::SHORTEST_S));
+
+            for (bound, figure) in [
+                (90.0, recovery::P50_S),
+                (240.0, recovery::P99_S),
+                (2.0, recovery::LATER_AGE_RATIO),
+                (6.0, recovery::ABANDONED_EXTRA_CALLS),
+                (0.0, recovery::RECORDED_EXTRA_CALLS),
+            ] {
+                self.at_most(bound, figure, lost.extra(figure));
+            }
+        }
+
+        if let Some(off) = self.find("closes_early_off")
+            && let Some(on) = self.find("closes_early_steady")
+        {
+            self.at_most(
+                1.1,
+                "lateness p50 with early queries / without",
+                on.p50_ms() / off.p50_ms(),
+            );
+            self.at_most(
+                1.33,
+                "lateness p99 with early queries / without",
+                on.p99_ms() / off.p99_ms(),
+            );
         }
     }
 

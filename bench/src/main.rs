@@ -22,6 +22,7 @@ mod parts;
 mod plots;
 mod pruning;
 mod reads;
+mod recovery;
 mod results;
 mod servers;
 mod shops;
@@ -55,7 +56,7 @@ struct Settings {
     /// Run only these parts, instead of those that the manual quotes
     #[arg(long, value_delimiter = ',', value_name = "PART,...")]
     only: Vec<Part>,
-    /// Run the parts marked "(more)", which the manual does not quote
+    /// Run the parts marked "(more)", which `make bench` leaves out
     #[arg(long, conflicts_with = "only")]
     more: bool,
     /// Directory for the results

@@ -12,7 +12,7 @@ use crate::sizes::{CATCH_UP_PER_SECOND, ODD_PER_SECOND, STEADY_PER_SECOND, Sizes
 use crate::stage::{Orders, Stage};
 use crate::{
     alternatives, anatomy, arming, backlog, flows, gateway, hops, idle, limits, one_order_per_message, pruning, reads,
-    shops, timers, webhooks,
+    recovery, shops, timers, webhooks,
 };
 
 /// A value of `--only`. The parts marked "(more)" belong to `make bench-more`.
@@ -60,6 +60,8 @@ pub(crate) enum Part {
     Backlog,
     /// A burst at a rate-limited payment gateway, and other orders during it
     Gateway,
+    /// Payments whose notifications are lost, and closes beside early queries (more)
+    Recovery,
     /// A burst with different numbers of workers and pipelines (more)
     Scale,
     /// What each part of a close costs (more)
@@ -91,7 +93,7 @@ impl Part {
             .unwrap_or_default()
     }
 
-    /// Returns true if the manual quotes the part. `make bench` runs these.
+    /// Returns true if the manual quotes the part from the run of `make bench`.
     pub(crate) fn is_quoted(self) -> bool {
         matches!(
             self,
@@ -164,6 +166,7 @@ pub(crate) async fn measure(
             measured
         }
         Part::Gateway => vec![gateway::measure(servers, calibration, sizes.gateway, runs).await?],
+        Part::Recovery => recovery::measure(servers, sizes).await?,
         Part::Scale => scale(servers, calibration, sizes.scale, runs).await?,
         Part::Hops => hops::measure(servers, calibration, runs, short_s).await?,
         Part::Alternatives => alternatives::measure(servers, calibration, runs, sizes.alternatives, short_s).await?,

@@ -37,6 +37,8 @@ pub(crate) struct Sizes {
     pub(crate) backlog: &'static [u32],
     /// Orders with an open trade at the gateway.
     pub(crate) gateway: u32,
+    /// Payments whose notifications are lost.
+    pub(crate) lost_notifications: u32,
     /// Orders in the parts `scale` and `anatomy`.
     pub(crate) scale: u32,
     /// Orders in the burst of an alternative scheduler that closes them one by one.
@@ -63,6 +65,7 @@ pub(crate) const FULL: Sizes = Sizes {
     webhooks_dead: 100_000,
     backlog: &[0, 100_000, 1_000_000, 3_000_000],
     gateway: 20_000,
+    lost_notifications: 1_000,
     scale: 50_000,
     alternatives: 3_000,
     reads: 1_000_000,
@@ -84,6 +87,7 @@ pub(crate) const QUICK: Sizes = Sizes {
     webhooks_dead: 30_000,
     backlog: &[0, 50_000],
     gateway: 3_000,
+    lost_notifications: 100,
     scale: 20_000,
     alternatives: 2_000,
     reads: 50_000,
