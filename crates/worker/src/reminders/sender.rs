@@ -70,6 +70,10 @@ impl ReminderSender {
             wait => return Ok(wait.unwrap_or(PAUSE_MAX).clamp(PAUSE_MIN, PAUSE_MAX)),
         }
 
+        // The queries below must not use the only connection of `reminders`: they are not polled while `record` waits
+        // for it.
+        let may_pay_early = self.reminders.may_pay_early().await?;
+
         let started_at = Instant::now();
         let due = self.reminders.claim(CLAIM_MAX, LEASE).await?;
 
@@ -91,7 +95,9 @@ impl ReminderSender {
         for reminder in &due {
             match next_step(reminder, loaded.get(&reminder.id)) {
                 NextStep::Record(action) => decided.push((reminder, action)),
-                NextStep::Query(order) => queries.push(self.check_trades(reminder, order, until).boxed()),
+                NextStep::Query(order) => {
+                    queries.push(self.check_trades(reminder, order, until, may_pay_early).boxed())
+                }
             }
         }
 
@@ -122,6 +128,7 @@ impl ReminderSender {
         reminder: &'r DueReminder,
         order: &LoadedOrder,
         until: Instant,
+        may_pay_early: bool,
     ) -> (&'r DueReminder, ReminderAction) {
         let search = TradeSearch {
             gateways: &self.gateways,
@@ -133,7 +140,7 @@ impl ReminderSender {
         let mut action = ReminderAction::Send;
         for response in search.query(&reminder.id, order, |_| true).await {
             let trade_action = match response.received_payment() {
-                Some(payment) => match self.store_payment(reminder, payment).await {
+                Some(payment) => match self.store_payment(reminder, payment, may_pay_early).await {
                     Ok(()) => ReminderAction::Skip,
                     Err(_) => ReminderAction::Retry,
                 },
@@ -146,8 +153,13 @@ impl ReminderSender {
     }
 
     /// Stores a payment as an early query does. If those are off, it waits for its notification or the deadline.
-    async fn store_payment(&self, reminder: &DueReminder, payment: ReceivedPayment) -> Result<(), StoreError> {
-        if self.reminders.may_pay_early().await? {
+    async fn store_payment(
+        &self,
+        reminder: &DueReminder,
+        payment: ReceivedPayment,
+        may_pay_early: bool,
+    ) -> Result<(), StoreError> {
+        if may_pay_early {
             return self.store.inner.store_found_payment(&payment).await.map(drop);
         }
 
