@@ -56,7 +56,7 @@ release: ## build the program for production and print its folder
 package: ## build the Debian package, archive, man pages and bill of materials in target/dist
 	scripts/package all
 
-demo: ## simulate a shop for half a minute, and check orders, stock and payments; SHOP=mall has its orders in MariaDB; WATCH=1 makes a dry run
+demo: ## simulate a shop for 40 seconds, and check orders, stock and payments; SHOP=mall has its orders in MariaDB; WATCH=1 makes a dry run
 ifeq ($(SHOP)$(WATCH),)
 	programs=$$($(PROGRAMS)) && $(LOCAL) "$$programs/overdue" demo
 else
