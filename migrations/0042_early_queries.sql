@@ -50,3 +50,21 @@ begin
     end loop;
 end
 $$;
+-- A dry run must not write `payments`, so it schedules its early queries by order.
+alter table watched_orders
+    add column known_trades text[],
+    add column attempt_at timestamptz,
+    add column early_gateway text,
+    add column next_early_at timestamptz,
+    add column recordable_at timestamptz,
+    add column first_paid_at timestamptz,
+    add column read_unpaid_at timestamptz,
+    add column is_unrecordable boolean;
+comment on column watched_orders.known_trades is 'Gateway and number of each trade that has started the early queries.';
+comment on column watched_orders.attempt_at is 'As payments.attempt_at, for any trade of the order.';
+comment on column watched_orders.early_gateway is 'Gateway of the last attempt. Its task claims the query at next_early_at.';
+comment on column watched_orders.recordable_at is 'Time from which Overdue would record the payment that an early query has found.';
+comment on column watched_orders.first_paid_at is 'Time of the first payment, or of its discovery if the gateway reports none.';
+comment on column watched_orders.read_unpaid_at is 'Last reading with the status pending, before any with the status paid.';
+comment on column watched_orders.is_unrecordable is 'True if Overdue could not have recorded the payment while the order waited.';
+create index watched_orders_to_query_early on watched_orders (early_gateway, next_early_at) where next_early_at is not null;

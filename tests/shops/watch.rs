@@ -1,10 +1,11 @@
 //! Watch mode on a shop's tables, with a read-only database user.
 
-use tests::{WatchReport, World, eventually};
+use tests::{WatchReport, World, eventually, simulator};
+use time::{Duration, OffsetDateTime};
 
 use crate::shop::{NOW, Shop};
-use crate::support::mall;
 use crate::support::process::{assert_contains_all, wait_for_rows};
+use crate::support::{litemall, mall};
 
 async fn watch_report(shop: &Shop, world: &World, url: &str) -> WatchReport {
     let mut command = shop.command(world, &["watch"]);
@@ -139,5 +140,80 @@ async fn the_report_agrees_with_a_shop_whose_cron_job_closes_the_orders() {
     ] {
         assert!(text.contains(group) && !text.contains(&format!(" 0 {group}")), "{text}");
     }
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn early_queries_report_missed_payments_and_record_them_only_after_the_switch() {
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let shop = Shop::open(&world, "litemall").await;
+    shop.enable_payments();
+    shop.allow_backdating();
+    let start = |watches| {
+        let mut command = litemall::wechat_command(&shop, &world, &simulator);
+        command.envs([("OVERDUE_WATCH", watches), ("OVERDUE_EARLY_QUERIES", "1s,5s,15s")]);
+        world.start_command(command)
+    };
+
+    let paid_at = OffsetDateTime::now_utc() - Duration::minutes(2);
+    for (id, trade_no) in [(9001, "missed"), (9002, "group-buy")] {
+        litemall::open_trade(&simulator, trade_no);
+        litemall::place_order(&shop, Some(id), trade_no).await;
+        assert!(simulator.ledger().pay(trade_no));
+        simulator.ledger().set_paid_at(trade_no, Some(paid_at));
+    }
+    shop.execute("update litemall_order set add_time = add_time - interval 3 minute where id > 9000")
+        .await;
+    shop.execute("insert into litemall_groupon (order_id) values (9002)")
+        .await;
+    let tables = shop.tables().await;
+
+    let process = start("true");
+    wait_for_watched_orders(&world, 2, "decision = 'pay'").await;
+    assert_eq!(shop.tables().await, tables);
+
+    // The file excludes the group buy, which reaches an operator ten minutes after its payment.
+    let report = watch_report(&shop, &world, &shop.url()).await;
+    assert!(report.has("would_park", &[]), "{report:#?}");
+    world
+        .execute("update watched_orders set problem_at = problem_at - interval '8 minutes'")
+        .await;
+    let report = watch_report(&shop, &world, &shop.url()).await;
+    assert!(report.has("would_park", &["9002"]), "{report:#?}");
+
+    // A repeated notification reaches the shop.
+    shop.execute(&format!(
+        "update litemall_order set order_status = 201, pay_time = {NOW} where id = 9002"
+    ))
+    .await;
+    world
+        .execute("update watched_orders set next_read_at = now() where order_id = '9002'")
+        .await;
+    wait_for_watched_orders(
+        &world,
+        1,
+        "decision = 'pay' and status = 'paid' and next_query_at is null",
+    )
+    .await;
+
+    let report = watch_report(&shop, &world, &shop.url()).await;
+    assert!(
+        report.has("would_park", &[]) && report.has("paid_afterwards", &[]),
+        "{report:#?}"
+    );
+    let missed = &report.0["missed_by_shop"];
+    assert_eq!(missed["sums"][0]["amount_minor"], 3980);
+    assert_eq!(missed["recorded"]["payments"], 1);
+    assert_eq!(missed["waiting"]["payments"], 1);
+    process.stop().await;
+
+    let process = start("false");
+    eventually("the payment is recorded", async || {
+        litemall::order_status(&shop, "missed").await == litemall::PAID
+    })
+    .await;
+
+    process.stop().await;
     world.close().await;
 }

@@ -10,9 +10,9 @@ use crate::World;
 
 /// The tables that Overdue may write in watch mode, as an SQL array.
 const BOOKKEEPING_TABLES: &str =
-    "{checks, gateways, minute_totals, operator_actions, order_book, order_trail, outbox, overdue_migrations,
-    parked, process_minutes, processes, registered_services, shop_sightings, timers, watch_mode, watched_orders,
-    watched_trades, watch_history}";
+    "{checks, gateways, minute_totals, operator_actions, order_book, order_policy, order_trail, outbox,
+    overdue_migrations, parked, process_minutes, processes, registered_services, shop_sightings, timers, watch_mode,
+    watched_orders, watched_trades, watch_history}";
 
 /// Report of `overdue watch --json`, with all its orders.
 #[derive(Debug)]

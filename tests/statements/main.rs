@@ -58,6 +58,7 @@ mod stock_samples;
 mod timer_functions;
 mod trades;
 mod transaction_use;
+mod watch_early_queries;
 mod watch_groups;
 mod watch_mode;
 mod watch_records;

@@ -1,6 +1,7 @@
 //! `watch/groups.sql`: how the dry run report groups orders, by comparing Overdue's decisions with the shop's own job.
 
 use database::Purpose;
+use serde_json::json;
 use store::{Comparison, OrderGroup, WatchRecords};
 use tests::World;
 
@@ -131,6 +132,10 @@ async fn timeout_counts_as_missing_only_if_it_had_time_to_arrive_during_the_watc
         ("due-before-the-watch", "payment_deadline = now() - interval '3 hours'"),
         ("just-due", "payment_deadline = now() - interval '5 seconds'"),
         (
+            "just-due-and-paid-early",
+            "payment_deadline = now() - interval '5 seconds', decision = 'pay', decided_at = seen_at",
+        ),
+        (
             "just-due-and-decided",
             "payment_deadline = now() - interval '5 seconds', decision = 'close'",
         ),
@@ -237,5 +242,48 @@ async fn the_job_is_blamed_only_for_overdue_orders_that_were_paid_before_their_c
     arrange(&world, remote_tables).await;
     let report = build_report(&world, closed, &cases).await;
     assert_eq!(ids(&report.cancelled_with_payment), ["cancelled"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn missed_payments_count_once_with_the_wait_that_was_observed() {
+    let world = World::without_broker().await;
+
+    let missed = "gateway = 'wechat', trade_no = order_id, transaction_id = order_id, amount_minor = 100,
+                  currency = 'CNY', first_paid_at = seen_at, read_unpaid_at = seen_at + '1 minute'";
+    let cases = [
+        ("waiting", ""),
+        (
+            "joint",
+            "trade_no = 'waiting', transaction_id = 'waiting', status = 'paid'",
+        ),
+        ("combined", "transaction_id = 'waiting', amount_minor = 5"),
+        ("recorded", "status = 'paid', read_unpaid_at = seen_at + '4 minutes'"),
+        ("recorded-and-returned", "status = 'cancelled', was_paid = true"),
+        ("cancelled", "status = 'cancelled', currency = 'USD'"),
+        (
+            "recorded-in-time",
+            "status = 'paid', read_unpaid_at = seen_at + '30 seconds'",
+        ),
+        (
+            "never-read-pending",
+            "status = 'paid', read_unpaid_at = null, ended_at = now()",
+        ),
+        ("was-under-way", "status = 'paid', under_way_at = read_unpaid_at"),
+        ("unpaid", "transaction_id = null"),
+    ];
+
+    let report = build_report(&world, missed, &cases).await;
+
+    let outcome = |payments: i64, max_s: f64| {
+        let waits = json!({ "p50_s": 60.0, "p99_s": max_s, "max_s": max_s });
+        json!({ "payments": payments, "waits": waits })
+    };
+    let expected = json!({
+        "payments": 4,
+        "sums": [{ "currency": "CNY", "amount_minor": 305 }, { "currency": "USD", "amount_minor": 100 }],
+        "recorded": outcome(2, 240.0), "ended": outcome(1, 60.0), "waiting": outcome(1, 60.0),
+    });
+    assert_eq!(json!(report.missed_by_shop), expected);
     world.close().await;
 }

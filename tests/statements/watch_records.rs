@@ -349,6 +349,57 @@ async fn payment_of_a_cancelled_order_needs_no_operator_if_it_came_later_or_had_
     world.close().await;
 }
 
+#[tokio::test]
+async fn unrecordable_payment_is_a_problem_from_the_time_of_its_entry_until_the_shop_records_it() {
+    let world = World::without_broker().await;
+    let log = watch_log(&world);
+
+    for (order, due_in_minutes) in [("overdue", -5), ("due-soon", 4), ("due-later", 30)] {
+        record_poll(&world, &[reading(order, OrderStatus::Pending, due_in_minutes)]).await;
+        log.record_payment(&payment(order, None), at_minute(0), MissedPayments::Unrecordable)
+            .await
+            .unwrap();
+    }
+    let delays = "select (problem_at - first_paid_at)::text from watched_orders where problem_kind = 'order'";
+    assert_rows(&world, delays, &["00:01:00", "00:04:00", "00:10:00"]).await;
+
+    let readings = [
+        reading("overdue", OrderStatus::Paid, -5),
+        reading("due-later", OrderStatus::Pending, 30),
+    ];
+    record_poll(&world, &readings).await;
+    assert_rows(&world, delays, &["00:04:00", "00:10:00"]).await;
+
+    let read_soon = watched_where(&world, "next_read_at < now() + '1 minute'").await;
+    assert_eq!(read_soon, ["due-later", "due-soon"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn cancellation_needs_no_operator_if_overdue_would_have_recorded_the_payment_before() {
+    let world = World::without_broker().await;
+    let log = watch_log(&world);
+    arrange(
+        &world,
+        "insert into order_book (is_elsewhere, place) values (true, 'shop.orders')",
+    )
+    .await;
+
+    for (order, missed_payments) in [
+        ("recordable", MissedPayments::Recordable),
+        ("excluded", MissedPayments::Unrecordable),
+    ] {
+        record_poll(&world, &[reading(order, OrderStatus::Pending, 30)]).await;
+        log.record_payment(&payment(order, None), at_minute(0), missed_payments)
+            .await
+            .unwrap();
+        record_poll(&world, &[reading(order, OrderStatus::Cancelled, 30)]).await;
+    }
+
+    assert_eq!(record_all_payments(&world).await, ["excluded"]);
+    world.close().await;
+}
+
 /// Records a payment for every watched order, and returns the orders that then need an operator.
 async fn record_all_payments(world: &World) -> Vec<String> {
     let log = watch_log(world);

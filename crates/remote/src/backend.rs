@@ -39,6 +39,9 @@ pub trait OrderBackend: Send + Sync + 'static {
         by: &Actor,
     ) -> Result<ShopReply<PayResult>, StoreError>;
 
+    /// Returns true if a missed payment of this waiting order could be recorded at the shop. Changes nothing.
+    async fn records_payment_of(&self, id: &OrderId) -> Result<bool, StoreError>;
+
     /// Returns the payment that a paid order names.
     async fn paid_with(&self, id: &OrderId) -> Result<PaidWith, StoreError>;
 

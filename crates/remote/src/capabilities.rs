@@ -11,8 +11,6 @@ pub struct Capabilities {
     /// True if the shop decides about a reported payment, and repeats its decision whatever happens to the order
     /// afterwards. Otherwise the result of a payment is only the order's state at that moment.
     pub remembers_payments: bool,
-    /// True if a payment that the shop has missed can be recorded there.
-    pub records_payments: bool,
     /// True if the shop marks a closed order as paid only after it has reserved the stock again.
     pub guards_closed_orders: bool,
     /// True if an order that is not found has certainly been deleted.

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use order::{Deadline, OrderId};
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
+use remote::RemoteStore;
 use store::{
-    Blocker, BlockerKind, Mode, Orders as _, PendingOrder, PostgresStore, StoreError, WatchLog, WatchPeriod,
-    watch_period,
+    Blocker, BlockerKind, EarlySchedule, Mode, Orders as _, PendingOrder, PostgresStore, RemoteOrderTable, StoreError,
+    WatchLog, WatchPeriod, sync_apart, watch_period,
 };
 use time::OffsetDateTime;
 
@@ -79,6 +80,8 @@ impl Follower {
             return Ok(());
         }
 
+        self.start_early_queries().await?;
+
         match self.reader.pending().await? {
             Some(pending) => self.log.arm(&pending, period.first_deadline()).await?,
             // If the shop lists no orders, nothing else would find its old ones, so all that the dry run has recorded
@@ -90,6 +93,25 @@ impl Follower {
         }
 
         self.log.record_armed(period).await
+    }
+
+    /// Starts the early queries of the orders that wait at the switch to closing.
+    async fn start_early_queries(&self) -> Result<(), StoreError> {
+        if !self.log.queries_early().await? {
+            return Ok(());
+        }
+
+        // The queries may have been turned on during the dry run, which left `payments` as it was.
+        let client = self.reader.client();
+        EarlySchedule::restart_open_trades(client).await?;
+
+        // The search copies the orders of a table with their trades, but a service does not announce its orders again.
+        if let Some(shop) = self.reader.shop() {
+            let store = RemoteStore::new(shop, RemoteOrderTable::new(client.clone()));
+            sync_apart(&store, &self.log.waiting_in_service().await?).await?;
+        }
+
+        self.log.add_paid_trades().await
     }
 
     /// Records the pending orders that differ from the last list, and whether this database user could close them.
@@ -119,9 +141,24 @@ impl Follower {
         self.log.record_found(&new, &[], arm_from).await?;
         self.log.record_armed(period).await?;
         self.log.record_listed().await?;
+        self.record_local_attempts(&pending).await?;
 
         *known = pending.into_iter().map(|order| (order.id, order.deadline)).collect();
         Ok(read_time)
+    }
+
+    /// Starts the early queries for the attempts that the shop has written into `payments`.
+    async fn record_local_attempts(&self, pending: &[PendingOrder]) -> Result<(), StoreError> {
+        if !self.reader.is_local() || !self.log.queries_early().await? {
+            return Ok(());
+        }
+
+        for part in pending.chunks(READ_MAX) {
+            let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
+            let attempts = self.log.new_local_attempts(&ids).await?;
+            self.log.record_attempts(&attempts).await?;
+        }
+        Ok(())
     }
 
     /// Reads the orders whose turn has come, which records their state. Returns their number. A batch that is rejected
@@ -203,7 +240,7 @@ impl Periodic for Listing<'_> {
     }
 }
 
-/// Loop that reads overdue orders again.
+/// Loop that reads orders again that are overdue, or have a missed payment.
 struct Reading<'a> {
     follower: &'a Follower,
     store: WatchingStore,

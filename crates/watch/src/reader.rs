@@ -56,16 +56,24 @@ impl OrderReader {
         &self.client
     }
 
+    /// Returns the shop, if it has the orders, for use after the dry run has ended.
+    pub(crate) fn shop(&self) -> Option<Arc<dyn OrderBackend>> {
+        match &self.location {
+            Location::Postgres(_) => None,
+            Location::Shop(shop) => Some(Arc::clone(shop)),
+        }
+    }
+
     /// Returns true if the orders are in PostgreSQL.
     pub(crate) fn is_local(&self) -> bool {
         matches!(self.location, Location::Postgres(_))
     }
 
-    /// Returns true if a payment that the shop has missed could be recorded.
-    pub(crate) fn records_payments(&self) -> bool {
+    /// Returns true if a payment of this order that the shop has missed could be recorded.
+    pub(crate) async fn records_payment_of(&self, id: &OrderId) -> Result<bool, StoreError> {
         match &self.location {
-            Location::Postgres(_) => true,
-            Location::Shop(shop) => shop.capabilities().records_payments,
+            Location::Postgres(_) => Ok(true),
+            Location::Shop(shop) => shop.records_payment_of(id).await,
         }
     }
 

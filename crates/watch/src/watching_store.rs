@@ -10,7 +10,8 @@ use store::{
     Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, CurrentOrder, EarlyQuery, EarlyTimeout,
     ItemReply, LoadedOrder, Mismatch, MissedPayments, OrderReading, Orders, OverduePage, PageRequest, Payment,
     PaymentOutcome, PaymentRecords, PostgresStore, ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime,
-    StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment, WatchLog, WatchedState,
+    StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment, WatchLog, WatchedAttempt,
+    WatchedState,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -56,6 +57,17 @@ impl WatchingStore {
 
     fn time(&self) -> ServerTime {
         *self.clock.lock()
+    }
+
+    /// Records the blockers of orders that could not be read. Before its deadline, only a message can park an order.
+    async fn record_unreadable(&self, mut blockers: Vec<Blocker>) -> Result<(), StoreError> {
+        if self.cause == ReadingCause::Poll && !blockers.is_empty() {
+            let ids: Vec<&OrderId> = blockers.iter().map(|blocker| &blocker.id).collect();
+            let not_due = self.log.not_due(&ids).await?;
+            blockers.retain(|blocker| !not_due.contains(&blocker.id));
+        }
+
+        self.log.record_blockers(&blockers).await
     }
 }
 
@@ -104,18 +116,23 @@ impl Orders for WatchingStore {
             readings.insert(id.clone(), OrderReading { id, state, has_trades });
         }
 
-        self.log.record_blockers(&blockers).await?;
+        self.record_unreadable(blockers).await?;
         let readings: Vec<OrderReading> = readings.into_values().collect();
         let states = self
             .log
             .record_readings(&readings, reply.time.now(), self.cause)
             .await?;
 
+        let mut attempts = Vec::new();
         for (id, item) in &mut reply.items {
-            if let (ItemReply::Done(order), Some(state)) = (item, states.get(&self.reader.stored_id(id))) {
+            let id = self.reader.stored_id(id);
+            if let (ItemReply::Done(order), Some(state)) = (item, states.get(&id)) {
                 apply_recorded_state(state, order);
+                attempts.extend(open_attempts(&id, order, reply.time.now()));
             }
         }
+
+        self.log.record_attempts(&attempts).await?;
         Ok(reply)
     }
 
@@ -152,7 +169,7 @@ impl Orders for WatchingStore {
                 id: self.reader.stored_id(&payment.id),
                 ..payment.clone()
             };
-            let missed_payments = if self.reader.records_payments() {
+            let missed_payments = if self.reader.records_payment_of(&payment.id).await? {
                 MissedPayments::Recordable
             } else {
                 MissedPayments::Unrecordable
@@ -235,14 +252,16 @@ impl PaymentRecords for WatchingStore {
         self.log.claim_queries(orders_max).await
     }
 
-    async fn claim_early_queries(&self, _: &str, _: usize) -> Result<Vec<EarlyQuery>, StoreError> {
-        Ok(Vec::new())
+    async fn claim_early_queries(&self, gateway: &str, trades_max: usize) -> Result<Vec<EarlyQuery>, StoreError> {
+        self.log.claim_early_queries(gateway, trades_max).await
     }
 
     async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
-        self.receive_payments(std::slice::from_ref(payment), Duration::ZERO)
-            .await?;
-        Ok(Duration::ZERO)
+        let stored = ReceivedPayment {
+            id: payment.id.as_ref().map(|id| self.reader.stored_id(id)),
+            ..payment.clone()
+        };
+        self.log.schedule_decision(&stored).await
     }
 }
 
@@ -279,6 +298,25 @@ impl BlockerLog for WatchingStore {
             .record_blockers(&blockers.iter().map(stored).collect::<Vec<_>>())
             .await
     }
+}
+
+/// Returns the attempts to pay that have reached a gateway, if the order waits and is not due.
+fn open_attempts(id: &OrderId, order: &LoadedOrder, now: OffsetDateTime) -> Vec<WatchedAttempt> {
+    let facts = &order.facts;
+    if facts.status != OrderStatus::Pending || facts.deadline.is_past(now) {
+        return Vec::new();
+    }
+
+    facts
+        .payable()
+        .filter(|trade| trade.prepay != Prepay::None)
+        .map(|trade| WatchedAttempt {
+            order_id: id.to_string(),
+            gateway: trade.gateway.clone(),
+            trade_no: trade.trade_no.clone(),
+            begun_at: Some(trade.created_at),
+        })
+        .collect()
 }
 
 /// Changes a loaded order, in memory only, to the state that it would have if Overdue had carried out its recorded

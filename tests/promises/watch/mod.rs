@@ -1,5 +1,6 @@
 //! Watch mode (a dry run): Overdue changes nothing, reports what it would do, and can switch to closing and back.
 
+mod early_queries;
 mod go_live;
 mod guard;
 mod places;

@@ -192,6 +192,7 @@ async fn assert_console_report(world: &World, transaction: &str) {
     for part in [
         "Dry run: Overdue changes no order",
         "Never closed by your job: 1",
+        "Order ended unpaid: 1. Customers waited at least",
         transaction,
         "97 -&#62; 98",
         "Fix these blockers",

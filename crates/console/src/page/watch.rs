@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::response::Response;
-use store::{Delays, OrderGroup, WatchedOrder};
+use store::{Delays, MissedByShop, OrderGroup, WatchedOrder};
 use watch::{PendingOrders, Report, StockSample};
 
 use crate::console::ConsoleState;
@@ -63,16 +63,45 @@ impl WatchPage {
 
     /// Formats the median, the 99th percentile and the maximum.
     fn delays(&self, delays: &Delays) -> String {
-        let text = |seconds| {
-            duration_in(
-                Duration::try_from_secs_f64(seconds).unwrap_or_default(),
-                self.layout.language(),
-            )
-        };
+        let text = |seconds| self.seconds(seconds);
         fill(
             self.texts.delays,
             &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)],
         )
+    }
+
+    fn seconds(&self, seconds: f64) -> String {
+        duration_in(
+            Duration::try_from_secs_f64(seconds).unwrap_or_default(),
+            self.layout.language(),
+        )
+    }
+
+    /// Describes the payments that the shop has missed: their number and sum, and then the waits per outcome.
+    fn missed(&self, missed: &MissedByShop) -> Vec<String> {
+        let texts = self.texts;
+        if missed.payments == 0 {
+            return vec![texts.none_missed.to_owned()];
+        }
+
+        let sums: Vec<String> = missed.amounts().map(|sum| sum.in_main_unit(number)).collect();
+        let mut lines = vec![fill(
+            texts.missed,
+            &[&number(missed.payments), &plain(&sums.join(" + "))],
+        )];
+
+        for (text, outcome) in [
+            (texts.missed_recorded, missed.recorded),
+            (texts.missed_ended, missed.ended),
+            (texts.missed_waiting, missed.waiting),
+        ] {
+            if let Some(Delays { p50_s, max_s, .. }) = outcome.waits {
+                let waits = fill(texts.waits, &[&self.seconds(p50_s), &self.seconds(max_s)]);
+                lines.push(format!("{} {waits}", self.count(text, &outcome.payments)));
+            }
+        }
+
+        lines
     }
 
     /// Returns the groups of orders for which Overdue's decision differs from what happened in the shop, each with its

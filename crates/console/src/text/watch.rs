@@ -45,6 +45,17 @@ texts! {
     details: "Payment or problem", "支付或问题";
     late_by: "{} after the deadline", "截止后 {}";
 
+    misses: "Did your shop miss payments?", "商城是否漏记了付款？";
+    none_missed: "None was observed.", "未观察到漏记的付款。";
+    missed: "Missed payments: {}, {} in total.", "漏记的付款：{} 笔，合计 {}。";
+    missed_recorded: "Recorded later by your shop: {}.", "商城后来已补记：{} 笔。";
+    missed_ended: "Order ended unpaid: {}.", "订单以未支付状态结束：{} 笔。";
+    missed_waiting: "Order still pending when last read: {}.", "最后一次读取时订单仍待支付：{} 笔。";
+    waits: "Customers waited at least {} (p50) to {}.", "顾客至少等待了 {}（p50）至 {}。";
+    missed_limit:
+        "Not counted: orders that stopped waiting before the next early query or their deadline.",
+        "在下一次提前查询或截止时间之前已不再待支付的订单不计入。";
+
     stock: "Would the stock be right?", "库存是否正确？";
     row: "Row", "行";
     column: "Column", "列";

@@ -52,11 +52,14 @@ impl Intake {
         let checked = self.deadlines.of_found(found, source).await?;
 
         if let Some((log, arm_from)) = &self.watch {
-            log.record_found(&pending_orders(found, &checked), not_waiting, Some(*arm_from))
+            let new = log
+                .record_found(&pending_orders(found, &checked), not_waiting, Some(*arm_from))
                 .await?;
             if position.is_some() {
                 self.search.record(&[], position).await?;
             }
+
+            self.trades.remember_new(&new).await;
             return Ok(Vec::new());
         }
 

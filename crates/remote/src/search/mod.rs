@@ -78,6 +78,7 @@ impl OrderSearch {
     /// that are due at `arm_from` or later get a timeout.
     #[must_use]
     pub fn watching(mut self, log: WatchLog, arm_from: OffsetDateTime) -> Self {
+        self.intake.trades.watch = Some(log.clone());
         self.intake.watch = Some((log, arm_from));
         self
     }

@@ -1,12 +1,12 @@
 //! Part of the search that finds orders which the shop has paid, cancelled or extended, and loads them into Overdue's
-//! copy.
+//! copy. It also finds the new trades of pending orders, which is its only work during a dry run.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use order::OrderId;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{PendingOrder, StoreError};
+use store::{PendingOrder, StoreError, WatchLog};
 
 use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};
@@ -33,7 +33,10 @@ impl Periodic for PendingOrders<'_> {
     }
 
     async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
-        let elapsed = self.0.check_all_pending(progress).await?;
+        let elapsed = match &self.0.intake.watch {
+            Some((log, _)) => self.0.read_watched_trades(log, progress).await?,
+            None => self.0.check_all_pending(progress).await?,
+        };
         let pause = elapsed.saturating_mul(PAUSE_FACTOR).clamp(CHECK_EVERY, CHECK_EVERY_MAX);
         Ok(Next::After(pause))
     }
@@ -44,6 +47,26 @@ impl Periodic for PendingOrders<'_> {
 }
 
 impl OrderSearch {
+    /// Reads the trades of the orders that wait in a dry run, a page at a time. Returns the total duration.
+    async fn read_watched_trades(&self, log: &WatchLog, progress: &Progress) -> Result<Duration, StoreError> {
+        let mut after = None;
+        let mut elapsed = Duration::ZERO;
+
+        loop {
+            let (ids, next) = log.waiting(after.as_ref(), ORDERS_MAX).await?;
+
+            let started = Instant::now();
+            self.intake.trades.remember(&ids).await;
+            elapsed += started.elapsed();
+
+            after = next;
+            if after.is_none() {
+                return Ok(elapsed);
+            }
+            progress.rest(started.elapsed().saturating_mul(2)).await;
+        }
+    }
+
     /// Compares all pending orders of Overdue's table with the shop, a page at a time, and syncs those that have
     /// ended or have another deadline. Returns the total duration of the queries to the shop's database.
     async fn check_all_pending(&self, progress: &Progress) -> Result<Duration, StoreError> {

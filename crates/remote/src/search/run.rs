@@ -11,17 +11,18 @@ use super::table_reading::TableReading;
 impl OrderSearch {
     /// Searches while this process leads the sweep, until shutdown.
     pub async fn run(self, runner: &Runner) {
-        // During a dry run, known orders are not checked here, because `watch/src/follower.rs` reloads them.
-        let check_known = async {
+        // During a dry run, orders are not read again here, because `watch/src/follower.rs` reloads them.
+        let recheck = async {
             if self.intake.watch.is_none() {
-                tokio::join!(runner.run(PendingOrders(&self)), runner.run(Rechecks(&self)));
+                runner.run(Rechecks(&self)).await;
             }
         };
 
         tokio::join!(
             runner.run(NewOrders::new(&self)),
             runner.run(TableReading::new(&self)),
-            check_known
+            runner.run(PendingOrders(&self)),
+            recheck
         );
     }
 }

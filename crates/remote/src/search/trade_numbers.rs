@@ -8,7 +8,7 @@ use std::time::Instant;
 use connector::Connector;
 use database::Client;
 use order::OrderId;
-use store::{RemoteOrderTable, RemoteTrade, StoreError, registered_gateways};
+use store::{RemoteOrderTable, RemoteTrade, StoreError, WatchLog, WatchedAttempt, registered_gateways};
 use tokio::sync::Mutex;
 use trace::Throttle;
 
@@ -22,6 +22,8 @@ const PAUSE_FACTOR: u32 = 10;
 pub(super) struct TradeNumbers {
     connector: Arc<dyn Connector>,
     client: Client,
+    /// Log of the dry run, which gets the trades instead of the copies.
+    pub(super) watch: Option<WatchLog>,
     paused_until: Mutex<Instant>,
     warnings: Throttle,
 }
@@ -31,6 +33,7 @@ impl TradeNumbers {
         Self {
             connector,
             client,
+            watch: None,
             paused_until: Mutex::new(Instant::now()),
             warnings: Throttle::default(),
         }
@@ -49,7 +52,7 @@ impl TradeNumbers {
         }
     }
 
-    /// Stores the trades of orders that have a copy. A failure does not stop the search, because the trades are read
+    /// Stores the trades of orders that are on record. A failure does not stop the search, because the trades are read
     /// again before an order closes.
     pub(super) async fn remember(&self, ids: &[OrderId]) {
         if let Err(error) = self.read_and_store(ids).await
@@ -61,6 +64,13 @@ impl TradeNumbers {
 
     async fn read_and_store(&self, ids: &[OrderId]) -> Result<(), StoreError> {
         if ids.is_empty() || !self.connector.profile().has_trades {
+            return Ok(());
+        }
+
+        // A dry run needs the trades only for early queries.
+        if let Some(log) = &self.watch
+            && !log.queries_early().await?
+        {
             return Ok(());
         }
 
@@ -82,8 +92,22 @@ impl TradeNumbers {
             }
         }
 
+        if let Some(log) = &self.watch {
+            let attempts: Vec<_> = trades.into_iter().map(to_attempt).collect();
+            return log.record_attempts(&attempts).await;
+        }
+
         RemoteOrderTable::new(self.client.clone())
             .remember_trades(&trades)
             .await
+    }
+}
+
+fn to_attempt(trade: RemoteTrade) -> WatchedAttempt {
+    WatchedAttempt {
+        order_id: trade.order_id.to_string(),
+        gateway: trade.gateway,
+        trade_no: trade.trade_no,
+        begun_at: None,
     }
 }

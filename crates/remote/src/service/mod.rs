@@ -112,7 +112,6 @@ impl OrderBackend for ShopService {
             remembers_closes: true,
             isolates_failed_closes: false,
             remembers_payments: true,
-            records_payments: true,
             guards_closed_orders: true,
             // A service may report an order as unknown by mistake.
             proves_deletion: false,
@@ -146,6 +145,10 @@ impl OrderBackend for ShopService {
         let items = requests.iter().map(|request| close_item(request, by)).collect();
         self.send_batch("/orders/settle", "items", items, responses::parse_closed)
             .await
+    }
+
+    async fn records_payment_of(&self, _: &OrderId) -> Result<bool, StoreError> {
+        Ok(true)
     }
 
     async fn pay(

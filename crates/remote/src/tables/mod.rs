@@ -76,7 +76,6 @@ impl OrderBackend for TableBackend {
             remembers_closes: false,
             isolates_failed_closes: true,
             remembers_payments: false,
-            records_payments: self.payment_service.is_some() || self.connector.profile().records_payments,
             guards_closed_orders: false,
             proves_deletion: true,
             has_searched_trades: self.connector.profile().has_trades,
@@ -125,6 +124,15 @@ impl OrderBackend for TableBackend {
         by: &Actor,
     ) -> Result<ShopReply<PayResult>, StoreError> {
         self.observe_payments(payments, by).await
+    }
+
+    async fn records_payment_of(&self, id: &OrderId) -> Result<bool, StoreError> {
+        if self.payment_service.is_none() && !self.connector.profile().records_payments {
+            return Ok(false);
+        }
+
+        let excluded = self.connector.excluded_among(std::slice::from_ref(id)).await;
+        Ok(excluded.map_err(store_error)?.is_empty())
     }
 
     async fn paid_with(&self, id: &OrderId) -> Result<PaidWith, StoreError> {

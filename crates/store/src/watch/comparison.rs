@@ -8,8 +8,10 @@ use order::OrderId;
 use postgres_from_row::FromRow;
 use serde::Serialize;
 use time::OffsetDateTime;
-use tokio_postgres::{IsolationLevel, Row, Transaction};
+use tokio_postgres::{IsolationLevel, Transaction};
 
+use super::delays::{Delays, delays};
+use super::missed_by_shop::MissedByShop;
 use crate::{StoreError, WatchRecords};
 
 /// Decisions of the dry run compared with what the shop did.
@@ -44,6 +46,8 @@ pub struct Comparison {
     pub paid_afterwards: OrderGroup,
     /// Orders that are pending in the shop although their gateway has the money.
     pub missed_payments: OrderGroup,
+    /// Payments that the shop did not record in time, whatever became of their orders.
+    pub missed_by_shop: MissedByShop,
     /// Orders that came due without a message.
     pub without_timeout: OrderGroup,
     /// Orders that would need an operator.
@@ -110,17 +114,6 @@ pub struct WatchedOrder {
     pub currency: Option<String>,
     /// Reason why the order cannot be settled.
     pub problem: Option<String>,
-}
-
-/// Distribution of delays after the deadline, in seconds.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize)]
-pub struct Delays {
-    /// Median.
-    pub p50_s: f64,
-    /// 99th percentile.
-    pub p99_s: f64,
-    /// Longest delay.
-    pub max_s: f64,
 }
 
 impl WatchedOrder {
@@ -201,6 +194,9 @@ pub async fn compare(
     let trades_query = records.query(&format!("{GROUPS} {KNOWN_TRADES}"));
     let trades = snapshot.query(&trades_query, &[&since]).await?;
 
+    let missed_query = records.query(&format!("{GROUPS} {}", include_str!("missed_by_shop.sql")));
+    let missed = snapshot.query(&missed_query, &[&since]).await?;
+
     // One row has the figures and the size of each group.
     let counts = GROUP_NAMES
         .map(|name| format!("count(*) filter (where {name}) as {name}"))
@@ -233,6 +229,7 @@ pub async fn compare(
         paid_around_close: group("paid_around_close").await?,
         paid_afterwards: group("paid_afterwards").await?,
         missed_payments: group("missed_payments").await?,
+        missed_by_shop: MissedByShop::from_rows(&missed)?,
         without_timeout: group("without_timeout").await?,
         would_park: group("would_park").await?,
         unanswered: group("unanswered").await?,
@@ -260,13 +257,6 @@ async fn orders_of(
         .iter()
         .map(|row| Ok(WatchedOrder::try_from_row(row)?))
         .collect()
-}
-
-fn delays(row: &Row, column: &str) -> Result<Option<Delays>, StoreError> {
-    Ok(match row.try_get::<_, Option<Vec<f64>>>(column)?.as_deref() {
-        Some(&[p50_s, p99_s, max_s]) => Some(Delays { p50_s, p99_s, max_s }),
-        _ => None,
-    })
 }
 
 /// Order that the dry run has seen.

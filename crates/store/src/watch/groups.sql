@@ -8,7 +8,10 @@
 with watched as not materialized (
     select w.*, w.status in ('closed', 'cancelled', 'deleted') as is_closed,
            w.payment_deadline >= m.begun_at as is_due_in_watch, coalesce(m.ended_at, statement_timestamp()) as now,
-           m.begun_at - interval '1 hour' as first_deadline
+           m.begun_at - interval '1 hour' as first_deadline,
+           -- A payment that was under way counts from the last such response, whatever time the gateway reports.
+           greatest(coalesce(w.first_paid_at, w.paid_at, w.decided_at), w.under_way_at) as waiting_from,
+           greatest(w.read_unpaid_at, case when w.decision = 'pay' then w.decided_at end) as waiting_until
     from watched_orders w, watch_mode m
     where greatest(w.payment_deadline, w.ended_at, w.problem_at) >= $1::timestamptz or $1 is null
 ),
@@ -37,9 +40,17 @@ grouped as not materialized (
 
            decision = 'close' and (status = 'paid' or transaction_id is not null) as paid_afterwards,
            decision = 'pay' and status = 'pending' as missed_payments,
+           -- The order was read as pending after the time that the shop's callback gets, or was closed although paid.
+           transaction_id is not null
+               and (waiting_until >= overdue_recordable_at(waiting_from, waiting_from)
+                    or sequence = 'paid first') as missed_by_shop,
+
+           -- A decision before the deadline leaves the message its time to arrive.
            was_due and not has_timeout and is_due_in_watch
-               and (decision is not null or payment_deadline < now - interval '10 seconds') as without_timeout,
-           problem_kind = 'order' as would_park,
+               and (decision is not null and (decided_at < payment_deadline) is not true
+                    or payment_deadline < now - interval '10 seconds') as without_timeout,
+           -- `problem_at` is in the future while the shop has time to record a missed payment.
+           problem_kind = 'order' and (problem_at > now) is not true as would_park,
 
            -- An ended order without a planned query never gets a response, so it counts as unanswered only until a
            -- gateway responds about any order.

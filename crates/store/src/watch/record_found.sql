@@ -1,5 +1,5 @@
 -- Adds orders that the dry run has found in the shop to `watched_orders`, plans their next reading, and arms those that
--- are due at $3 or later. Orders whose row is up to date are skipped.
+-- are due at $3 or later. Orders whose row is up to date are skipped. Returns the others that are not due yet.
 --
 -- $1: order IDs, each once.
 -- $2: deadlines; null for orders that have ended already.
@@ -32,8 +32,12 @@ recorded as (
         listed_deadline = excluded.listed_deadline,
         payment_deadline = case when w.status is null then excluded.payment_deadline else w.payment_deadline end,
         next_read_at = case when w.status is null then excluded.next_read_at else clock_timestamp() end
-)
+),
 
 -- Creates the timeouts. A deadline in the year 9000 means that the order is never due.
-insert into outbox (order_id, due_at)
-select id, deadline from found where deadline >= $3::timestamptz and deadline < '9000-01-01Z'
+armed as (
+    insert into outbox (order_id, due_at)
+    select id, deadline from found where deadline >= $3::timestamptz and deadline < '9000-01-01Z'
+)
+
+select id as order_id from found where deadline > statement_timestamp()

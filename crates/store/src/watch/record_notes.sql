@@ -19,9 +19,12 @@ with note as (
 
 -- Locks the orders whose next query changes: unclassified ones, those with a payment that is or was under way, and
 -- those that have ended (in the shop or by a decision) with any finding but `exists`.
--- `wait` is the rest of the quarter of an hour.
+-- `wait` is the rest of the quarter of an hour. If an order was cancelled early, it lasts at least until the deadline.
 locked as materialized (
-    select order_id, coalesce(ended_at, decided_at) + interval '15 minutes' - $6::timestamptz as wait,
+    select order_id,
+           greatest(coalesce(ended_at, decided_at) + interval '15 minutes',
+                    case when status <> 'paid' and payment_deadline < '9000-01-01Z' then payment_deadline end)
+               - $6::timestamptz as wait,
            order_id in (select id from note where is_under_way) as is_under_way,
            status = 'unclassified'
                and order_id in (select id from note where finding in ('exists', 'not_found')) as is_left_open

@@ -15,15 +15,22 @@
 -- $6: amount.
 -- $7: currency.
 -- $8: time of the response, by the clock of the order store (PostgreSQL or the shop).
--- $9: true if Overdue can record a payment that the shop has missed.
+-- $9: true if Overdue can record a payment that the shop has missed. A shop file excludes only waiting orders, so
+--     `is_unrecordable` keeps the result for when the order has ended.
 update watched_orders w
 set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor = $6, currency = $7,
-    next_query_at = null,
+    first_paid_at = least(w.first_paid_at, $5, $8), next_query_at = null, next_early_at = null,
+    is_unrecordable = case when w.status = 'pending' then not $9::boolean else w.is_unrecordable end,
+    next_read_at = least(w.next_read_at, case when w.status = 'pending' then clock_timestamp() + '1 second' end),
 
     (decision, decided_at, problem_kind, problem, problem_at) = (
         -- Without a problem, all three problem columns are cleared.
         select decision, decided_at, case when problem is not null then 'order' end, problem,
-               case when problem is not null then clock_timestamp() end
+               -- Gateways repeat notifications, so a waiting order reaches the operator only after a delay.
+               case when order_state = 'missed' and w.status = 'pending'
+                        then greatest(least(w.first_paid_at, $5, $8) + '1 minute',
+                                      least(least(w.first_paid_at, $5, $8) + '10 minutes', w.payment_deadline))
+                    when problem is not null then clock_timestamp() end
 
         -- 1. An earlier decision is kept. Otherwise a pending order gets the decision `pay`.
         from (select coalesce(w.decision, case when w.status = 'pending' then 'pay' end) as decision,
@@ -33,7 +40,9 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
         -- 2. Inputs of the decision table for payments (migrations/functions/payment_outcomes.sql).
         lateral (
             -- `order_state` is `missed` if the order should be paid, but Overdue could not record that at the shop.
-            select case when w.status = 'paid' then 'paid' when decision = 'pay' and not $9::boolean then 'missed'
+            select case when w.status = 'paid' then 'paid'
+                        when decision = 'pay' and not w.was_paid
+                            and (not $9 or w.status <> 'pending' and w.is_unrecordable) then 'missed'
                         when w.status = 'unclassified' and not w.was_paid then 'unclassified'
                         when w.status = 'pending' then 'pending' else 'ended' end as order_state,
 
@@ -48,9 +57,9 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
 
                    -- `timing` is `unclear` if the shop may have cancelled the order after this payment. That applies to
                    -- an order in the shop's own tables (`place` is set) that was never seen overdue (`was_due`), unless
-                   -- the payment is known to be later than its end.
+                   -- the payment is known to be later than its end, or Overdue would have recorded it before.
                    case when w.status in ('closed', 'cancelled') and not w.was_due and b.place is not null
-                       and ($5 > w.ended_at) is not true
+                       and ($5 > w.ended_at) is not true and decision is distinct from 'pay'
                        then 'unclear' else 'current' end as timing,
 
                    -- The transaction that the order names, for the message below.

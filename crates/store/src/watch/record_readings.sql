@@ -24,10 +24,11 @@ with reading as (
 -- `next_query_at` the next query of its gateways, which is due immediately if an order with trades has ended.
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at,
-                                     pending_at, next_read_at, next_query_at)
+                                     pending_at, read_unpaid_at, next_read_at, next_query_at)
     select id, status, deadline, $6, has_trades, is_pending and deadline <= $5,
            case when not is_pending then ended_at end,
            case when is_pending then $5 else nullif(ended_at, $5) end,
+           case when is_pending then $5 end,
            -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. This
            -- interval is the precision with which the dry run learns when the shop has ended the order.
            case when is_pending then
@@ -40,16 +41,20 @@ recorded as (
     order by id collate "C"
 
     on conflict (order_id) do update
-    set (status, payment_deadline, decision, decided_at, was_due, ended_at, next_query_at) = (
+    set (status, payment_deadline, decision, decided_at, first_paid_at, recordable_at, known_trades, was_due, ended_at,
+         next_query_at) = (
             select
                 -- status: an order that the shop had before, and does not have now, was deleted.
                 case when excluded.status = 'unknown' and w.status <> 'unknown' then 'deleted' else excluded.status end,
                 -- payment_deadline: follows the shop until there is a decision.
                 case when is_new or w.decision is null then coalesce(excluded.payment_deadline, w.payment_deadline)
                      else w.payment_deadline end,
-                -- decision, decided_at: kept unless the order starts over.
+                -- decision, decided_at, first_paid_at, recordable_at, known_trades: kept unless the order starts over.
                 case when not is_new then w.decision end,
                 case when not is_new then w.decided_at end,
+                case when not is_new then w.first_paid_at end,
+                case when not is_new then w.recordable_at end,
+                case when not is_new then w.known_trades end,
                 -- was_due: the order was seen pending after its deadline.
                 excluded.was_due
                     or w.was_due and not is_new and (w.decision is not null or excluded.status <> 'pending'),
@@ -73,9 +78,28 @@ recorded as (
         pending_at = coalesce(excluded.pending_at, w.pending_at),
         was_paid = w.was_paid or w.status is not distinct from 'paid',
         has_trades = w.has_trades or excluded.has_trades,
-        -- An order that stays unclassified is read less and less often.
-        next_read_at = excluded.next_read_at + case when (w.status, excluded.status) = ('unclassified', 'unclassified')
-                                                    then ($5 - w.ended_at) / 4 else interval '0' end
+        read_unpaid_at = case when w.was_paid or w.status = 'paid' then w.read_unpaid_at
+                              else greatest(w.read_unpaid_at, excluded.read_unpaid_at) end,
+
+        -- A missed payment needs no operator once the shop has recorded it. The query that follows finds any other
+        -- problem again.
+        (problem_kind, problem) = (
+            select w.problem_kind, w.problem
+            where (w.decision, w.status, excluded.status) is distinct from ('pay', 'pending', 'paid')),
+
+        -- A later deadline leaves time for more early queries.
+        next_early_at = coalesce(w.next_early_at, case when excluded.payment_deadline > w.payment_deadline
+            then overdue_next_early_query(w.attempt_at, excluded.payment_deadline) end),
+
+        next_read_at = case
+            -- An order that stays unclassified is read less and less often.
+            when (w.status, excluded.status) = ('unclassified', 'unclassified')
+                then excluded.next_read_at + ($5 - w.ended_at) / 4
+            -- The wait of a customer who has paid is measured with the same precision as the delay of a close.
+            when excluded.status = 'pending' and w.first_paid_at is not null
+                then least(excluded.next_read_at,
+                           clock_timestamp() + least(greatest(($5 - w.first_paid_at) / 10, '1 second'), '1 hour'))
+            else excluded.next_read_at end
     returning w.order_id, w.decision, w.next_query_at, w.seen_at, w.under_way_at
 )
 

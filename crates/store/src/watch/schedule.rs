@@ -14,13 +14,14 @@ const ORDERS_MAX: usize = 2048;
 
 impl WatchLog {
     /// Records orders that a search has found in the shop, both pending and ended ones. Pending orders that are due at
-    /// `arm_from` or later get a timeout, unless they have one. With `None`, no order gets a timeout.
+    /// `arm_from` or later get a timeout, unless they have one. With `None`, no order gets a timeout. Returns the
+    /// new or changed orders that are not due yet.
     pub async fn record_found(
         &self,
         pending: &[PendingOrder],
         ended: &[OrderId],
         arm_from: Option<OffsetDateTime>,
-    ) -> Result<(), StoreError> {
+    ) -> Result<Vec<OrderId>, StoreError> {
         let pending = pending
             .iter()
             .map(|order| (order.id.as_str(), Some(order.deadline.instant())));
@@ -31,13 +32,15 @@ impl WatchLog {
         found.sort_by_key(|(id, _)| *id);
         found.dedup_by_key(|(id, _)| *id);
 
+        let mut waiting = Vec::new();
         for part in found.chunks(ORDERS_MAX) {
             let (ids, deadlines): (Vec<&str>, Vec<Option<OffsetDateTime>>) = part.iter().copied().unzip();
             let statement = include_str!("record_found.sql");
-            self.client.query(statement, &[&ids, &deadlines, &arm_from]).await?;
+            let rows = self.client.query(statement, &[&ids, &deadlines, &arm_from]).await?;
+            waiting.extend(order_ids::<Vec<_>>(&rows, "order_id")?);
         }
 
-        Ok(())
+        Ok(waiting)
     }
 
     /// Returns the orders that were pending when they were last read.

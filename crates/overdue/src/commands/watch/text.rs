@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use console::{duration, number};
 use order::Deadline;
-use store::{Comparison, Delays, OrderGroup, WatchedOrder};
+use store::{Comparison, Delays, MissedByShop, OrderGroup, WatchedOrder};
 use support::finding::Evidence;
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
@@ -43,6 +43,10 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
     lines.push(section("Does it find all orders?", &coverage(report)));
     lines.push(section("What would it close, and when?", &closes(comparison)));
     lines.push(section("Where do the two differ?", &differences(comparison)));
+    lines.push(section(
+        "Did your shop miss payments?",
+        &missed_payments(&comparison.missed_by_shop),
+    ));
     if let Some(sample) = &report.stock {
         lines.push(section("Would the stock be right?", &[stock(sample)]));
     }
@@ -214,6 +218,35 @@ fn differences(comparison: &Comparison) -> Vec<String> {
         .into_iter()
         .map(|(orders, description)| group(orders, description).unwrap_or_else(|| format!("0 {description}")))
         .collect()
+}
+
+/// Returns the number and sum of the payments that the shop has missed, and how long their customers waited.
+fn missed_payments(missed: &MissedByShop) -> Vec<String> {
+    let sums: Vec<String> = missed.amounts().map(|sum| sum.in_main_unit(number)).collect();
+    let sums = escape(&sums.join(" + "));
+    let mut answers = vec![match missed.payments {
+        0 => "none was observed".to_owned(),
+        1 => format!("1 payment of {sums}"),
+        count => format!("{} payments, {sums} in total", number(count)),
+    }];
+
+    for (outcome, description) in [
+        (missed.recorded, "that your shop recorded later"),
+        (missed.ended, "whose order ended unpaid"),
+        (missed.waiting, "whose order was still pending when last read"),
+    ] {
+        if let Some(Delays { p50_s, max_s, .. }) = outcome.waits {
+            answers.push(format!(
+                "{} {description}; customers waited at least {} (p50) to {}",
+                number(outcome.payments),
+                seconds(p50_s),
+                seconds(max_s)
+            ));
+        }
+    }
+
+    answers.push("not counted: orders that stopped waiting before the next early query or their deadline".to_owned());
+    answers
 }
 
 fn stock(sample: &StockSample) -> String {
