@@ -100,6 +100,9 @@ grant select, insert, update on order_options to overdue_api;
 grant select on order_log to overdue_api;
 grant execute on function overdue_begin_payment to overdue_api;
 grant select, insert, update, delete on api_requests to overdue_api;
+-- The API records its checks of orders, and the sweep leader deletes old ones.
+grant insert, update on order_checks to overdue_api;
+grant select, update (changed_at), delete on order_checks to overdue_worker;
 
 -- Operator: audit, doctor, order show, refunds. Reads everything, and resolves the refunds that need an operator.
 grant select on orders, order_items, inventory, order_log, idempotency_keys, outbox, payments, refunds, api_requests, timers

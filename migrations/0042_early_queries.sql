@@ -50,6 +50,7 @@ begin
     end loop;
 end
 $$;
+
 -- A dry run must not write `payments`, so it schedules its early queries by order.
 alter table watched_orders
     add column known_trades text[],
@@ -68,3 +69,18 @@ comment on column watched_orders.first_paid_at is 'Time of the first payment, or
 comment on column watched_orders.read_unpaid_at is 'Last reading with the status pending, before any with the status paid.';
 comment on column watched_orders.is_unrecordable is 'True if Overdue could not have recorded the payment while the order waited.';
 create index watched_orders_to_query_early on watched_orders (early_gateway, next_early_at) where next_early_at is not null;
+
+-- Orders are checked on request.
+create table order_checks (
+    order_id text collate "C" primary key,
+    changed_at timestamptz not null default clock_timestamp(),
+    timeout_for timestamptz,
+    queried_at timestamptz,
+    payment text check (payment in ('paid', 'not_credited')),
+    payment_for timestamptz
+);
+create index order_checks_by_age on order_checks (changed_at);
+comment on table order_checks is 'Recent checks of orders on request. Rows are deleted a day after their last change.';
+comment on column order_checks.timeout_for is 'Deadline for which a check has created a timeout; -infinity if the order had ended.';
+comment on column order_checks.queried_at is 'Start of the last query to the gateway.';
+comment on column order_checks.payment_for is 'Deadline of the order when the payment was found. It tells orders with the same ID apart.';

@@ -10,7 +10,7 @@ use crate::World;
 
 /// The tables that Overdue may write in watch mode, as an SQL array.
 const BOOKKEEPING_TABLES: &str =
-    "{checks, gateways, minute_totals, operator_actions, order_book, order_policy, order_trail, outbox,
+    "{checks, gateways, minute_totals, operator_actions, order_book, order_checks, order_policy, order_trail, outbox,
     overdue_migrations, parked, process_minutes, processes, registered_services, shop_sightings, timers, watch_mode,
     watched_orders, watched_trades, watch_history}";
 

@@ -13,6 +13,7 @@ pub const TABLES: [&str; 40] = [
     "missing_stock",
     "operator_actions",
     "order_book",
+    "order_checks",
     "order_items",
     "order_log",
     "order_options",

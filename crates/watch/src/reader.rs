@@ -1,16 +1,17 @@
-//! Reads orders for the dry run. A dry run makes no copies of remote orders, so this file derives their trades in
-//! memory.
+//! Reads orders for the dry run, and for checks that only report. Neither makes copies of remote orders, so this file
+//! derives their trades in memory.
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use connector::{PaymentAttempt, ShopOrder, Trade};
+use async_trait::async_trait;
+use connector::{Lookup, PaymentAttempt, ShopOrder, Trade};
 use database::Client;
 use order::{OrderId, PaymentFacts, PaymentState};
 use remote::{OrderBackend, reply_to, take_result};
 use store::{
-    CurrentOrder, ItemReply, LoadedOrder, PendingOrder, PostgresStore, Reply, ServerTime, ShopSearch, StoreError,
-    StoreResult, WatchLog,
+    CurrentOrder, ItemReply, LoadedOrder, OrderChecks, OrderPreview, PendingOrder, PostgresStore, Reply, ServerTime,
+    ShopSearch, StoreError, StoreResult, WatchLog,
 };
 use time::OffsetDateTime;
 
@@ -85,6 +86,16 @@ impl OrderReader {
         };
 
         let (now, lookups) = shop.observe(ids).await?;
+        self.with_trades(ids, now, lookups).await
+    }
+
+    /// Returns the requested ones of a shop's orders, with their trades.
+    async fn with_trades(
+        &self,
+        ids: &[OrderId],
+        now: OffsetDateTime,
+        lookups: HashMap<OrderId, Lookup>,
+    ) -> StoreResult<LoadedOrder> {
         let time = ServerTime::from(now);
 
         // An order without a reported payment may be paid at the default gateway, with its ID as the trade number.
@@ -156,6 +167,32 @@ impl OrderReader {
             Location::Postgres(store) => store.ready_to_load().await,
             Location::Shop(shop) => shop.ready().await.map(ServerTime::from),
         }
+    }
+}
+
+#[async_trait]
+impl OrderPreview for OrderReader {
+    async fn preview(&self, id: &OrderId) -> StoreResult<LoadedOrder> {
+        self.read(std::slice::from_ref(id), None).await
+    }
+
+    async fn preview_if_old(&self, id: &OrderId) -> Result<Option<Reply<LoadedOrder>>, StoreError> {
+        let Location::Shop(shop) = &self.location else {
+            return Ok(None);
+        };
+        let Some(limits) = OrderChecks::new(self.client.clone()).old_limits(id).await? else {
+            return Ok(None);
+        };
+
+        // A sync would also copy the orders that share a trade with this one.
+        let ids = std::slice::from_ref(id);
+        let (now, lookups) = shop.observe(ids).await?;
+        let is_old = |order: &ShopOrder| limits.is_old(order.status, order.stated_deadline);
+        if lookups.get(id).is_some_and(Result::is_ok) && !lookups.values().flatten().any(is_old) {
+            return Ok(None);
+        }
+
+        self.with_trades(ids, now, lookups).await.map(Some)
     }
 }
 
