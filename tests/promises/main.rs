@@ -47,6 +47,7 @@ mod late_payments;
 mod loops;
 mod money;
 mod notify;
+mod order_checks;
 mod outages;
 mod own_tables;
 mod parked;

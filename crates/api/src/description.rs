@@ -12,7 +12,7 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use crate::input::TEXT_CHARACTERS_MAX;
 use crate::parameters::{ID_PATTERN, TEXT_PATTERN};
 use crate::problem::Problem;
-use crate::{changes, health, metrics, notify, orders, timers};
+use crate::{changes, check, health, metrics, notify, orders, timers};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -24,13 +24,13 @@ use crate::{changes, health, metrics, notify, orders, timers};
     ),
     paths(
         changes::create, orders::show, orders::timeline, changes::pay, changes::cancel, changes::close, changes::extend,
-        changes::begin_payment,
+        changes::begin_payment, check::check,
         changes::accept_payment, changes::return_payment,
         timers::arm, timers::show, timers::cancel, timers::fire, timers::list,
         notify::notify, health::healthz, health::readyz, metrics::metrics,
     ),
     tags(
-        (name = "orders", description = "Orders of shops without an order service of their own"),
+        (name = "orders", description = "Orders in Overdue's database, and checks of orders in any location"),
         (name = "timers", description = "Deadlines of any other kind"),
         (name = "payments", description = "Notifications of payment gateways"),
         (name = "health", description = "Health and metrics of the process"),

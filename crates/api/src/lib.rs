@@ -6,6 +6,7 @@
 mod auth;
 mod body;
 mod changes;
+mod check;
 mod client_timeout;
 #[cfg(test)]
 mod description;
@@ -37,6 +38,7 @@ mod transaction;
 
 pub use axum::Router;
 pub use body::{TimerList, TimerView};
+pub use check::CheckView;
 pub use health::{Readiness, ReadinessCheck, ServerCheck};
 pub use metrics::Metrics;
 pub use openapi::openapi;

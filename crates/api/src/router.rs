@@ -14,7 +14,7 @@ use crate::metrics::metrics as show_metrics;
 use crate::prefix::with_prefix;
 use crate::service::{Monitoring, OrderService};
 use crate::{Problem, ProblemKind};
-use crate::{auth, changes, health, input, limits, notify, openapi, orders, problem, timers};
+use crate::{auth, changes, check, health, input, limits, notify, openapi, orders, problem, timers};
 
 /// Returns the routes of a process: health and metrics, the order service if there is one, and the console's `pages`,
 /// if the process serves them.
@@ -67,6 +67,7 @@ fn service_router(service: Arc<OrderService>) -> Router {
         .route("/orders", post(changes::create))
         .route("/orders/{id}", get(orders::show))
         .route("/orders/{id}/timeline", get(orders::timeline))
+        .route("/orders/{id}/check", post(check::check))
         .route("/orders/{id}/pay", post(changes::pay))
         .route("/orders/{id}/cancel", post(changes::cancel))
         .route("/orders/{id}/close", post(changes::close))

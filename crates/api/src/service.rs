@@ -9,7 +9,7 @@ use order::OrderId;
 use shop::{OrderError, PgConnection};
 use store::{Mode, WATCHING};
 use trace::Throttle;
-use worker::{Gateways, Notifications, PassiveClose, SharedTimers};
+use worker::{Gateways, Notifications, OrderChecker, PassiveClose, SharedTimers};
 
 use crate::etag::requires_current_state;
 use crate::health::Readiness;
@@ -37,6 +37,8 @@ pub struct OrderService {
     /// Settles an order that a request finds past its deadline, without waiting for its timeout message ("passive
     /// close").
     pub passive: PassiveClose,
+    /// Queries the gateway about an order on request.
+    pub checker: OrderChecker,
     /// Fires timers immediately, and has the list of expected kinds.
     pub timers: SharedTimers,
     /// Handles notifications from gateways.
@@ -74,7 +76,10 @@ impl OrderService {
             return self.check_is_closing();
         };
 
-        let detail = format!("orders are in {shop_name}: create and change them there");
+        let detail = format!(
+            "orders are in {shop_name}: create and change them there; to query an order's payment, or to close it if \
+             it is due, use POST /orders/{{id}}/check"
+        );
         Err(Problem::new(ProblemKind::OrdersRemote, detail))
     }
 

@@ -12,6 +12,7 @@ use doctor::DoctorError;
 use payment::config::ConfigError;
 use shop::{OrderError, SqlError};
 use store::StoreError;
+use worker::CheckError;
 
 use crate::output::{print_error, run_within};
 
@@ -39,7 +40,7 @@ pub(crate) enum Kind {
     Unreachable = 3,
     /// The schema or the topology does not fit this version.
     Mismatch = 4,
-    /// The process was stopped before its work was finished, or a comparison reached no conclusion.
+    /// The process was stopped before its work was finished, or a comparison or check reached no conclusion.
     Unfinished = 5,
     /// Any other error.
     Other = 10,
@@ -52,7 +53,7 @@ pub(crate) const EXIT_CODES: &str = "Exit codes:
   3  a server denied access or cannot be reached; `run` waits for servers that cannot be reached
   4  schema or topology does not match this version, or another deployment owns the virtual host
   5  the shutdown timeout expired before all work was finished (unfinished messages are delivered again),
-     or `shop compare` reached no conclusion
+     or `shop compare` or `order check` reached no conclusion
  10  any other error";
 
 impl Failure {
@@ -276,6 +277,16 @@ impl From<StoreError> for Failure {
             StoreError::Watching => Self::negative(error),
             StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_) => Self::outage(error),
             StoreError::Misconfigured(_) | StoreError::Rejected(_) => Self::new(Kind::Unreachable, error),
+        }
+    }
+}
+
+impl From<CheckError> for Failure {
+    fn from(error: CheckError) -> Self {
+        match error {
+            CheckError::UnknownOrder(_) | CheckError::Invalid(..) => Self::negative(error),
+            CheckError::Busy(..) => Self::new(Kind::Unfinished, error),
+            CheckError::Store(error) => error.into(),
         }
     }
 }

@@ -111,6 +111,24 @@ impl OrderLocation {
         Ok(())
     }
 
+    /// Checks the location for a command that settles an order. Fails like [`Self::register`], and also before the
+    /// first process has started, because the default gateway and the orders on hold are unknown until then.
+    pub(crate) async fn verify(&self, client: &Client) -> Result<(), Failure> {
+        if store::registered_order_location(client).await?.is_none() {
+            return Err(Failure::settings(
+                "Overdue has not run on this database yet: start `overdue run` first",
+            ));
+        }
+        if let Some(conflict) = store::order_location_conflict(client, self.registered()).await? {
+            return Err(Failure::settings(conflict));
+        }
+
+        if let Some((_, address)) = self.shop_address() {
+            register_services(client, ServiceKind::OrderService, &[(&address, &address)]).await?;
+        }
+        Ok(())
+    }
+
     fn log_if_remote(&self) {
         let Some((place, address)) = self.shop_address() else {
             return;

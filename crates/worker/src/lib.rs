@@ -25,6 +25,9 @@ mod early;
 // Publishes reminders before the deadline.
 mod reminders;
 
+// Queries and settles one order on request.
+mod check;
+
 // Closes overdue orders, and fires overdue timers, whose message was lost.
 mod sweep;
 
@@ -40,6 +43,8 @@ mod fakes;
 mod metrics;
 mod outcome;
 
+pub use check::checker::OrderChecker;
+pub use check::report::{CheckError, CheckReport};
 pub use command_handler::CommandHandler;
 pub use early::query_early;
 pub use gateway::gateway_settings::GatewaySettings;

@@ -5,6 +5,7 @@ mod deadlines;
 mod delayed;
 mod entries;
 mod missed;
+mod order_checks;
 mod overtaken;
 mod reads;
 mod stage;

@@ -18,7 +18,7 @@ const ASSIGN_STOCK: &str = "available = new.available, reserved = new.reserved w
 const ASSIGN_ORDER: &str = "status = new.status, payment_deadline = new.payment_deadline where id = old.id";
 
 /// Returns a world whose shop has the pending order `A` for 2 of its 100 teas, and stores no payment details.
-async fn shop_with_views() -> World {
+pub(crate) async fn shop_with_views() -> World {
     let world = World::without_broker().await;
     let tables = "
         drop table order_items, orders, inventory cascade;

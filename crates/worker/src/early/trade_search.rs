@@ -54,6 +54,17 @@ impl TradeSearch<'_> {
         responses
     }
 
+    /// Queries every trade that may bring in money, even if the shop has not recorded a call to the gateway.
+    pub(crate) async fn query_payable(&self, id: &OrderId, order: &LoadedOrder) -> Vec<TradeResponse> {
+        let mut responses = Vec::new();
+        for trade in order.facts.payable() {
+            responses.push(self.query_trade(id, order, trade).await);
+        }
+
+        close_duplicates(&mut responses);
+        responses
+    }
+
     async fn query_trade(&self, id: &OrderId, order: &LoadedOrder, trade: &PaymentFacts) -> TradeResponse {
         let now = OffsetDateTime::now_utc();
         let query = TradeQuery {

@@ -38,18 +38,20 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
     };
 
     let is_number_unique = client.gateway.capabilities().issues_trade_numbers();
+    let prepay = assumed_prepay(client, &query);
     let mut run = Run {
         client,
         query: &query,
         time,
         payment: PaymentFacts {
-            prepay: assumed_prepay(client, &query),
+            prepay,
             ..query.payment.clone()
         },
         exists: false,
         rejection: None,
         observed: Observations {
             is_number_unique,
+            is_expected: prepay == Prepay::Created,
             ..Observations::default()
         },
     };

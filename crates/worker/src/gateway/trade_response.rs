@@ -87,6 +87,8 @@ pub(crate) struct Observations {
     pub(crate) state: Option<TradeState>,
     /// True if the gateway has issued the number, so that no other account has such a trade.
     pub(crate) is_number_unique: bool,
+    /// True if the gateway had confirmed the trade before this query, and so should find it.
+    pub(crate) is_expected: bool,
     /// True if the payment is under way or authorized, which may last for weeks.
     pub(crate) is_under_way: bool,
     /// True if a request of this attempt may have closed the trade.

@@ -1,5 +1,5 @@
-//! The passive close: an overdue order is settled before its message arrives, because a client reads the order or an
-//! operator requests its close.
+//! The passive close: an overdue order is settled before its message arrives, because a client reads or checks the
+//! order, or an operator requests its close.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -30,6 +30,7 @@ use crate::outcome::Outcome;
 pub struct PassiveClose {
     for_operators: Arc<Resolver>,
     for_reads: Arc<Resolver>,
+    for_found_payments: Arc<Resolver>,
     retry_until: RetryUntil,
     metrics: WorkerMetrics,
     /// Orders that are being settled. Dropping the sender notifies the receivers of the end.
@@ -37,6 +38,13 @@ pub struct PassiveClose {
     /// Orders that could not be settled a moment ago. They are skipped, so that repeated requests do not query the
     /// gateway each time.
     failed: Cache<OrderId, ()>,
+}
+
+/// Reason for settling an order.
+enum Cause {
+    Read,
+    Operator(Actor),
+    FoundPayment,
 }
 
 /// Maximum number of orders that are settled at the same time. Others are left to their messages.
@@ -60,6 +68,7 @@ impl PassiveClose {
         Self {
             for_operators: resolver(OrderSource::Request),
             for_reads: resolver(OrderSource::Read),
+            for_found_payments: resolver(OrderSource::FoundPayment),
             retry_until: RetryUntil::until_shutdown(shutdown, metrics.waits.clone()),
             metrics,
             in_progress: Arc::default(),
@@ -74,7 +83,17 @@ impl PassiveClose {
     /// background. Simultaneous requests for an order share the work. `by` is the author in the order log if an
     /// operator requests the close. The caller must load the order to see the result.
     pub async fn settle_if_due(&self, id: &OrderId, by: Option<Actor>, wait: Duration) {
-        if let Some(mut finished) = self.start(id, by) {
+        self.start_and_wait(id, by.map_or(Cause::Read, Cause::Operator), wait)
+            .await;
+    }
+
+    /// Records a payment that a check has stored, also before the deadline. Waits like [`Self::settle_if_due`].
+    pub(crate) async fn record_found_payment(&self, id: &OrderId, wait: Duration) {
+        self.start_and_wait(id, Cause::FoundPayment, wait).await;
+    }
+
+    async fn start_and_wait(&self, id: &OrderId, cause: Cause, wait: Duration) {
+        if let Some(mut finished) = self.start(id, cause) {
             // A timeout and a dropped sender are both expected.
             let _ = tokio::time::timeout(wait, finished.changed()).await;
         }
@@ -82,14 +101,14 @@ impl PassiveClose {
 
     /// Starts to settle the order unless that is in progress. The receiver is notified of the end. `None` means that
     /// the order is left to its message.
-    fn start(&self, id: &OrderId, by: Option<Actor>) -> Option<watch::Receiver<()>> {
+    fn start(&self, id: &OrderId, cause: Cause) -> Option<watch::Receiver<()>> {
         let mut in_progress = self.in_progress.lock();
         if let Some(finished) = in_progress.get(id) {
             return Some(finished.clone());
         }
 
-        // An operator's request is tried even after a recent failure.
-        if in_progress.len() >= IN_PROGRESS_MAX || (by.is_none() && self.failed.contains_key(id)) {
+        // Only reads are skipped after a recent failure, because nothing else limits their rate.
+        if in_progress.len() >= IN_PROGRESS_MAX || (matches!(cause, Cause::Read) && self.failed.contains_key(id)) {
             return None;
         }
 
@@ -97,14 +116,14 @@ impl PassiveClose {
         in_progress.insert(id.clone(), finished.clone());
         drop(in_progress);
 
-        let resolver = Arc::clone(if by.is_some() {
-            &self.for_operators
-        } else {
-            &self.for_reads
-        });
+        // "passive" is the actor that the order log shows for a change that a read or a check has caused.
+        let (resolver, by) = match cause {
+            Cause::Read => (&self.for_reads, Actor::on_timeout("passive")),
+            Cause::FoundPayment => (&self.for_found_payments, Actor::on_timeout("passive")),
+            Cause::Operator(actor) => (&self.for_operators, actor),
+        };
         let context = Context {
-            // "passive" is the actor that the order log shows for a close that a read has caused.
-            by: by.unwrap_or_else(|| Actor::on_timeout("passive")),
+            by,
             trace: trace::onward(&Span::current(), &[]),
             retry_until: self.retry_until.within(RETRY_TIME_MAX),
             gateway_time_max: GATEWAY_TIME_MAX,
@@ -115,7 +134,7 @@ impl PassiveClose {
             id: id.clone(),
             _sender: sender,
         };
-        tokio::spawn(self.clone().settle(resolver, id.clone(), context, guard));
+        tokio::spawn(self.clone().settle(Arc::clone(resolver), id.clone(), context, guard));
         Some(finished)
     }
 
@@ -167,7 +186,7 @@ mod tests {
     async fn simultaneous_requests_share_the_work_and_their_number_is_limited() {
         // No work ends during this test, because it never yields.
         let passive = passive();
-        let start = |number: usize| passive.start(&id(&number.to_string()), None);
+        let start = |number: usize| passive.start(&id(&number.to_string()), Cause::Read);
         let started: Vec<_> = (0..IN_PROGRESS_MAX).map(|number| start(number).unwrap()).collect();
 
         assert!(start(0).unwrap().same_channel(&started[0]));
@@ -177,12 +196,12 @@ mod tests {
     #[tokio::test]
     async fn after_a_failure_only_an_operator_request_retries_the_order() {
         let passive = passive();
-        let _ = passive.start(&id("unknown"), None).unwrap().changed().await;
+        let _ = passive.start(&id("unknown"), Cause::Read).unwrap().changed().await;
 
-        assert!(passive.start(&id("unknown"), None).is_none());
+        assert!(passive.start(&id("unknown"), Cause::Read).is_none());
         assert!(
             passive
-                .start(&id("unknown"), Some(Actor::on_timeout("operator")))
+                .start(&id("unknown"), Cause::Operator(Actor::on_timeout("operator")))
                 .is_some()
         );
     }

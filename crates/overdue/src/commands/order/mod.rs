@@ -1,5 +1,6 @@
-//! `overdue order`: commands for single orders, which call the order service of the crate `shop`, and `close-old`.
+//! `overdue order`: commands for single orders, most of which call the crate `shop`, and `close-old`.
 
+mod check;
 mod close_old;
 mod create;
 mod decide;
@@ -10,6 +11,7 @@ mod show;
 use clap::Subcommand;
 use order::{Operator, OrderId};
 
+use self::check::{CheckArgs, check};
 use self::close_old::{OldStock, close_old};
 use self::create::{CreateArgs, create};
 use self::decide::{DecideArgs, accept_payment, operator, return_payment};
@@ -75,6 +77,8 @@ pub(crate) enum Args {
         #[command(flatten)]
         stock: OldStock,
     },
+    /// Query the gateway about an order now; record its payment, or close it if it is due
+    Check(Box<CheckArgs>),
     /// Print an order, its items and its history
     Show {
         #[command(flatten)]
@@ -121,6 +125,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             ));
         }
         Args::CloseOld { database, stock } => close_old(&database, &stock).await?,
+        Args::Check(args) => check(&args).await?,
         Args::Show { database, id, json } => show::show(&database, &id, json).await?,
     }
 

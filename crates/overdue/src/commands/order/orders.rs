@@ -24,7 +24,8 @@ impl Orders {
 
         match self.remote_location().await? {
             Some(location) => Err(Failure::settings(format!(
-                "orders are in {location}: create and change them there"
+                "orders are in {location}: create and change them there; to query an order's payment, or to close it \
+                 if it is due, run `overdue order check`"
             ))),
             None => Ok(connection),
         }

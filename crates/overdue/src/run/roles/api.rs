@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use api::{OrderService, Replica};
 use database::{Purpose, SqlxPool};
-use store::{Refunds, Trades};
-use worker::{Notifications, PassiveClose};
+use store::{OrderChecks, Refunds, Trades};
+use worker::{Notifications, OrderChecker, PassiveClose};
 
 use crate::failure::Failure;
 use crate::run::context::Context;
@@ -33,10 +33,15 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
 
     let Stores { client, orders, timers } = stores.clone();
     let gateways = context.gateways.clone();
+    let passive = PassiveClose::new(&orders, &gateways, context.shutdown.clone());
+    let preview = Arc::new(context.orders.reader(&client));
+    let checker = OrderChecker::new(&passive, &orders, &gateways, preview, OrderChecks::new(client.clone()));
+
     Ok(OrderService {
         pool,
         replica,
-        passive: PassiveClose::new(&orders, &gateways, context.shutdown.clone()),
+        passive,
+        checker,
         timers,
         notifications: Notifications::new(
             gateways.clone(),
