@@ -2,7 +2,7 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 40] = [
+pub const TABLES: [&str; 41] = [
     "api_requests",
     "checks",
     "freed_stock",

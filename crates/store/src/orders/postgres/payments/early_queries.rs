@@ -1,4 +1,4 @@
-//! Early queries that are due, and the payments that they find. `migrations/functions/early_queries.sql` schedules them.
+//! Claims the early queries that are due, and stores the payments that they find.
 
 use std::time::Duration;
 
