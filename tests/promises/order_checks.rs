@@ -355,6 +355,9 @@ async fn throttled_checks_announce_every_change_of_a_services_order_once() {
 
     set_deadline("due", 0);
     fixture.check_until("due", "200 closed unpaid").await;
+    let fallback = "outbox where order_id = 'due' and due_at > created_at + interval '30 seconds'";
+    assert_eq!(count_rows(&world, fallback).await, 1);
+
     fixture.pay("trade-missed", Duration::seconds(-31));
     fixture.check_until("missed", "200 paid paid").await;
     assert_eq!([shop.status("due"), shop.status("missed")], ["closed", "paid"]);

@@ -112,6 +112,9 @@ impl OrderChecks {
 
     /// Creates a timeout for a remote order, once per deadline. An order that has ended gets one that is due now, so
     /// that its trades are closed. Other orders get their timeouts from the transactions that change them.
+    ///
+    /// The check itself settles an order that is due. Its timeout is only a fallback, and waits for the shop's
+    /// callback, because a worker would record a payment at once.
     pub async fn create_timeout(&self, id: &OrderId) -> Result<(), StoreError> {
         // `not exists` lets repeated calls pass without locking the row.
         let create = "
@@ -129,7 +132,10 @@ impl OrderChecks {
                 returning order_id, timeout_for
             )
             insert into outbox (order_id, due_at)
-            select order_id, coalesce(nullif(timeout_for, '-infinity'), clock_timestamp()) from changed";
+            select order_id, case when timeout_for = '-infinity' then clock_timestamp()
+                                  when timeout_for > clock_timestamp() then timeout_for
+                                  else overdue_recordable_at(null, clock_timestamp()) end
+            from changed";
 
         self.client.execute(create, &[&id.as_str()]).await?;
         Ok(())
