@@ -1,4 +1,4 @@
-//! The measured figures of the manual come from one run of the bench.
+//! The measured figures of the manual come from the bench's reference results.
 
 use serde_json::Value;
 use tests::manual::section;
@@ -26,13 +26,13 @@ fn the_reference_is_a_repeated_measurement_of_committed_code() {
 
 #[test]
 fn every_figure_in_a_table_of_results_is_in_the_reference() {
-    let measured = captures(NUMBER, &read("bench/reference/results.md"));
-
-    for (page, heading) in [
-        ("README.md", "Performance"),
-        ("docs/performance.md", "Results"),
-        ("docs/alternatives.md", "Results"),
+    for (page, heading, reference) in [
+        ("README.md", "Performance", "results.md"),
+        ("docs/performance.md", "Results", "results.md"),
+        ("docs/performance.md", "Early queries", "recovery/results.md"),
+        ("docs/alternatives.md", "Results", "results.md"),
     ] {
+        let measured = captures(NUMBER, &read(&format!("bench/reference/{reference}")));
         let quoted = captures(NUMBER, &result_cells(&section(page, heading)));
         assert!(!quoted.is_empty(), "{page} has no results");
 
