@@ -214,8 +214,8 @@ mod tests {
     #[test]
     fn outcomes_keep_their_labels() {
         let labels: Vec<&str> = OutcomeKind::VARIANTS.iter().map(Into::into).collect();
-        let expected = "closed paid late_payment fired unchanged waiting handed_over retried under_way held \
-            looked_at_again parked";
+        let expected = "closed paid late_payment fired unchanged waiting handed_over retried under_way unrecorded \
+            held looked_at_again parked";
 
         assert_eq!(labels.join(" "), expected);
     }
