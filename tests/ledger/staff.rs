@@ -55,9 +55,7 @@ pub(crate) async fn intervene<S: ShopCode>(stage: &Stage, mut order: Order, inte
         }
         Intervention::AcceptMissed => {
             let (order_id, _) = wait_for_entry::<S>(stage, &order).await;
-            stage
-                .run_cli(&["order", "accept-payment", &order_id, "--reason", "agreed"])
-                .await;
+            accept_payment(stage, &order, &order_id).await;
             until_answered(stage, async |shop| record_payment::<S>(shop, &order).await).await;
             Action::Paid
         }
@@ -147,6 +145,20 @@ async fn wait_for_entry<S: ShopCode>(stage: &Stage, order: &Order) -> (String, S
             .unwrap()
     })
     .await
+}
+
+/// Accepts a payment, and repeats that if a lock or an outage at the shop makes `[payment]` fail.
+async fn accept_payment(stage: &Stage, order: &Order, order_id: &str) {
+    let arguments = ["order", "accept-payment", order_id, "--reason", "agreed"];
+
+    poll(stage, order, "is not accepted", async || {
+        let output = stage.world.run_cli(&arguments).await;
+        let has_failed_at_shop = String::from_utf8_lossy(&output.stderr).contains("it cannot be recorded");
+
+        assert!(output.status.success() || has_failed_at_shop, "{output:?}");
+        output.status.success().then_some(())
+    })
+    .await;
 }
 
 async fn poll<T>(stage: &Stage, order: &Order, problem: &str, find: impl AsyncFn() -> Option<T>) -> T {
