@@ -13,7 +13,7 @@ pub enum EarlySchedule {
     Off,
     /// The ages in `migrations/functions/early_queries.sql`.
     Standard,
-    /// These ages, in ascending order.
+    /// Custom ages, in ascending order.
     Ages(Vec<Duration>),
 }
 
@@ -38,6 +38,12 @@ impl EarlySchedule {
             Some(true) if ages_s.is_empty() => Some(Self::Standard),
             Some(true) => Some(Self::Ages(ages.collect())),
         })
+    }
+
+    /// Returns true if the deployment makes early queries.
+    pub(crate) async fn is_on(client: &Client) -> Result<bool, StoreError> {
+        let schedule = Self::registered(client).await?;
+        Ok(schedule.is_some_and(|schedule| schedule != Self::Off))
     }
 
     /// Makes this the schedule of the deployment, for attempts from now on.

@@ -80,8 +80,7 @@ impl Reminders {
 
     /// Returns true if a payment that a reminder finds may pay its order before the deadline.
     pub async fn may_pay_early(&self) -> Result<bool, StoreError> {
-        let schedule = EarlySchedule::registered(&self.client).await?;
-        Ok(schedule.is_some_and(|schedule| schedule != EarlySchedule::Off))
+        EarlySchedule::is_on(&self.client).await
     }
 
     /// Returns the time until the next attempt of a reminder, or `None` if none waits. Call it before the other

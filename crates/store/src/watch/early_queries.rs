@@ -27,8 +27,7 @@ pub struct WatchedAttempt {
 impl WatchLog {
     /// Returns true if early queries are on.
     pub async fn queries_early(&self) -> Result<bool, StoreError> {
-        let schedule = EarlySchedule::registered(&self.client).await?;
-        Ok(schedule.is_some_and(|schedule| schedule != EarlySchedule::Off))
+        EarlySchedule::is_on(&self.client).await
     }
 
     /// Returns a page of the pending orders that are neither due nor decided, and the cursor for the next page.
