@@ -57,6 +57,8 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
             PaymentRecord::Service(url) => Some(url.clone()),
             PaymentRecord::Event | PaymentRecord::Statements(_) => None,
         },
+        close_hook: None,
+        payment_hook: None,
         backdates: orders.is_backdated,
         clock_settings: format!(
             "time_zone={zone} backdated={} created={}",

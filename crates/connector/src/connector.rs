@@ -117,6 +117,10 @@ pub struct Profile {
     pub records_payments: bool,
     /// URL of a service that records missed payments instead.
     pub payment_service: Option<String>,
+    /// URL of the hook that closes orders instead of [`Connector::close`].
+    pub close_hook: Option<String>,
+    /// URL of the hook that records missed payments instead of [`Connector::record_payment`].
+    pub payment_hook: Option<String>,
     /// True if the shop backdates orders on purpose.
     pub backdates: bool,
     /// Fingerprint of the settings that determine an order's time of creation. Deployments store this value.

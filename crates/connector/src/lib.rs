@@ -6,6 +6,7 @@ mod comparison;
 mod connector;
 mod error;
 mod gateway_name;
+mod hook;
 mod payments;
 mod report;
 mod results;
@@ -20,6 +21,7 @@ pub use self::comparison::{Agreement, CompareRequest, CompareSubject, ComparedRo
 pub use self::connector::{CloseGuard, Connector, Profile};
 pub use self::error::{ConnectorError, ErrorKind};
 pub use self::gateway_name::GatewayName;
+pub use self::hook::{Hook, HookAction, HookResponse, Hooks};
 pub use self::payments::{MissedPayment, PaymentAttempt, Recording, Trade};
 pub use self::report::{PlannedStatement, Report, Severity, Trial};
 pub use self::results::{CloseResult, Closed, Lookup, OrderError, PayResult};
