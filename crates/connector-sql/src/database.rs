@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use connector::ErrorKind;
 use parking_lot::Mutex;
-use shop_file::{Catalog, ShopFile};
+use shop_file::{Catalog, Settlement, ShopFile};
 use time::OffsetDateTime;
 
 use crate::driver::{Connection, Driver, Pool, SqlError};
@@ -61,6 +61,12 @@ impl Database {
             file: &self.file,
             columns,
         })
+    }
+
+    /// Returns the statements of the close. Fails if a hook closes the orders.
+    pub(crate) fn close_statements(&self) -> Result<&Settlement, SqlError> {
+        let statements = self.file.close.statements();
+        statements.ok_or_else(|| SqlError::misconfigured(format!("{} has no SQL under [close]", self.file.name)))
     }
 
     /// Reads the current definitions of the file's tables.

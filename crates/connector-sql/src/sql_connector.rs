@@ -52,13 +52,13 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
         shop_returns_stock: file.shop_returns_stock,
         has_trades: orders.trades.is_some(),
         unqueried_gateways: orders.unqueried_gateways.clone(),
-        records_payments: matches!(file.payment, PaymentRecord::Statements(_)),
+        records_payments: file.payment.statements().is_some(),
         payment_service: match &file.payment {
             PaymentRecord::Service(url) => Some(url.clone()),
-            PaymentRecord::Event | PaymentRecord::Statements(_) => None,
+            PaymentRecord::Event | PaymentRecord::Statements(_) | PaymentRecord::Hook(_) => None,
         },
-        close_hook: None,
-        payment_hook: None,
+        close_hook: file.close.hook().map(str::to_owned),
+        payment_hook: file.payment.hook().map(str::to_owned),
         backdates: orders.is_backdated,
         clock_settings: format!(
             "time_zone={zone} backdated={} created={}",

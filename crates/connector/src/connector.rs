@@ -39,7 +39,7 @@ pub trait Connector: Send + Sync + 'static {
 
     /// Closes the orders that still have the given revision and pass the guard, with the same result as closing them
     /// one after another. All orders of a group must be given. Failing orders are isolated, and an error means that
-    /// none was closed.
+    /// none was closed. Fails if there is a [`Profile::close_hook`].
     async fn close(
         &self,
         orders: &[(OrderId, Revision)],
@@ -47,6 +47,7 @@ pub trait Connector: Send + Sync + 'static {
     ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), ConnectorError>;
 
     /// Records a payment for all waiting orders of its trade, or for none. After an error, the result is unknown.
+    /// Fails without [`Profile::records_payments`].
     async fn record_payment(&self, payment: &MissedPayment) -> Result<Recording, ConnectorError>;
 
     /// Returns those of these orders whose payment would be [`Recording::Excluded`], because they or an order that

@@ -24,6 +24,8 @@ pub struct Report {
     pub not_verified: Vec<Finding>,
     /// Orders that were closed in transactions that were rolled back.
     pub trials: Vec<Trial>,
+    /// Some orders that a hook would close, which allows no trial. Orders that share a trade have one entry.
+    pub hook_orders: Vec<(Vec<OrderId>, ShopOrder)>,
     /// Statements of the close, by line.
     pub plan: Vec<PlannedStatement>,
     /// True if the server could not undo all changes of a trial.

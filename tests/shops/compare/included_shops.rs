@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use connector::{Agreement, Comparison};
-use shop_file::{ShopFile, Statement, Syntax};
+use shop_file::{CloseMethod, ShopFile, Statement, Step, Syntax};
 use tests::{World, read, shop_tables};
 
 use super::{commit, compare_with};
@@ -60,13 +60,13 @@ fn key_column(table: &str) -> String {
 fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
     let mut variants = Vec::new();
 
-    for (step_index, step) in file.close.steps.iter().enumerate() {
+    for (step_index, step) in file.close.statements().unwrap().steps.iter().enumerate() {
         for (index, change) in step.changes.iter().enumerate() {
             let Statement { text, line, .. } = &change.statement;
             let table = change.statement.changed_tables(&Default::default())[0].name.to_string();
 
             let mut dropped = file.clone();
-            dropped.close.steps[step_index].changes.remove(index);
+            steps_of(&mut dropped)[step_index].changes.remove(index);
             variants.push((dropped, table.clone()));
 
             for (sign, opposite) in [("+ :", "- :"), ("- :", "+ :")] {
@@ -75,13 +75,20 @@ fn wrong_files(file: &ShopFile) -> Vec<(ShopFile, String)> {
                 }
 
                 let mut inverted = file.clone();
-                inverted.close.steps[step_index].changes[index].statement =
+                steps_of(&mut inverted)[step_index].changes[index].statement =
                     Statement::parse(&text.replace(sign, opposite), *line, Syntax::MySql).unwrap();
                 variants.push((inverted, table.clone()));
             }
         }
     }
     variants
+}
+
+fn steps_of(file: &mut ShopFile) -> &mut [Step] {
+    match &mut file.close {
+        CloseMethod::Statements(close) => &mut close.steps,
+        CloseMethod::Hook(url) => panic!("the file closes by {url}"),
+    }
 }
 
 async fn compare_on_fresh_tables(shop: &Shop, file: ShopFile) -> Comparison {

@@ -10,9 +10,6 @@ use crate::driver::SqlError;
 
 impl Check<'_> {
     pub(super) async fn describe_batching(&mut self) -> Result<(), SqlError> {
-        let plan = Plan::batched(&self.file.close, &self.catalog);
-        self.report.plan = planned_statements(&plan, &self.file.close);
-
         for change in self.file.changes().filter(|change| change.statement.action().is_none()) {
             let problem = "the statement cannot be analysed, so its changes are not shown";
             self.report.note(
@@ -23,17 +20,23 @@ impl Check<'_> {
             );
         }
 
+        let Some(close) = self.file.close.statements() else {
+            return Ok(());
+        };
+        let plan = Plan::batched(close, &self.catalog);
+        self.report.plan = planned_statements(&plan, close);
+
         if let Some(Reason::HiddenTriggers(_)) = plan.batching_blocker() {
-            self.note_hidden_triggers(plan.stages[0].operations()).await?;
+            self.note_hidden_triggers(close, plan.stages[0].operations()).await?;
         }
 
         Ok(())
     }
 
-    async fn note_hidden_triggers(&mut self, operations: &[Operation]) -> Result<(), SqlError> {
+    async fn note_hidden_triggers(&mut self, close: &Settlement, operations: &[Operation]) -> Result<(), SqlError> {
         let mut grants = Grants::default();
         for operation in operations {
-            for table in operation.statement(&self.file.close).changed_tables(&self.catalog) {
+            for table in operation.statement(close).changed_tables(&self.catalog) {
                 let definition = self.catalog.get(&table.name);
                 if definition.is_some_and(|table| table.triggers == Triggers::Hidden) {
                     grants.add_privileges(&table.name, &["trigger"]);

@@ -14,12 +14,13 @@ impl Check<'_> {
     /// Reports the queries that read whole tables. For the query that locks orders, that is an error, because it may
     /// lock all of them. The others get a note: they work, but each batch of due orders waits for them.
     pub(super) async fn examine_queries(&mut self, columns: Columns, id: &OrderId) -> Result<(), SqlError> {
+        let close = self.file.close.statements();
         let ids: Vec<Value> = columns.id(id).into_iter().collect();
         if let Ok(query) = self.file.lock.for_orders(&ids)
             && let Some(read) = self.connection.full_reads(&query).await?.first()
             && table_of(read, &self.file.lock).is_some()
         {
-            let effect = if self.connection.dialect().locks_scanned_rows() {
+            let effect = if close.is_some() && self.connection.dialect().locks_scanned_rows() {
                 "read and lock"
             } else {
                 "read"
@@ -30,8 +31,9 @@ impl Check<'_> {
                 .error(Code::FullScan, Some(self.file.orders.id.line), problem, advice);
         }
 
-        let steps = self.file.close.steps.iter().filter_map(|step| step.rows.as_ref());
-        for statement in self.file.orders.trades.iter().chain(steps) {
+        let steps = close.into_iter().flat_map(|close| &close.steps);
+        let rows = steps.filter_map(|step| step.rows.as_ref());
+        for statement in self.file.orders.trades.iter().chain(rows) {
             let Ok(query) = statement.for_orders(&ids) else {
                 continue;
             };

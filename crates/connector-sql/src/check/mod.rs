@@ -1,5 +1,5 @@
 //! Test of a shop file against the shop's database: every statement is examined, and orders are closed in a transaction
-//! that is rolled back.
+//! that is rolled back. Hooks are not called.
 
 mod batching;
 mod changed_rows;
@@ -7,6 +7,7 @@ mod coverage;
 mod examination;
 mod grants;
 mod indexes;
+mod limits;
 mod newest;
 mod orders;
 mod preview;
@@ -15,17 +16,18 @@ mod trial;
 
 use connector::Report;
 use order::OrderId;
-use shop_file::{Change, GUESS, PaymentRecord, ShopFile};
+use shop_file::Change;
 use support::finding::{Code, Finding};
 
 pub(crate) use self::coverage::Coverage;
 use self::examination::Check;
+pub(crate) use self::limits::{HOOK_UNTRIED, hook_advice};
 use self::orders::ChosenOrders;
 pub(crate) use self::preview::Preview;
 pub(crate) use self::trial::advice;
 use crate::database::Database;
 use crate::driver::{Connection, SqlError};
-use crate::orders::Columns;
+use crate::orders::{Columns, GroupState};
 
 impl Database {
     /// Tests the shop file. `ids` names the orders that are closed on trial, in transactions that are rolled back. If
@@ -84,6 +86,13 @@ impl Check<'_> {
         self.examine_carts(columns).await?;
         self.describe_batching().await?;
 
+        if self.file.close.hook().is_some() {
+            for (_, order) in &orders.shown {
+                let ids = GroupState::order_ids(&order.revision);
+                self.report.hook_orders.push((ids, order.clone()));
+            }
+        }
+
         self.run_trials(columns, orders).await?;
         self.list_limits();
         Ok(self.report)
@@ -97,10 +106,12 @@ impl Check<'_> {
             self.try_order(columns, id, order).await?;
         }
 
-        if !self.report.trials.is_empty() {
+        if let Some(close) = self.file.close.statements()
+            && !self.report.trials.is_empty()
+        {
             self.report
                 .not_verified
-                .extend(self.coverage.gaps(self.file, &self.file.close, "check"));
+                .extend(self.coverage.gaps(self.file, close, "check"));
         }
 
         // The other orders are closed only to find errors, so their closes are removed from the report again.
@@ -178,46 +189,5 @@ impl Check<'_> {
         }
 
         Ok(())
-    }
-
-    /// Lists what trials cannot show: whether the file agrees with the shop.
-    fn list_limits(&mut self) {
-        let ShopFile { name, guessed_keys, .. } = self.file;
-        let limits = &mut self.report.not_verified;
-
-        if !guessed_keys.is_empty() {
-            let advice = format!("confirm each value, and delete its `{GUESS}`");
-            limits.push(Finding::new(
-                Code::GuessesUnconfirmed,
-                "guesses of `overdue shop init`",
-                guessed_keys.join(", "),
-                advice,
-            ));
-        }
-
-        let problem = "may differ from the shop's own in status, stock, coupons or points";
-        limits.push(Finding::new(
-            Code::CloseNotCompared,
-            "the close",
-            problem,
-            format!("overdue shop compare {name}"),
-        ));
-
-        if matches!(self.file.payment, PaymentRecord::Statements(_)) {
-            limits.push(Finding::new(
-                Code::PaymentNotCompared,
-                "[payment]",
-                "may differ from the shop's own callback in status, stock or points",
-                format!("overdue shop compare --payment {name}"),
-            ));
-        }
-
-        let advice = "compare them with real orders: overdue watch start";
-        limits.push(Finding::new(
-            Code::DeadlineUnverified,
-            "`waiting`, `paid` and `minutes`",
-            "may select the wrong orders or deadline",
-            advice,
-        ));
     }
 }

@@ -81,7 +81,10 @@ impl Check<'_> {
         }
 
         if chosen.is_empty() && !self.report.has_errors() {
-            let problem = "no order is waiting for payment, so no close could be tested";
+            let problem = match self.file.close.hook() {
+                Some(_) => "no order is waiting for payment, so no deadline or amount could be tested",
+                None => "no order is waiting for payment, so no close could be tested",
+            };
             let advice = "place an order in the shop without paying it, and run the check again";
             self.report.error(
                 Code::NoWaitingOrder,

@@ -1,8 +1,6 @@
 //! Validates the statements of a shop file before any of them runs: their columns, tables and privileges.
 
-use shop_file::{
-    Change, ORDER_ID, PAYMENT_PARAMETERS, Parameters, PaymentRecord, Row, Settlement, Statement, Step, Value,
-};
+use shop_file::{Change, ORDER_ID, PAYMENT_PARAMETERS, Parameters, Row, Settlement, Statement, Step, Value};
 use support::finding::Code;
 use time::OffsetDateTime;
 
@@ -24,8 +22,13 @@ impl Check<'_> {
         self.examine_orders_section().await?;
 
         let order = self.sample_order().await;
-        self.examine_settlement(&file.close, &order, &Row::default()).await?;
-        if let PaymentRecord::Statements(payment) = &file.payment {
+        if let Some(close) = file.close.statements() {
+            self.examine_settlement(close, &order, &Row::default()).await?;
+        }
+        if let Some(only) = file.payment_condition() {
+            self.examine_expression("only", only).await?;
+        }
+        if let Some(payment) = file.payment.statements() {
             let parameters = self.sample_payment(&order).await?;
             self.examine_settlement(payment, &order, &parameters).await?;
         }
@@ -125,10 +128,6 @@ impl Check<'_> {
         order: &Row,
         parameters: &Row,
     ) -> Result<(), SqlError> {
-        if let Some(only) = &settlement.only {
-            self.examine_expression("only", only).await?;
-        }
-
         self.prepare_with("set", &settlement.set.statement, Some(parameters))
             .await?;
 

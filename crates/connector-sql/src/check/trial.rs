@@ -3,7 +3,7 @@
 
 use connector::{ErrorKind, MissedPayment, RowChange, ShopOrder, Trade, Trial};
 use order::OrderId;
-use shop_file::{PaymentRecord, Plan, Row, Settlement};
+use shop_file::{Plan, Row, Settlement};
 use support::finding::{Code, Finding};
 
 use super::examination::Check;
@@ -23,7 +23,7 @@ struct TrialSpec<'a> {
 
 impl Check<'_> {
     /// Tries the close of an order. If the file records payments, it also tries a made-up one, until that succeeds.
-    /// Orders that `only` excludes get no payment.
+    /// Orders that `only` excludes get no payment. Sections with a hook are not tried.
     pub(super) async fn try_order(
         &mut self,
         columns: Columns,
@@ -32,25 +32,27 @@ impl Check<'_> {
     ) -> Result<(), SqlError> {
         let file = self.file;
         let groups = [GroupState::order_ids(&order.revision)];
-        let close = TrialSpec {
+        let spec = |settlement| TrialSpec {
             columns,
             groups: &groups,
-            settlement: &file.close,
+            settlement,
             payment: None,
         };
 
-        self.preview(id, order, close).await?;
+        if let Some(close) = file.close.statements() {
+            self.preview(id, order, spec(close)).await?;
+        }
 
-        if let PaymentRecord::Statements(settlement) = &file.payment
-            && !self.report.trials.iter().any(|trial| trial.is_payment)
+        // `only` is evaluated for a hook too, so that its errors are found.
+        if !self.report.trials.iter().any(|trial| trial.is_payment)
             && self.meet_only(columns, &groups[0]).await?
+            && let Some(settlement) = file.payment.statements()
         {
             let payment = sample_payment(id, order);
             let values = payment_parameters(&payment, self.connection, columns).await?;
             let spec = TrialSpec {
-                settlement,
                 payment: Some(&values),
-                ..close
+                ..spec(settlement)
             };
 
             self.preview(id, order, spec).await?;
@@ -76,7 +78,7 @@ impl Check<'_> {
 
     /// Lists the payment as not verified if `only` has excluded every order of the trials.
     pub(super) fn note_untried_payment(&mut self) {
-        let Some(only) = self.file.payment_condition() else {
+        let (Some(only), Some(_)) = (self.file.payment_condition(), self.file.payment.statements()) else {
             return;
         };
         if self.report.has_errors() || self.report.trials.iter().any(|trial| trial.is_payment) {
@@ -100,6 +102,10 @@ impl Check<'_> {
         columns: Columns,
         orders: &[(OrderId, ShopOrder)],
     ) -> Result<(), SqlError> {
+        let Some(settlement) = self.file.close.statements() else {
+            return Ok(());
+        };
+
         let groups: Vec<_> = orders
             .iter()
             .take(TRANSACTION_ORDERS_MAX)
@@ -112,7 +118,7 @@ impl Check<'_> {
         let spec = TrialSpec {
             columns,
             groups: &groups,
-            settlement: &self.file.close,
+            settlement,
             payment: None,
         };
 

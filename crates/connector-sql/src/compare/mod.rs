@@ -31,6 +31,7 @@ use self::prediction::Predictor;
 use self::scope::Scope;
 use self::stop::Stop;
 use self::values::Period;
+use crate::check::{HOOK_UNTRIED, hook_advice};
 use crate::database::Database;
 use crate::driver::{Connection, SqlError};
 use crate::orders::now;
@@ -75,6 +76,14 @@ async fn observe(
     request: CompareRequest<'_>,
     chosen: &mut Vec<String>,
 ) -> Result<Observation, Stop> {
+    let hook = match request.subject {
+        CompareSubject::Close => database.file.close.hook(),
+        CompareSubject::Payment => database.file.payment.hook(),
+    };
+    if hook.is_some() {
+        return Err(Stop::not_verified(HOOK_UNTRIED, hook_advice(&database.file)));
+    }
+
     let blockers = database.trial_blockers(connection).await?;
     if !blockers.is_empty() {
         return Err(Stop::Failed(blockers));
@@ -109,7 +118,7 @@ async fn observe(
         catalog: &catalog,
     };
     let predictions = match request.subject {
-        CompareSubject::Close => vec![predictor.predict(&schema.file.close, &groups, None).await?],
+        CompareSubject::Close => vec![predictor.predict(database.close_statements()?, &groups, None).await?],
         CompareSubject::Payment => payment::predict(&mut predictor, &payments, start).await?,
     };
 

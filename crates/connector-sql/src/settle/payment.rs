@@ -2,7 +2,7 @@
 
 use connector::{ErrorKind, MissedPayment, Recording, Trade};
 use order::OrderId;
-use shop_file::{Catalog, ORDER_ID, PaymentRecord, Plan, Query, Row, Settlement, Value};
+use shop_file::{Catalog, ORDER_ID, Plan, Query, Row, Settlement, Value};
 use time::OffsetDateTime;
 
 use super::job::Job;
@@ -18,8 +18,9 @@ use crate::recording_signal::announce_recording;
 /// Records a payment for those orders of its trade that still wait. The transaction is restarted after a deadlock,
 /// because the shop's callback may lock the same rows in another order.
 pub(crate) async fn record_payment(database: &Database, payment: &MissedPayment) -> Result<Recording, SqlError> {
-    let PaymentRecord::Statements(settlement) = &database.file.payment else {
-        return Ok(Recording::Paid(Vec::new()));
+    let Some(settlement) = database.file.payment.statements() else {
+        let text = format!("{} has no SQL under [payment]", database.file.name);
+        return Err(SqlError::misconfigured(text));
     };
 
     let ids = orders_of_trade(database, payment).await?;

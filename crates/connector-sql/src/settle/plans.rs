@@ -34,7 +34,7 @@ impl PlanCache {
         }
 
         let catalog = database.catalog(connection).await?;
-        let plan = Plan::batched(&database.file.close, &catalog);
+        let plan = Plan::batched(database.close_statements()?, &catalog);
 
         let previous_blocker = cached.as_ref().and_then(|current| current.plan.batching_blocker());
         if let Some(reason) = plan.batching_blocker()

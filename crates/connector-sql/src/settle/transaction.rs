@@ -127,7 +127,7 @@ impl Closer {
         let current = self.plans.get(&self.database, connection).await?;
         let job = Job {
             schema,
-            settlement: &schema.file.close,
+            settlement: self.database.close_statements()?,
             plan: &current.plan,
             catalog: &current.catalog,
             payment: None,

@@ -14,7 +14,7 @@ pub(super) struct Document {
     pub(super) time_zone: Option<Spanned<String>>,
     pub(super) own_timeout: Option<String>,
     pub(super) orders: OrdersTable,
-    pub(super) close: CloseTable,
+    pub(super) close: Spanned<CloseTable>,
     pub(super) payment: Option<Spanned<PaymentTable>>,
     #[serde(default)]
     pub(super) compare: CompareTable,
@@ -50,7 +50,10 @@ pub(super) struct OrdersTable {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct CloseTable {
-    pub(super) set: Spanned<String>,
+    pub(super) hook: Option<Spanned<String>>,
+    /// Always an error. It is read so that the message can suggest `hook`.
+    pub(super) url: Option<Spanned<String>>,
+    pub(super) set: Option<Spanned<String>>,
     #[serde(default)]
     pub(super) shop_returns_stock: bool,
     #[serde(default)]
@@ -60,6 +63,7 @@ pub(super) struct CloseTable {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct PaymentTable {
+    pub(super) hook: Option<Spanned<String>>,
     pub(super) url: Option<Spanned<String>>,
     pub(super) only: Option<Spanned<String>>,
     pub(super) set: Option<Spanned<String>>,

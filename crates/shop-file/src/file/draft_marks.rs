@@ -29,7 +29,8 @@ const PAYMENT_STEP: StepKeys = [
 
 /// Fails with a list of all keys that have a blank. Inside an SQL string or comment, `…` is ordinary text.
 pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<(), BadShopFile> {
-    let Document { orders, close, .. } = document;
+    let orders = &document.orders;
+    let close = document.close.get_ref();
     let minutes = Spanned::new(orders.minutes.span(), orders.minutes.get_ref().to_string());
 
     let mut entries: Vec<Entry<'_>> = vec![
@@ -41,11 +42,11 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
         ("orders.minutes", &minutes),
         ("orders.amount_minor", &orders.amount_minor),
         ("orders.currency", &orders.currency),
-        ("close.set", &close.set),
     ];
 
     entries.extend(orders.cancelled.iter().map(|sql| ("orders.cancelled", sql)));
     entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
+    entries.extend(close.set.iter().map(|sql| ("close.set", sql)));
     entries.extend(
         close
             .step

@@ -1,8 +1,9 @@
-//! File that describes a shop's orders, and how to close them, in SQL.
+//! File that describes a shop's orders in SQL, and how to close them.
 
 mod checks;
 mod document;
 mod draft_marks;
+mod methods;
 mod parts;
 mod settlement;
 mod source;
@@ -19,8 +20,9 @@ use toml::Spanned;
 use self::checks::check_expression;
 use self::document::{Document, OrdersTable};
 pub use self::draft_marks::{BLANK, GUESS};
+pub use self::methods::{CloseMethod, PaymentRecord};
 pub use self::parts::{BadShopFile, Change, Orders, Step};
-pub use self::settlement::{PAYMENT_PARAMETERS, PaymentRecord, Settlement};
+pub use self::settlement::{PAYMENT_PARAMETERS, Settlement};
 use self::source::Source;
 use crate::catalog::TableName;
 use crate::statement::{ORDERS, Statement};
@@ -44,16 +46,19 @@ pub struct ShopFile {
     pub own_timeout: Option<String>,
     /// Section `[orders]`.
     pub orders: Orders,
-    /// `select … for update` that locks the orders in `:orders`. It is built from `table` and `id`.
+    /// `select … for update` that locks the orders in `:orders`. It is built from `table` and `id`. If the file
+    /// [changes no rows](Self::changes_rows), it lacks `for update`, which needs more than the privilege `select`.
     pub lock: Statement,
     /// Section `[close]`.
-    pub close: Settlement,
+    pub close: CloseMethod,
     /// Condition of rows with the status that a close sets, if `close.set` shows it.
     pub closed: Option<String>,
-    /// True if the shop returns the stock whenever it ends an order itself.
+    /// True if the shop returns the stock whenever it ends an order itself. A hook does not imply this, because the
+    /// shop may also cancel orders by other code.
     pub shop_returns_stock: bool,
     /// Way to record a payment that a gateway has received and the shop has missed.
     pub payment: PaymentRecord,
+    payment_condition: Option<Statement>,
     /// Tables and columns, such as `orders.updated_at`, in which the file may differ from the shop's own close.
     pub ignored: Vec<String>,
     /// Keys that `overdue shop init` has guessed and the owner has not confirmed.
@@ -98,8 +103,12 @@ impl ShopFile {
         draft_marks::reject_blanks(&source, &document)?;
 
         let orders = read_orders(&source, document.orders)?;
-        let lock = lock_query(&source, &orders)?;
-        let close = Settlement::of_close(&source, &orders, &document.close.set, document.close.step)?;
+        let shop_returns_stock = document.close.get_ref().shop_returns_stock;
+        let close = CloseMethod::read(&source, &orders, document.close)?;
+        let (payment, payment_condition) = PaymentRecord::read(&source, &orders, document.payment)?;
+
+        let changes_rows = close.statements().or(payment.statements()).is_some();
+        let lock = lock_query(&source, &orders, changes_rows)?;
         let time_zone = document.time_zone.as_ref();
 
         Ok(Self {
@@ -112,8 +121,9 @@ impl ShopFile {
             lock,
             closed: status_columns::closed_condition(&orders, &close),
             close,
-            shop_returns_stock: document.close.shop_returns_stock,
-            payment: PaymentRecord::read(&source, &orders, document.payment)?,
+            shop_returns_stock,
+            payment,
+            payment_condition,
             orders,
             ignored: document.compare.ignore,
             guessed_keys: draft_marks::guessed_keys(text),
@@ -125,19 +135,24 @@ impl ShopFile {
         self.lock.tables().first().map(|table| &table.name)
     }
 
-    /// Returns the close, and the payment if statements record it.
+    /// Returns the statements of the close and of the payment, where these use SQL.
     pub fn settlements(&self) -> impl Iterator<Item = &Settlement> {
-        let payment = match &self.payment {
-            PaymentRecord::Statements(payment) => Some(&**payment),
-            PaymentRecord::Event | PaymentRecord::Service(_) => None,
-        };
-
-        std::iter::once(&self.close).chain(payment)
+        self.close.statements().into_iter().chain(self.payment.statements())
     }
 
-    /// Returns `only` of `[payment]`: the condition of the orders whose payment the statements can record.
+    /// Returns true if Overdue itself writes to the shop's tables. Otherwise its user needs only `select`.
+    pub fn changes_rows(&self) -> bool {
+        self.settlements().next().is_some()
+    }
+
+    /// Returns true if the close or the payment uses a hook.
+    pub fn has_hook(&self) -> bool {
+        self.close.hook().or(self.payment.hook()).is_some()
+    }
+
+    /// Returns `only` of `[payment]`: the condition of the orders whose payment the section can record.
     pub fn payment_condition(&self) -> Option<&Statement> {
-        self.settlements().find_map(|settlement| settlement.only.as_ref())
+        self.payment_condition.as_ref()
     }
 
     /// Returns the statements that change rows.
@@ -145,13 +160,14 @@ impl ShopFile {
         self.settlements().flat_map(Settlement::changes)
     }
 
-    /// Returns the tables that closes, payments and the query for trades use.
+    /// Returns the table of orders, and those that closes, payments and the query for trades use.
     pub fn tables(&self) -> BTreeSet<&TableName> {
         let steps = self.settlements().flat_map(|settlement| &settlement.steps);
         let queries = steps
             .flat_map(|step| &step.rows)
             .chain(&self.orders.trades)
-            .chain([&self.close.unsettled]);
+            .chain(self.settlements().map(|settlement| &settlement.unsettled))
+            .chain([&self.lock]);
         let statements = self.changes().map(|change| &change.statement).chain(queries);
 
         statements
@@ -199,10 +215,11 @@ fn currency_sql(source: &Source<'_>, currency: Spanned<String>) -> Result<Spanne
 
 /// Builds the query that locks orders. It leaves out `waiting`, which may read other tables: with REPEATABLE READ, such
 /// a read would take the transaction's snapshot before the lock is granted, and later queries would see outdated rows.
-fn lock_query(source: &Source<'_>, orders: &Orders) -> Result<Statement, BadShopFile> {
+fn lock_query(source: &Source<'_>, orders: &Orders, changes_rows: bool) -> Result<Statement, BadShopFile> {
     let id = &orders.id.text;
     let table = &orders.table.text;
-    let sql = format!("select {id}\n from {table}\n where {id}\n in (:{ORDERS}) order by {id}\n for update");
+    let locking = if changes_rows { "for update" } else { "" };
+    let sql = format!("select {id}\n from {table}\n where {id}\n in (:{ORDERS}) order by {id}\n {locking}");
 
     Statement::parse(&sql, orders.id.line, source.syntax).map_err(|problem| source.error_at(0, &problem))
 }

@@ -4,7 +4,7 @@
 use toml::Spanned;
 
 use super::checks::check_expression;
-use super::document::{PaymentTable, StepTable};
+use super::document::StepTable;
 use super::parts::{BadShopFile, Change, Orders, Step};
 use super::source::Source;
 use crate::statement::{ORDERS, Statement};
@@ -12,8 +12,6 @@ use crate::statement::{ORDERS, Statement};
 /// Statements that settle orders: they close them, or record their payment.
 #[derive(Debug, Clone)]
 pub struct Settlement {
-    /// Condition of the orders that the statements can handle. `None` means all, as for every close.
-    pub only: Option<Statement>,
     /// Statement that changes the orders themselves, if they still wait.
     pub set: Change,
     /// Like `set`, for the other orders of a shared trade. It does not repeat `waiting`, which was tested under the
@@ -26,17 +24,6 @@ pub struct Settlement {
     pub unsettled: Statement,
     /// Part of the error message for an order that `unsettled` returns, such as "does not meet `paid` …".
     pub unsettled_message: &'static str,
-}
-
-/// Way to record payments that a gateway has received, and the shop has missed.
-#[derive(Debug, Clone)]
-pub enum PaymentRecord {
-    /// By the shop, which receives an event about the payment.
-    Event,
-    /// By statements.
-    Statements(Box<Settlement>),
-    /// By a service of the shop at this URL.
-    Service(String),
 }
 
 /// Parameters with the values of a payment.
@@ -80,6 +67,22 @@ impl Settlement {
         Self::compose(source, orders, set, steps, rules)
     }
 
+    /// Reads the statements of a payment.
+    pub(super) fn of_payment(
+        source: &Source<'_>,
+        orders: &Orders,
+        set: &Spanned<String>,
+        steps: Vec<Spanned<StepTable>>,
+    ) -> Result<Self, BadShopFile> {
+        let rules = Rules {
+            check_set: check_payment,
+            unsettled_condition: format!("not (({}\n) is true)", orders.paid.text),
+            unsettled_message: "does not meet `paid` after its payment",
+        };
+
+        Self::compose(source, orders, set, steps, rules)
+    }
+
     /// Builds complete statements from the fragments in the file.
     fn compose(
         source: &Source<'_>,
@@ -104,7 +107,6 @@ impl Settlement {
         let update = format!("update {table}\n set {}\n where {in_orders}", assignments.text);
 
         Ok(Self {
-            only: None,
             set: Change {
                 statement: parse(format!("{update} and ({waiting}\n)"))?,
                 must_match: false,
@@ -119,42 +121,6 @@ impl Settlement {
             ))?,
             unsettled_message: rules.unsettled_message,
         })
-    }
-}
-
-impl PaymentRecord {
-    /// Reads the part of the file about payments.
-    pub(super) fn read(
-        source: &Source<'_>,
-        orders: &Orders,
-        table: Option<Spanned<PaymentTable>>,
-    ) -> Result<Self, BadShopFile> {
-        let Some(table) = table else { return Ok(Self::Event) };
-        let start = table.span().start;
-        let table = table.into_inner();
-
-        if let (Some(only), Some(_)) = (&table.only, &table.url) {
-            let problem = "`only` cannot be combined with `url`: remove it, and let the service reject these orders";
-            return Err(source.error_at(only.span().start, problem));
-        }
-
-        let only = table.only.map(|sql| source.statement("only", &sql, check_expression));
-        let only = only.transpose()?;
-
-        match (table.set, table.url) {
-            (None, Some(url)) if table.step.is_empty() => Ok(Self::Service(url.into_inner())),
-            (Some(set), None) => {
-                let rules = Rules {
-                    check_set: check_payment,
-                    unsettled_condition: format!("not (({}\n) is true)", orders.paid.text),
-                    unsettled_message: "does not meet `paid` after its payment",
-                };
-
-                let settlement = Settlement::compose(source, orders, &set, table.step, rules)?;
-                Ok(Self::Statements(Box::new(Settlement { only, ..settlement })))
-            }
-            _ => Err(source.error_at(start, "`payment` needs either `url`, or `set` with its steps")),
-        }
     }
 }
 

@@ -1,8 +1,29 @@
 //! Finds the columns that hold the status of an order, and the values that a close writes into them.
 
+use super::ShopFile;
+use super::methods::CloseMethod;
 use super::parts::Orders;
 use super::settlement::Settlement;
 use crate::statement::{Constant, Statement};
+
+impl ShopFile {
+    /// Returns true if a close sets this column, whose name is given in lower case. A hook is assumed to set the
+    /// columns that both `waiting` and `cancelled` read.
+    pub fn close_sets(&self, column: &str) -> bool {
+        let orders = &self.orders;
+        let reads = |condition| orders.reads(condition, column);
+
+        match &self.close {
+            CloseMethod::Statements(close) => close.assigns(column),
+            CloseMethod::Hook(_) => reads(&orders.waiting) && orders.cancelled.as_ref().is_some_and(reads),
+        }
+    }
+
+    /// Returns the value that a close writes into this column, if it is a known constant other than null.
+    pub fn closed_value(&self, column: &str) -> Option<&str> {
+        self.close.statements()?.constant(column)
+    }
+}
 
 impl Orders {
     /// Returns true if a condition reads this column of the order. Its name is given in lower case.
@@ -29,7 +50,7 @@ impl Orders {
 
 impl Settlement {
     /// Returns true if `set` assigns this column, whose name is given in lower case.
-    pub fn assigns(&self, column: &str) -> bool {
+    fn assigns(&self, column: &str) -> bool {
         let mut assigned = self
             .set_sibling
             .statement
@@ -40,7 +61,7 @@ impl Settlement {
     }
 
     /// Returns the text of the constant that `set` assigns to this column, unless that is null.
-    pub fn constant(&self, column: &str) -> Option<&str> {
+    fn constant(&self, column: &str) -> Option<&str> {
         self.constants()
             .find(|constant| constant.column == column)?
             .text
@@ -57,8 +78,9 @@ impl Settlement {
 }
 
 /// Returns the condition that a row has the constants which the close assigns to the columns of `waiting`.
-pub(super) fn closed_condition(orders: &Orders, close: &Settlement) -> Option<String> {
+pub(super) fn closed_condition(orders: &Orders, close: &CloseMethod) -> Option<String> {
     let constants: Vec<&Constant> = close
+        .statements()?
         .constants()
         .filter(|constant| orders.reads(&orders.waiting, &constant.column))
         .collect();

@@ -43,6 +43,8 @@ fn each_statement_has_its_line_number() {
     let file = sample();
     let lines = file
         .close
+        .statements()
+        .unwrap()
         .steps
         .iter()
         .flat_map(|step| &step.changes)

@@ -74,7 +74,7 @@ fn plan_with(catalog: &Catalog, rows: &str, changes: &[&str]) -> String {
     );
     let file = ShopFile::parse("shop.toml", &text).unwrap();
 
-    let plan = Plan::batched(&file.close, catalog);
+    let plan = Plan::batched(file.close.statements().unwrap(), catalog);
     plan.stages.iter().map(describe_stage).collect::<Vec<_>>().join(" ")
 }
 

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Severity, Trial};
+use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Severity, ShopOrder, Trial};
 use doctor::gateway_checks::{Accounts, find_unrecorded_payments, verify_paid_orders};
 use order::{Deadline, OrderId};
 use support::finding::{Evidence, Finding};
@@ -26,6 +26,10 @@ pub(super) async fn run(
 
     let profile = shop.profile();
     print(format_args!("{} at {}", escape(&report.server), profile.address));
+    for (ids, order) in &report.hook_orders {
+        print_order(&report, ids, order, "would be closed by the hook.");
+        print_queries(order, &profile.unqueried_gateways);
+    }
     for trial in &report.trials {
         print_trial(&report, trial, &profile.unqueried_gateways);
     }
@@ -76,37 +80,42 @@ async fn examine_statuses(shop: &dyn Connector, accounts: &Accounts) -> Evidence
 /// Prints a trial: the rows that a close or a payment changed in a transaction that was rolled back. `unqueried` names
 /// the gateways that are not queried before a close.
 fn print_trial(report: &Report, trial: &Trial, unqueried: &[String]) {
-    let order = &trial.order;
-    let ids: Vec<String> = trial.ids.iter().map(|id| escape(id.as_str())).collect();
+    if trial.is_payment {
+        print_order(report, &trial.ids, &trial.order, "is recorded as paid as follows:");
+    } else {
+        print_order(report, &trial.ids, &trial.order, "closes as follows:");
+        print_queries(&trial.order, unqueried);
+    }
+
+    print(row_table(&trial.changes));
+    if !report.has_incomplete_rollback {
+        print("Nothing was changed: the transaction was rolled back.");
+    }
+}
+
+/// Prints a sentence with the times and amount of an order, or of the orders of one trade.
+fn print_order(report: &Report, ids: &[OrderId], order: &ShopOrder, ending: &str) {
+    let ids: Vec<String> = ids.iter().map(|id| escape(id.as_str())).collect();
     let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));
     let due = if is_due { "due since" } else { "not due before" };
     let created = Deadline::at(order.times().created_at);
     let amount = order.amount.readable();
 
     print(format_args!(
-        "\nOrder {}, created {created}, {due} {}, {amount}, {} as follows:",
+        "\nOrder {}, created {created}, {due} {}, {amount}, {ending}",
         ids.join(" and "),
-        order.deadline,
-        if trial.is_payment {
-            "is recorded as paid"
-        } else {
-            "closes"
-        }
+        order.deadline
     ));
+}
 
-    if !trial.is_payment {
-        for trade in order.trades().filter(|trade| !unqueried.contains(&trade.gateway)) {
-            let trade_no = escape(&trade.trade_no);
-            let gateway = escape(&trade.gateway);
-            print(format_args!(
-                "   (first, {gateway} is queried for the payment {trade_no})"
-            ));
-        }
-    }
-
-    print(row_table(&trial.changes));
-    if !report.has_incomplete_rollback {
-        print("Nothing was changed: the transaction was rolled back.");
+/// Prints the trades that are queried before an order closes.
+fn print_queries(order: &ShopOrder, unqueried: &[String]) {
+    for trade in order.trades().filter(|trade| !unqueried.contains(&trade.gateway)) {
+        let trade_no = escape(&trade.trade_no);
+        let gateway = escape(&trade.gateway);
+        print(format_args!(
+            "   (first, {gateway} is queried for the payment {trade_no})"
+        ));
     }
 }
 
@@ -135,9 +144,12 @@ fn print_notes(report: &Report, profile: &Profile) {
         }
     }
 
-    if !profile.records_payments && profile.payment_service.is_none() {
+    if !profile.records_payments && profile.payment_service.is_none() && profile.payment_hook.is_none() {
         print("- note: the file has no [payment], so payments that the shop misses will need an operator");
-        print("  -> add the section; `overdue shop compare --payment FILE` shows how the shop records a payment");
+        print(match profile.close_hook {
+            Some(_) => "  -> let the hook record them too, and add the section with its URL (docs/hooks.md)",
+            None => "  -> add the section; `overdue shop compare --payment FILE` shows how the shop records a payment",
+        });
     }
 
     if let Some(advice) = &profile.own_timeout {

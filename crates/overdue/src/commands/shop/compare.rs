@@ -70,7 +70,8 @@ pub(super) async fn run(shop: &dyn Connector, options: &Options) -> Result<(), F
         (CompareSubject::Close, CLOSE)
     };
 
-    if *payment && !shop.profile().records_payments {
+    let profile = shop.profile();
+    if *payment && !profile.records_payments && profile.payment_hook.is_none() {
         print_to_stderr("the file has no SQL under [payment], so only the shop's changes will be shown");
     }
 
