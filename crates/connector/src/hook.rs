@@ -34,6 +34,20 @@ pub struct Hooks {
     pub payment: Option<Arc<dyn Hook>>,
 }
 
+impl Hooks {
+    /// Pings each hook. A hook that both sections share is pinged once.
+    pub async fn ping(&self) -> Evidence {
+        let mut hooks: Vec<_> = self.close.iter().chain(&self.payment).collect();
+        hooks.dedup_by(|one, other| Arc::ptr_eq(one, other));
+
+        let mut evidence = Evidence::default();
+        for hook in hooks {
+            evidence.merge(hook.ping().await);
+        }
+        evidence
+    }
+}
+
 /// Change that a hook is asked to make.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HookAction {

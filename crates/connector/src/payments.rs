@@ -15,6 +15,14 @@ pub struct Trade {
     pub trade_no: String,
 }
 
+impl Trade {
+    /// Returns the gateway's name as the shop has it, without the suffix `@account` of a replaced merchant account.
+    #[must_use]
+    pub fn gateway_without_account(&self) -> &str {
+        self.gateway.split_once('@').map_or(&self.gateway, |(name, _)| name)
+    }
+}
+
 /// Payment that a customer has started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PaymentAttempt {

@@ -1,22 +1,65 @@
-//! Addresses to which webhooks may be sent: public ones only, unless the endpoint's settings allow private ones.
+//! Addresses to which webhooks and the calls to a shop's hook may be sent.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
+use url::{Host, Url};
+
+/// Addresses to which a client may connect. No rule allows link-local ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AddressRule {
+    Public,
+    PublicOrPrivate,
+    /// This machine and private networks, for a hook without TLS.
+    Private,
+}
+
+impl AddressRule {
+    /// Returns the rule for an endpoint's setting `allow_private`.
+    pub(crate) fn of_endpoint(allows_private: bool) -> Self {
+        if allows_private {
+            Self::PublicOrPrivate
+        } else {
+            Self::Public
+        }
+    }
+}
+
+/// Checks the parts of a URL other than its scheme. [`CheckedResolver`] checks the addresses of a host name.
+pub(crate) fn check_target(url: &Url, rule: AddressRule) -> Result<(), String> {
+    if !url.username().is_empty() || url.password().is_some() {
+        return Err("it contains a user name or password; receivers verify the signature instead".to_owned());
+    }
+    if url.fragment().is_some() {
+        return Err("it contains a fragment (#…), which is never sent".to_owned());
+    }
+
+    match ip_address(url).and_then(|address| rejection_reason(address, rule)) {
+        Some(reason) => Err(format!("it points to {reason}")),
+        None => Ok(()),
+    }
+}
+
+/// Returns the host of a URL, unless it is a name.
+pub(crate) fn ip_address(url: &Url) -> Option<IpAddr> {
+    match url.host()? {
+        Host::Domain(_) => None,
+        Host::Ipv4(address) => Some(address.into()),
+        Host::Ipv6(address) => Some(address.into()),
+    }
+}
 
 /// DNS resolver that returns only allowed addresses. The client connects to exactly the addresses that were checked,
 /// because the name is not resolved a second time.
-pub(crate) struct CheckedResolver {
-    pub(crate) allows_private: bool,
-}
+pub(crate) struct CheckedResolver(pub(crate) AddressRule);
 
 impl Resolve for CheckedResolver {
     fn resolve(&self, name: Name) -> Resolving {
-        let allows_private = self.allows_private;
+        let rule = self.0;
         Box::pin(async move {
             let addresses: Vec<SocketAddr> = tokio::net::lookup_host((name.as_str(), 0)).await?.collect();
-            check_resolved(name.as_str(), &addresses, allows_private)?;
+            check_resolved(name.as_str(), &addresses, rule)?;
             Ok(Box::new(addresses.into_iter()) as Addrs)
         })
     }
@@ -24,9 +67,9 @@ impl Resolve for CheckedResolver {
 
 /// Fails if a name resolves to an address to which nothing may be sent. A single one is enough, because the client may
 /// connect to any of them.
-fn check_resolved(name: &str, addresses: &[SocketAddr], allows_private: bool) -> io::Result<()> {
+fn check_resolved(name: &str, addresses: &[SocketAddr], rule: AddressRule) -> io::Result<()> {
     for address in addresses {
-        if let Some(reason) = rejection_reason(address.ip(), allows_private) {
+        if let Some(reason) = rejection_reason(address.ip(), rule) {
             let message = format!("{name} resolves to {reason}");
             return Err(io::Error::new(io::ErrorKind::PermissionDenied, message));
         }
@@ -41,16 +84,26 @@ pub(crate) const PRIVATE: &str = "which is not a public address: Overdue does no
 
 /// Returns the reason why Overdue does not connect to an address, or `None` if it does. Link-local addresses are always
 /// rejected, because clouds serve the credentials of their machines there.
-pub(crate) fn rejection_reason(address: IpAddr, allows_private: bool) -> Option<String> {
-    let reason = if is_link_local(address) {
-        "which is link-local: Overdue never sends requests there"
-    } else if !allows_private && !is_public(address) {
-        PRIVATE
-    } else {
-        return None;
+fn rejection_reason(address: IpAddr, rule: AddressRule) -> Option<String> {
+    let reason = match rule {
+        _ if is_link_local(address) => "which is link-local: Overdue never sends requests there",
+        AddressRule::Public if !is_public(address) => PRIVATE,
+        AddressRule::Private if !is_private(address) => "which is not a private address: use https",
+        _ => return None,
     };
 
     Some(format!("{address}, {reason}"))
+}
+
+/// Returns true for this machine and private networks. Some addresses are neither private nor public, such as those of
+/// tunnels through the Internet.
+fn is_private(address: IpAddr) -> bool {
+    match address.to_canonical() {
+        address if address.is_loopback() || address.is_unspecified() => true,
+        // VPNs and Kubernetes clusters use the range of carrier-grade NAT.
+        IpAddr::V4(address) => address.is_private() || matches!(address.octets(), [100, 64..=127, ..]),
+        IpAddr::V6(address) => address.is_unique_local(),
+    }
 }
 
 fn is_link_local(address: IpAddr) -> bool {
@@ -127,8 +180,9 @@ mod tests {
 
     #[test]
     fn link_local_addresses_are_always_rejected_and_private_ones_unless_allowed() {
-        let is_rejected =
-            |text: &str, allows_private| rejection_reason(text.parse().unwrap(), allows_private).is_some();
+        let is_rejected = |text: &str, allows_private| {
+            rejection_reason(text.parse().unwrap(), AddressRule::of_endpoint(allows_private)).is_some()
+        };
 
         for text in [
             "169.254.169.254",
@@ -150,16 +204,21 @@ mod tests {
 
     #[test]
     fn name_is_rejected_if_any_of_its_addresses_is() {
-        let check = |addresses: [&str; 2], allows_private| {
+        let check = |addresses: [&str; 2], rule| {
             let addresses = addresses.map(|address| SocketAddr::new(address.parse().unwrap(), 0));
-            check_resolved("shop.example", &addresses, allows_private).map_err(|error| error.to_string())
+            check_resolved("shop.example", &addresses, rule).map_err(|error| error.to_string())
         };
 
-        assert_eq!(check(["8.8.8.8", "93.184.216.34"], false), Ok(()));
-        assert_eq!(check(["8.8.8.8", "10.1.2.3"], true), Ok(()));
+        assert_eq!(check(["8.8.8.8", "93.184.216.34"], AddressRule::Public), Ok(()));
+        assert_eq!(check(["8.8.8.8", "10.1.2.3"], AddressRule::PublicOrPrivate), Ok(()));
+        assert_eq!(check(["::1", "10.1.2.3"], AddressRule::Private), Ok(()));
 
-        for (addresses, allows_private) in [(["8.8.8.8", "10.1.2.3"], false), (["8.8.8.8", "169.254.169.254"], true)] {
-            let reason = check(addresses, allows_private).unwrap_err();
+        for (addresses, rule) in [
+            (["8.8.8.8", "10.1.2.3"], AddressRule::Public),
+            (["8.8.8.8", "169.254.169.254"], AddressRule::PublicOrPrivate),
+            (["10.1.2.3", "8.8.8.8"], AddressRule::Private),
+        ] {
+            let reason = check(addresses, rule).unwrap_err();
             assert!(
                 reason.starts_with(&format!("shop.example resolves to {}, which is ", addresses[1])),
                 "{reason}"

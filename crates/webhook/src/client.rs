@@ -1,25 +1,22 @@
 //! The HTTP request that delivers one signed event to an endpoint, and the interpretation of the response.
 
-use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use broker::WebhookMessage;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderMap, StatusCode};
-use network::ca;
-use reqwest::Client;
-use reqwest::redirect::Policy;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 use trace::causes;
 
-use crate::address::CheckedResolver;
+use crate::address::AddressRule;
 use crate::endpoint::Endpoint;
+use crate::post::{self, Target};
 use crate::signing::{Signer, message_id};
 
 /// Client for one endpoint.
 pub struct EndpointClient {
-    client: Client,
+    target: Target,
     endpoint: Endpoint,
     signer: Signer,
 }
@@ -46,32 +43,20 @@ pub struct Failure {
     pub is_final: bool,
 }
 
-/// Maximum number of bytes that are read of a response.
-const RESPONSE_BYTES_MAX: usize = 16 * 1024;
-
 impl EndpointClient {
     /// Creates a client. It sends nothing yet. It follows no redirects, uses no proxy, and connects only to public
     /// addresses, unless the endpoint's settings allow private ones.
     pub fn new(mut endpoint: Endpoint) -> Result<Self, String> {
-        ca::check_url(&endpoint.url).map_err(|error| error.to_string())?;
-
-        let build = || {
-            Client::builder()
-                .timeout(endpoint.timeout)
+        let rule = AddressRule::of_endpoint(endpoint.allows_private);
+        let target = Target::new(endpoint.url.clone(), rule, endpoint.timeout, |client| {
+            client
                 .connect_timeout(endpoint.timeout)
-                .redirect(Policy::none())
-                .no_proxy()
-                .dns_resolver(Arc::new(CheckedResolver {
-                    allows_private: endpoint.allows_private,
-                }))
                 .pool_max_idle_per_host(endpoint.concurrency.into())
-                .user_agent(concat!("overdue/", env!("CARGO_PKG_VERSION")))
-        };
-        let client = ca::http_client(build).map_err(|error| format!("cannot create an HTTP client: {error}"))?;
+        })?;
 
         let signer = Signer::new(std::mem::take(&mut endpoint.keys));
         Ok(Self {
-            client,
+            target,
             endpoint,
             signer,
         })
@@ -90,8 +75,7 @@ impl EndpointClient {
             .ids_by_source
             .then(|| message.source().unwrap_or_default());
         let id = message_id(&message.event_id(), source);
-        let timestamp = OffsetDateTime::now_utc().unix_timestamp();
-        let signature = self.signer.signature(&id, timestamp, message.body());
+        let sign = |timestamp| Some(self.signer.signature(&id, timestamp, message.body()));
 
         let content_type = self
             .endpoint
@@ -99,25 +83,17 @@ impl EndpointClient {
             .as_deref()
             .unwrap_or_else(|| message.content_type());
         let mut request = self
-            .client
-            .post(self.endpoint.url.clone())
-            .header(CONTENT_TYPE, content_type)
-            .header("webhook-id", id)
-            .header("webhook-timestamp", timestamp)
-            .header("webhook-signature", signature)
-            .body(message.body().to_vec());
+            .target
+            .request(&id, message.body(), sign)
+            .header(CONTENT_TYPE, content_type);
         if let Some(traceparent) = message.traceparent() {
             request = request.header("traceparent", traceparent.as_str());
         }
 
-        let response = match request.send().await {
-            Ok(response) => response,
-            Err(error) => return Attempt::Failed(Failure::transient(causes(&error.without_url()), None)),
-        };
-
-        let attempt = classify(response.status(), response.headers());
-        drain(response).await;
-        attempt
+        match post::send(request).await {
+            Ok(head) => classify(head.status, &head.headers),
+            Err(error) => Attempt::Failed(Failure::transient(causes(&error), None)),
+        }
     }
 }
 
@@ -128,16 +104,6 @@ impl Failure {
             retry_after,
             is_final: false,
         }
-    }
-}
-
-/// Reads and discards the body, so that the connection can be reused. If the body is too long, the connection closes.
-async fn drain(mut response: reqwest::Response) {
-    let mut remaining = RESPONSE_BYTES_MAX;
-    while remaining > 0
-        && let Ok(Some(chunk)) = response.chunk().await
-    {
-        remaining = remaining.saturating_sub(chunk.len());
     }
 }
 

@@ -1,12 +1,11 @@
 //! Settings of a webhook endpoint, and their validation.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use order::EventKind;
-use url::{Host, Url};
+use url::Url;
 
-use crate::address::{PRIVATE, rejection_reason};
+use crate::address::{AddressRule, PRIVATE, check_target, ip_address};
 use crate::signing::Key;
 
 /// Endpoint to which events are delivered, with its settings.
@@ -130,14 +129,11 @@ fn check_name(name: &str) -> Result<(), BadEndpoint> {
 /// them.
 fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
     let bad = |text: &str| Err(BadEndpoint::BadUrl(text.to_owned()));
-    let address = match url.host() {
-        None => return bad("the host is missing"),
-        Some(Host::Domain(_)) => None,
-        Some(Host::Ipv4(address)) => Some(IpAddr::V4(address)),
-        Some(Host::Ipv6(address)) => Some(IpAddr::V6(address)),
-    };
+    if !url.has_host() {
+        return bad("the host is missing");
+    }
 
-    let is_local = address.is_some_and(|address| address.is_loopback()) || url.host_str() == Some("localhost");
+    let is_local = ip_address(url).is_some_and(|address| address.is_loopback()) || url.host_str() == Some("localhost");
     match url.scheme() {
         "https" => {}
         "http" if is_local && !allows_private => {
@@ -148,17 +144,7 @@ fn check_url(url: &Url, allows_private: bool) -> Result<(), BadEndpoint> {
         _ => return bad("the URL begins with neither https:// nor http://"),
     }
 
-    if !url.username().is_empty() || url.password().is_some() {
-        return bad("it contains a user name or password; receivers verify the signature instead");
-    }
-    if url.fragment().is_some() {
-        return bad("it contains a fragment (#…), which is never sent");
-    }
-
-    match address.and_then(|address| rejection_reason(address, allows_private)) {
-        Some(why) => Err(BadEndpoint::BadUrl(format!("it points to {why}"))),
-        None => Ok(()),
-    }
+    check_target(url, AddressRule::of_endpoint(allows_private)).map_err(BadEndpoint::BadUrl)
 }
 
 fn is_media_type(text: &str) -> bool {

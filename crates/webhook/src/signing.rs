@@ -46,7 +46,12 @@ const ID_BYTES: usize = 16;
 pub fn message_id(event_id: &str, source: Option<&str>) -> String {
     // A source contains no line end, so the strings are unambiguous.
     let input = source.map_or_else(|| event_id.to_owned(), |source| format!("{source}\n{event_id}"));
-    format!("evt_{}", HEXLOWER.encode(&Sha256::digest(input.as_bytes())[..ID_BYTES]))
+    format!("evt_{}", short_hash(&input))
+}
+
+/// Returns the part of an ID that follows its prefix.
+pub(crate) fn short_hash(input: &str) -> String {
+    HEXLOWER.encode(&Sha256::digest(input.as_bytes())[..ID_BYTES])
 }
 
 impl Key {

@@ -163,9 +163,13 @@ variables! {
     OVERDUE_SHOP_OLD_SECRET,
     /// File with the previous secret of the shop's service.
     OVERDUE_SHOP_OLD_SECRET_FILE,
-    /// Time that a call to the shop's service may take.
+    /// Key that signs requests to the hook of a shop file: `whsec_…`; two, separated by a comma, during a rotation.
+    OVERDUE_SHOP_HOOK_KEY,
+    /// File with the key of the hook. A change needs no restart.
+    OVERDUE_SHOP_HOOK_KEY_FILE,
+    /// Time that a call to the shop's service or hook may take.
     OVERDUE_SHOP_CALL_TIMEOUT,
-    /// Maximum number of concurrent calls to the shop's service, per process.
+    /// Maximum number of concurrent calls to the shop's service or hook, per process.
     OVERDUE_SHOP_CALLS_IN_FLIGHT_MAX,
     /// URL of the shop's database, instead of that in its file: `mysql://user:password@host:3306/database`
     /// or `postgres://…`.

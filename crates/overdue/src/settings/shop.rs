@@ -5,18 +5,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use connector::Connector;
+use connector::{Connector, Hooks, Profile};
 use remote::ShopServiceSettings;
 use secrecy::SecretString;
 use url::Url;
 
 use super::command_line::defaults;
-use super::duration::HumanDuration;
 use super::env::{self, ArgExt as _};
-use super::gateway_calls::call_timeout;
 use super::secret::value_or_file;
 use super::service_url::service_url;
 use super::shop_database::ShopDatabaseSettings;
+use super::shop_hook::ShopHookSettings;
 use crate::failure::Failure;
 
 /// Service or database of the shop that stores the orders. Without it, orders are in Overdue's database.
@@ -39,9 +38,8 @@ pub(crate) struct ShopSettings {
     shop_old_secret: Option<SecretString>,
     #[arg(long, variable = env::OVERDUE_SHOP_OLD_SECRET_FILE, value_name = "FILE")]
     shop_old_secret_file: Option<PathBuf>,
-    #[arg(long, variable = env::OVERDUE_SHOP_CALL_TIMEOUT, value_name = "DURATION")]
-    #[arg(default_value = "5s", value_parser = call_timeout)]
-    shop_call_timeout: HumanDuration,
+    #[command(flatten)]
+    hook: ShopHookSettings,
     #[arg(long, variable = env::OVERDUE_SHOP_CALLS_IN_FLIGHT_MAX, value_name = "CALLS")]
     #[arg(default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..))]
     shop_calls_in_flight_max: u16,
@@ -72,6 +70,16 @@ impl ShopSettings {
         }
 
         self.database.connector(file).map(Some)
+    }
+
+    /// Returns the clients for the hooks of a shop file.
+    pub(crate) fn hooks(&self, profile: &Profile) -> Result<Hooks, Failure> {
+        self.hook.hooks(profile)
+    }
+
+    /// Returns the maximum number of concurrent calls to the shop's service or hooks.
+    pub(crate) fn calls_in_flight_max(&self) -> usize {
+        self.shop_calls_in_flight_max.into()
     }
 
     /// Returns the settings of the shop's order service, or `None` if no such service is set.
@@ -118,8 +126,8 @@ impl ShopSettings {
             key_id: self.shop_key_id.clone(),
             secret,
             old_secret: value_or_file(&self.shop_old_secret, &self.shop_old_secret_file, variables)?,
-            call_timeout: self.shop_call_timeout.0,
-            calls_in_flight_max: self.shop_calls_in_flight_max.into(),
+            call_timeout: self.hook.call_timeout(),
+            calls_in_flight_max: self.calls_in_flight_max(),
         })
     }
 }

@@ -19,7 +19,7 @@ impl ConfigError {
 /// Fails if a setting seems to hold a key instead of its path, so that no later error prints the key.
 pub fn check_is_path(name: impl Display, file: &Path) -> Result<(), ConfigError> {
     let text = file.to_string_lossy();
-    let is_api_key = text.len() >= 32 && !text.contains(['/', '.']);
+    let is_api_key = text.len() >= 32 && (text.starts_with("whsec_") || !text.contains(['/', '.']));
     let is_rsa_key = text.len() > 300 || text.contains("-----BEGIN");
 
     if (is_api_key || is_rsa_key) && !file.exists() {

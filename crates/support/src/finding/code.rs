@@ -269,6 +269,14 @@ pub enum Code {
     /// A trial changed a table that cannot roll back.
     RollbackIncomplete,
 
+    // Pings to the shop's hook.
+    /// The hook cannot be reached, or does not accept a signed ping.
+    HookPingFailed,
+    /// The hook accepts a ping with a wrong or missing signature.
+    HookSignatureIgnored,
+    /// The hook neither accepted nor rejected a ping with a wrong or missing signature.
+    HookSignatureUnverified,
+
     // The conditions of a shop file.
     /// The file has no condition `cancelled`.
     CancelledConditionMissing,

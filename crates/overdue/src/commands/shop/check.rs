@@ -1,4 +1,4 @@
-//! `overdue shop check`: tests a shop file against its database and its gateways, and changes nothing.
+//! `overdue shop check`: tests a shop file against its database, its hooks and its gateways, and changes nothing.
 
 use std::path::Path;
 
@@ -13,15 +13,17 @@ use crate::evidence_text;
 use crate::failure::Failure;
 use crate::gateways::gateways;
 use crate::output::{escape, print};
-use crate::settings::GatewaySettings;
+use crate::settings::{GatewaySettings, ShopHookSettings};
 
 pub(super) async fn run(
     shop: &dyn Connector,
     file: &Path,
     ids: &[OrderId],
+    hook: &ShopHookSettings,
     settings: &GatewaySettings,
 ) -> Result<(), Failure> {
     let gateways = gateways(settings)?;
+    let hooks = hook.hooks(shop.profile())?;
     let report = shop.check(ids, &gateways.names()).await?;
 
     let profile = shop.profile();
@@ -37,6 +39,8 @@ pub(super) async fn run(
     print_notes(&report, profile);
 
     let mut evidence = report.evidence();
+    evidence.merge(hooks.ping().await);
+
     let (accounts, credentials) = Accounts::probe(&gateways).await;
     evidence.merge(credentials);
 

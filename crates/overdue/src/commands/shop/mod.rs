@@ -15,7 +15,7 @@ use secrecy::SecretString;
 use super::shop_service;
 use crate::failure::Failure;
 use crate::output::{print, print_to_stderr};
-use crate::settings::{GatewaySettings, ShopDatabaseSettings};
+use crate::settings::{GatewaySettings, ShopDatabaseSettings, ShopHookSettings};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
@@ -26,7 +26,8 @@ pub(crate) enum Args {
         #[command(flatten)]
         database: ShopDatabaseSettings,
     },
-    /// Test a file: close orders and roll back, and look up paid orders at the gateway; exit 1 if a test fails
+    /// Test a file: close orders and roll back, ping its hook, and look up paid orders at the gateway; exit 1 if a test
+    /// fails
     Check {
         /// Path of the shop file
         file: PathBuf,
@@ -34,6 +35,8 @@ pub(crate) enum Args {
         ids: Vec<OrderId>,
         #[command(flatten)]
         database: ShopDatabaseSettings,
+        #[command(flatten)]
+        hook: ShopHookSettings,
         #[command(flatten)]
         gateways: Box<GatewaySettings>,
     },
@@ -58,8 +61,9 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             file,
             ids,
             database,
+            hook,
             gateways,
-        } => check::run(&*database.connector(&file)?, &file, &ids, &gateways).await,
+        } => check::run(&*database.connector(&file)?, &file, &ids, &hook, &gateways).await,
         Args::Compare {
             file,
             options,

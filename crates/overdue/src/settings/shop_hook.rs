@@ -1,0 +1,93 @@
+//! Settings for the calls to the hooks that a shop file names.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::Args;
+use connector::{Hook, Hooks, Profile};
+use secrecy::SecretString;
+use webhook::{HookClient, HookKeys};
+
+use super::duration::HumanDuration;
+use super::env::{self, ArgExt as _};
+use super::gateway_calls::call_timeout;
+use super::secret::value_or_file;
+use crate::failure::Failure;
+
+const KEY_ADVICE: &str = concat!(
+    "Overdue and the hook need the same key. To create one, run: ",
+    r#"echo "whsec_$(head -c 32 /dev/urandom | base64)""#,
+);
+
+/// Key and time limit of the calls to a shop's hooks.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct ShopHookSettings {
+    #[command(flatten)]
+    key: HookKeySettings,
+    #[arg(long, variable = env::OVERDUE_SHOP_CALL_TIMEOUT, value_name = "DURATION")]
+    #[arg(default_value = "5s", value_parser = call_timeout)]
+    shop_call_timeout: HumanDuration,
+}
+
+/// Key of a shop's hooks.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct HookKeySettings {
+    #[arg(long, variable = env::OVERDUE_SHOP_HOOK_KEY, hide_env_values = true, value_name = "KEY")]
+    shop_hook_key: Option<SecretString>,
+    #[arg(long, variable = env::OVERDUE_SHOP_HOOK_KEY_FILE, value_name = "FILE")]
+    shop_hook_key_file: Option<PathBuf>,
+}
+
+impl ShopHookSettings {
+    /// Returns the clients for the hooks of a shop file. A file without hooks needs no key.
+    pub(crate) fn hooks(&self, profile: &Profile) -> Result<Hooks, Failure> {
+        if profile.close_hook.is_none() && profile.payment_hook.is_none() {
+            return Ok(Hooks::default());
+        }
+
+        let keys = Arc::new(self.key.keys()?);
+        let client = |section: &str, url: Option<&str>| -> Result<Option<Arc<dyn Hook>>, Failure> {
+            let Some(url) = url else { return Ok(None) };
+
+            match HookClient::new(url, &profile.table, Arc::clone(&keys), self.call_timeout()) {
+                Ok(client) => Ok(Some(Arc::new(client))),
+                Err(error) => Err(Failure::settings(format!(
+                    "`hook` under `{section}` in the shop file cannot be used: {error}"
+                ))),
+            }
+        };
+
+        let close = client("close", profile.close_hook.as_deref())?;
+        let payment = if profile.payment_hook == profile.close_hook {
+            close.clone()
+        } else {
+            client("payment", profile.payment_hook.as_deref())?
+        };
+        Ok(Hooks { close, payment })
+    }
+
+    /// Returns the time limit of a call, which also applies to the shop's service.
+    pub(super) fn call_timeout(&self) -> Duration {
+        self.shop_call_timeout.0
+    }
+}
+
+impl HookKeySettings {
+    /// Returns the unparsed keys, or `None` if neither flag nor variable sets them.
+    pub(crate) fn text(&self) -> Result<Option<SecretString>, Failure> {
+        let variables = [env::OVERDUE_SHOP_HOOK_KEY, env::OVERDUE_SHOP_HOOK_KEY_FILE];
+        value_or_file(&self.shop_hook_key, &self.shop_hook_key_file, variables)
+    }
+
+    fn keys(&self) -> Result<HookKeys, Failure> {
+        let invalid = |problem: &str| Failure::settings(problem).with_advice(KEY_ADVICE);
+        let text = self.text()?.ok_or_else(|| {
+            invalid("the shop file has a `hook`, which needs OVERDUE_SHOP_HOOK_KEY or OVERDUE_SHOP_HOOK_KEY_FILE")
+        })?;
+
+        let file = self.shop_hook_key_file.as_deref();
+        let variable = file.map_or(env::OVERDUE_SHOP_HOOK_KEY, |_| env::OVERDUE_SHOP_HOOK_KEY_FILE);
+        HookKeys::new(&text, file).map_err(|error| invalid(&format!("{variable}: {error}")))
+    }
+}

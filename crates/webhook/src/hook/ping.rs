@@ -1,0 +1,72 @@
+//! Tests with pings that a hook is reachable, has the key, and verifies signatures.
+
+use connector::HookResponse;
+use support::finding::{Code, Evidence, Finding};
+
+use super::request::Signature;
+use super::response::Outcome;
+
+/// Sends a signed ping through `send`, and then two that the hook must reject.
+pub(super) async fn examine<F: Future<Output = Outcome>>(address: &str, send: impl Fn(Signature) -> F) -> Evidence {
+    let hook = format!("the hook at {address}");
+    let mut evidence = Evidence::default();
+
+    // The rejections of a hook that rejects everything would prove nothing.
+    if let Some(finding) = signed_ping_failure(&hook, send(Signature::Valid).await) {
+        evidence.failed.push(finding);
+        return evidence;
+    }
+    evidence.verified.push(format!("{hook} accepts a signed ping"));
+
+    for (signature, flaw) in [
+        (Signature::Wrong, "a wrong signature"),
+        (Signature::Missing, "no signature"),
+    ] {
+        let Outcome { status, response } = send(signature).await;
+
+        match response {
+            HookResponse::Accepted(status) => {
+                let problem = format!("returns HTTP {status} for a ping with {flaw}, so anyone may be able to call it");
+                let advice = "check that the URL leads to the hook, and make the hook return 401 for a wrong or \
+                              missing signature before it does anything else (docs/hooks.md)";
+                let finding = Finding::new(Code::HookSignatureIgnored, &hook, problem, advice);
+                evidence.failed.push(finding);
+                break;
+            }
+            HookResponse::Failed(_) if status.is_some_and(is_rejection) => {
+                evidence.verified.push(format!("{hook} rejects a ping with {flaw}"));
+            }
+            HookResponse::Failed(cause) | HookResponse::Unknown(cause) => {
+                let problem = format!("neither accepted nor rejected a ping with {flaw}: {cause}");
+                let advice = "make the hook return 401 for such a request, then repeat this check";
+                let finding = Finding::new(Code::HookSignatureUnverified, &hook, problem, advice);
+                evidence.not_verified.push(finding.with_part(flaw));
+            }
+        }
+    }
+
+    evidence
+}
+
+fn signed_ping_failure(hook: &str, outcome: Outcome) -> Option<Finding> {
+    let (HookResponse::Failed(cause) | HookResponse::Unknown(cause)) = outcome.response else {
+        return None;
+    };
+
+    let advice = match outcome.status {
+        None => "check `hook` in the shop file, and that this machine reaches the shop without a proxy",
+        Some(300..=399 | 404 | 405) => "set `hook` in the shop file to the exact URL of a route that needs no login",
+        Some(_) => {
+            "see the shop's log: the hook needs the key in OVERDUE_SHOP_HOOK_KEY, and must return 200 for the action \
+             `ping`, which has no order_id (docs/hooks.md)"
+        }
+    };
+
+    let problem = format!("a signed ping failed: {cause}");
+    Some(Finding::new(Code::HookPingFailed, hook, problem, advice))
+}
+
+/// Returns true for a client error, except that of a rate limit, which applies whatever the signature is.
+fn is_rejection(status: u16) -> bool {
+    (400..500).contains(&status) && status != 429
+}
