@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 use broker::{Broker, Publisher, WebhookMessage, WebhookQueue};
 use order::Lanes;
 use store::{StepLog, StoppedEndpoints};
+use support::circuit::Circuit;
 use support::retry::Policy;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 
-use crate::circuit::Circuit;
 use crate::client::{Attempt, EndpointClient};
 use crate::endpoint_state::EndpointState;
 use crate::metrics::WebhookMetrics;

@@ -8,7 +8,6 @@
 //! a common queue, the events of an endpoint that is down would use up the prefetch and hold up all others.
 
 mod address;
-mod circuit;
 mod client;
 mod dispatcher;
 mod endpoint;

@@ -8,17 +8,20 @@ use broker::{Broker, Publisher};
 use order::Lanes;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{StepLog, StoppedEndpoints, StoreError};
+use support::circuit::Circuit;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use trace::Throttle;
 
-use crate::circuit::{Circuit, PROBE_EVERY};
 use crate::client::EndpointClient;
 use crate::dispatcher::{Dispatcher, StoredState};
 use crate::endpoint::Endpoint;
 use crate::endpoint_state::{EndpointState, EndpointStates};
 use crate::metrics::WebhookMetrics;
+
+/// Time between two probes of an endpoint whose circuit is open. Probes do not count as attempts of their event.
+const PROBE_EVERY: Duration = Duration::from_mins(1);
 
 /// The role webhooks, which delivers events to endpoints. Each endpoint has a `Dispatcher`, and a common task reads
 /// from the database which of them are stopped.

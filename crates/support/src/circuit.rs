@@ -1,42 +1,39 @@
-//! The circuit breaker that pauses deliveries to a failing endpoint.
+//! The circuit breaker that pauses requests to a failing webhook endpoint or hook.
 
 use std::time::{Duration, Instant};
 
 use time::OffsetDateTime;
 
-/// Circuit breaker of an endpoint. After many failures in a row it opens: only one event at a time is sent, as a probe,
-/// until one succeeds. Probes do not count as attempts of their event. Each process has its own circuit breaker.
+/// Circuit breaker of an endpoint. After many failures in a row it opens: only single requests are sent, as probes,
+/// until one succeeds. Each process has its own circuit breaker.
 #[derive(Debug, Default)]
-pub(crate) struct Circuit {
-    /// Number of failed deliveries in a row.
+pub struct Circuit {
+    /// Number of failed requests in a row.
     failures: u32,
     /// Time of the next probe. `None` means that the circuit is closed.
     probe_at: Option<Instant>,
-    /// Time of the last successful delivery.
+    /// Time of the last successful request.
     succeeded_at: Option<OffsetDateTime>,
 }
 
 /// Number of failures in a row that opens the circuit.
-pub(crate) const FAILURES_MAX: u32 = 10;
-
-/// Time between two probes.
-pub(crate) const PROBE_EVERY: Duration = Duration::from_mins(1);
+pub const FAILURES_MAX: u32 = 10;
 
 impl Circuit {
-    /// Records a successful delivery. Returns true if the circuit was open.
-    pub(crate) fn record_success(&mut self) -> bool {
+    /// Records a successful request. Returns true if the circuit was open.
+    pub fn record_success(&mut self) -> bool {
         self.succeeded_at = Some(OffsetDateTime::now_utc());
         self.failures = 0;
         self.probe_at.take().is_some()
     }
 
     /// Records that the endpoint rejected an event permanently, which proves that the endpoint works.
-    pub(crate) fn record_rejection(&mut self) {
+    pub fn record_rejection(&mut self) {
         self.failures = 0;
     }
 
-    /// Records a failed delivery. Returns true if that has opened the circuit.
-    pub(crate) fn record_failure(&mut self, now: Instant, probe_every: Duration) -> bool {
+    /// Records a failed request. Returns true if that has opened the circuit.
+    pub fn record_failure(&mut self, now: Instant, probe_every: Duration) -> bool {
         self.failures = self.failures.saturating_add(1);
 
         let was_open = self.probe_at.is_some();
@@ -46,23 +43,29 @@ impl Circuit {
         !was_open && self.probe_at.is_some()
     }
 
-    /// Returns true if a delivery has succeeded since `instant`. If none has, the endpoint may be the cause of a
+    /// Returns true if a request has succeeded since `instant`. If none has, the endpoint may be the cause of a
     /// failure, and not the event.
-    pub(crate) fn has_succeeded_since(&self, instant: OffsetDateTime) -> bool {
+    pub fn has_succeeded_since(&self, instant: OffsetDateTime) -> bool {
         self.succeeded_at.is_some_and(|at| at > instant)
     }
 
-    pub(crate) fn is_open(&self) -> bool {
+    /// Returns true if only probes may be sent.
+    pub fn is_open(&self) -> bool {
         self.probe_at.is_some()
     }
 
+    /// Moves the next probe to this time, if the circuit is open.
+    pub fn postpone_probe(&mut self, to: Instant) {
+        self.probe_at = self.probe_at.map(|_| to);
+    }
+
     /// Makes the next probe due now, if the circuit is open.
-    pub(crate) fn probe_now(&mut self, now: Instant) {
+    pub fn probe_now(&mut self, now: Instant) {
         self.probe_at = self.probe_at.map(|at| at.min(now));
     }
 
     /// Returns the time until the next probe, or zero if the circuit is closed or a probe is due.
-    pub(crate) fn time_until_probe(&self, now: Instant) -> Duration {
+    pub fn time_until_probe(&self, now: Instant) -> Duration {
         self.probe_at
             .map_or(Duration::ZERO, |at| at.saturating_duration_since(now))
     }
@@ -71,6 +74,8 @@ impl Circuit {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const PROBE_EVERY: Duration = Duration::from_mins(1);
 
     #[test]
     fn consecutive_failures_open_the_circuit_and_one_success_closes_it() {
