@@ -70,7 +70,7 @@ grant execute on function overdue_arm, overdue_cancel to overdue_worker;
 -- each. Only in that case, give their users this role as well: `grant overdue_mirror to worker_1`.
 grant insert (id, status, amount_minor, currency, payment_deadline, created_at, paid_at),
     update (amount_minor, currency, payment_deadline, created_at) on orders to overdue_mirror;
-grant select, insert, update, delete on shop_closes, shop_rechecks, trade_closes to overdue_mirror;
+grant select, insert, update, delete on shop_closes, shop_rechecks, trade_closes, hook_calls to overdue_mirror;
 grant select (id, idempotency_key) on order_log to overdue_mirror;
 grant update (searched_to, old_before, old_orders, shop_away_since, shop_problem, seen_until, has_recent_old_orders)
     on order_book to overdue_mirror;
@@ -79,8 +79,8 @@ grant execute on function overdue_replace_order to overdue_mirror;
 -- Workers record when they first see a row of the shop, also during a dry run.
 grant select, insert, update on shop_sightings to overdue_worker;
 grant update (clock_settings, clock_lags_s, fitting_time_zone) on order_book to overdue_worker;
-grant select on shop_sightings, shop_closes, replaced_orders to overdue_operator;
-grant select on shop_closes, shop_rechecks to overdue_worker;
+grant select on shop_sightings, shop_closes, replaced_orders, hook_calls to overdue_operator;
+grant select on shop_closes, shop_rechecks, hook_calls to overdue_worker;
 grant select, delete on shop_rechecks, trade_closes to overdue_operator;
 
 -- Webhooks: reads which endpoints are stopped, stops those that answer 410, and publishes the event.

@@ -2,11 +2,12 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 41] = [
+pub const TABLES: [&str; 42] = [
     "api_requests",
     "checks",
     "freed_stock",
     "gateways",
+    "hook_calls",
     "idempotency_keys",
     "inventory",
     "minute_totals",

@@ -6,8 +6,8 @@ use std::time::Duration;
 use connector::GatewayName;
 use database::{Client, SqlxConnection};
 use store::{
-    GatewayConflict, MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings, StoppedEndpoint,
-    StoppedEndpoints, StoreError, TimeoutRecords, WebhooksRole,
+    GatewayConflict, HookCalls, MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings,
+    StoppedEndpoint, StoppedEndpoints, StoreError, TimeoutRecords, WebhooksRole,
 };
 use support::finding::{Code, Finding};
 use support::text::escape;
@@ -80,6 +80,7 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
     if deployment.orders.location.is_remote() {
         unescaped.extend(store::remote_order_findings(client).await?);
         unescaped.extend(Sightings::new(client.clone()).clock().await?.finding());
+        unescaped.extend(HookCalls::new(client.clone()).findings().await?);
     }
     unescaped.extend(store::held_orders_finding(client).await?);
     findings.extend(unescaped.into_iter().map(escaped));

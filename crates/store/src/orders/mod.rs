@@ -33,9 +33,10 @@ pub use self::order_store::{
 };
 pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{
-    Attempt, BegunClose, BegunCloses, CopiedOrder, KnownOrder, PendingOrder, PostgresStore, RemoteOrderTable,
-    RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopRecheck, ShopRechecks, ShopSearch, Sighting,
-    SightingContext, Sightings, StatusChange, TradeCloses, known_orders, order_statements, unclassified_among,
+    Attempt, BegunClose, BegunCloses, CallEnd, CopiedOrder, HookCalls, HookClaim, KnownOrder, LastCall, OvertakenCall,
+    PendingOrder, PostgresStore, RemoteOrderTable, RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage,
+    ShopRecheck, ShopRechecks, ShopSearch, Sighting, SightingContext, Sightings, StatusChange, TradeCloses,
+    known_orders, order_statements, unclassified_among,
 };
 pub use self::pruning::{PruneReport, Pruning, keeps_settled_orders};
 pub use self::stock_repairs::{

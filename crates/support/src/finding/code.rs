@@ -232,6 +232,8 @@ pub enum Code {
     // The shop's service or file.
     /// The shop's service or database does not respond usably.
     ShopUnreachable,
+    /// Calls of the shop's hook fail, or leave their orders open.
+    HookCallsFailing,
     /// The settings or the shop file do not fit the shop.
     ShopMisconfigured,
     /// The shop's service cannot accept late payments.

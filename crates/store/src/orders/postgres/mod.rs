@@ -34,9 +34,10 @@ use self::payments::{
 };
 pub(crate) use self::remote::pending_orders;
 pub use self::remote::{
-    Attempt, BegunClose, BegunCloses, CopiedOrder, KnownOrder, PendingOrder, RemoteOrderTable, RemoteTrade, ReusedIds,
-    SearchState, ShopClock, ShopOutage, ShopRecheck, ShopRechecks, ShopSearch, Sighting, SightingContext, Sightings,
-    StatusChange, TradeCloses, known_orders, unclassified_among,
+    Attempt, BegunClose, BegunCloses, CallEnd, CopiedOrder, HookCalls, HookClaim, KnownOrder, LastCall, OvertakenCall,
+    PendingOrder, RemoteOrderTable, RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopRecheck,
+    ShopRechecks, ShopSearch, Sighting, SightingContext, Sightings, StatusChange, TradeCloses, known_orders,
+    unclassified_among,
 };
 use self::settle::close::ClosedBy;
 use self::settle::{REFUNDED_OR_SHARED, close, pay};

@@ -4,7 +4,7 @@
 //!
 //! The life of a row:
 //!
-//! 1. `begin` inserts it before the shop is called.
+//! 1. `begin` inserts it before the shop is called. For a hook, `HookCalls` takes this step and the next.
 //! 2. If the order stays open, `abandon` deletes it.
 //! 3. Once the close is in Overdue's `orders`, `finish` marks it. A minute later, it moves to `shop_rechecks`.
 //!
@@ -35,8 +35,10 @@ pub struct Attempt(String);
 pub struct BegunClose {
     /// Deadline on which the order closes.
     pub deadline: Deadline,
-    /// True if the attempt may still be running.
+    /// True if the attempt's process may still be running, and record the close itself.
     pub may_run: bool,
+    /// True if a call of the shop's hook may still close the order.
+    pub is_held: bool,
 }
 
 /// Seconds after which an attempt has ended, or its process is dead.
@@ -92,9 +94,12 @@ impl BegunCloses {
     /// Returns the given orders that an attempt may have closed.
     pub async fn begun(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, BegunClose>, StoreError> {
         let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        let find = "select order_id, max(payment_deadline) as deadline,
-                           bool_or(begun_at > clock_timestamp() - $2 * interval '1 second') as may_run
-                    from shop_closes where order_id = any($1) and recorded_at is null group by order_id";
+        let find = "select order_id, max(s.payment_deadline) as deadline,
+                           bool_or(coalesce(h.begun_at, s.begun_at) > clock_timestamp() - $2 * interval '1 second'
+                                   and h.state is distinct from 'unfinished') as may_run,
+                           bool_or(h.held_until > clock_timestamp()) is true as is_held
+                    from shop_closes s left join hook_calls h using (order_id, attempt)
+                    where order_id = any($1) and s.recorded_at is null group by order_id";
 
         let rows = self.client.query(find, &[&ids, &ATTEMPT_S]).await?;
 
@@ -103,6 +108,7 @@ impl BegunCloses {
             let close = BegunClose {
                 deadline: Deadline::at(row.try_get("deadline")?),
                 may_run: row.try_get("may_run")?,
+                is_held: row.try_get("is_held")?,
             };
             if let Ok(id) = OrderId::new(row.try_get("order_id")?) {
                 closes.insert(id, close);
@@ -113,11 +119,13 @@ impl BegunCloses {
     }
 
     /// Deletes the attempts to close these orders that are older than `ATTEMPT_S`. The caller passes orders that the
-    /// shop does not report as closed, so these attempts have failed.
+    /// shop does not report as closed, so these attempts have failed, unless a hook may still be running.
     pub async fn forget_failed(&self, ids: &[&OrderId]) -> Result<(), StoreError> {
-        let delete = "delete from shop_closes
+        let delete = "delete from shop_closes s
                       where order_id = any($1) and recorded_at is null
-                        and begun_at < clock_timestamp() - $2 * interval '1 second'";
+                        and begun_at < clock_timestamp() - $2 * interval '1 second'
+                        and not exists (select from hook_calls h
+                                        where h.order_id = s.order_id and h.held_until > clock_timestamp() offset 0)";
 
         self.execute_for(delete, ids, &[&ATTEMPT_S]).await
     }

@@ -3,6 +3,7 @@
 //! it has the last status for which Overdue has written log and events.
 
 mod begun_closes;
+mod hook_calls;
 mod known_orders;
 mod reused_ids;
 mod shop_clock;
@@ -21,6 +22,7 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
+pub use self::hook_calls::{CallEnd, HookCalls, HookClaim, LastCall, OvertakenCall};
 pub use self::known_orders::{KnownOrder, known_orders, unclassified_among};
 pub use self::reused_ids::{CopiedOrder, ReusedIds};
 pub use self::shop_clock::ShopClock;
