@@ -5,6 +5,7 @@ mod checks;
 mod closes;
 mod compare;
 mod extra;
+mod hook_calls;
 mod locks;
 mod processes;
 mod schemas;

@@ -48,12 +48,18 @@ pub enum OrderError {
     /// The request with this order got no response.
     #[error("the shop has not responded")]
     NoResponse,
+    /// A call of the shop's hook may still change the order. The string describes its state.
+    #[error("{0}")]
+    Unfinished(String),
+    /// The batch has ended before the order's turn.
+    #[error("the orders before it took too long")]
+    Skipped,
 }
 
 impl OrderError {
     /// Returns true if the request may have taken effect.
     #[must_use]
     pub fn is_uncertain(&self) -> bool {
-        matches!(self, Self::Malformed(_) | Self::NoResponse)
+        matches!(self, Self::Malformed(_) | Self::NoResponse | Self::Unfinished(_))
     }
 }

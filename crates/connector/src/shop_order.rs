@@ -83,6 +83,8 @@ pub struct Revision(pub String);
 pub struct RowFacts {
     /// True if the file's close may have produced this row.
     pub may_be_closed: bool,
+    /// True if the row meets `paid`, but also has the status of a cancelled order.
+    pub is_paid_and_cancelled: bool,
     /// True if a trade of the order also belongs to an unclassified order.
     pub is_linked_to_unclassified: bool,
     /// See [`OrderTimes::repeated_at`].

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use connector::Connector;
+use connector::{Connector, Hooks};
 use database::Client;
 use doctor::copied_database::register_services;
 use order::LatePayments;
-use remote::{OrderBackend, RemoteStore, ShopService, ShopServiceSettings, TableBackend};
+use remote::{OrderBackend, RemoteStore, ShopHooks, ShopService, ShopServiceSettings, TableBackend};
 use signed::Environment;
 use store::{OrderStore, PostgresStore, RemoteOrderTable, ServiceKind};
 use watch::OrderReader;
@@ -22,9 +22,8 @@ pub(crate) enum OrderLocation {
     Database,
     /// A service of the shop.
     ShopService(Arc<ShopService>),
-    /// A database of the shop. The second part is the shop's service that records payments, if the
-    /// shop file names one.
-    ShopTables(Arc<dyn Connector>, Option<Arc<ShopService>>),
+    /// A database of the shop, with the payment service and the hooks that its file names.
+    ShopTables(Arc<dyn Connector>, Option<Arc<ShopService>>, ShopHooks),
 }
 
 impl OrderLocation {
@@ -34,7 +33,8 @@ impl OrderLocation {
                 Some(url) => shop_service(settings, move |settings| settings.payment_service(&url).map(Some))?,
                 None => None,
             };
-            return Ok(Self::ShopTables(database, payments));
+            let hooks = ShopHooks::new(settings.hooks(database.profile())?, settings.calls_in_flight_max());
+            return Ok(Self::ShopTables(database, payments, hooks));
         }
 
         let service = shop_service(settings, ShopSettings::service)?;
@@ -58,8 +58,8 @@ impl OrderLocation {
         match self {
             Self::Database => None,
             Self::ShopService(service) => Some(service.clone()),
-            Self::ShopTables(database, payments) => {
-                let shop = TableBackend::new(Arc::clone(database), client.clone());
+            Self::ShopTables(database, payments, hooks) => {
+                let shop = TableBackend::new(Arc::clone(database), client.clone()).with_hooks(hooks.clone());
                 Some(Arc::new(shop.with_payment_service(payments.clone())))
             }
         }
@@ -68,8 +68,16 @@ impl OrderLocation {
     /// Returns the database of the shop, if it has the orders.
     pub(crate) fn tables(&self) -> Option<&dyn Connector> {
         match self {
-            Self::ShopTables(database, _) => Some(&**database),
+            Self::ShopTables(database, ..) => Some(&**database),
             Self::Database | Self::ShopService(_) => None,
+        }
+    }
+
+    /// Returns the hooks of a shop file.
+    pub(crate) fn hooks(&self) -> Hooks {
+        match self {
+            Self::ShopTables(.., hooks) => hooks.clients(),
+            Self::Database | Self::ShopService(_) => Hooks::default(),
         }
     }
 
@@ -145,7 +153,7 @@ impl OrderLocation {
         match self {
             Self::Database => store::OrderLocation::Database,
             Self::ShopService(_) => store::OrderLocation::ShopService,
-            Self::ShopTables(database, _) => store::OrderLocation::ShopTables(database.profile().table.clone()),
+            Self::ShopTables(database, ..) => store::OrderLocation::ShopTables(database.profile().table.clone()),
         }
     }
 
@@ -161,7 +169,7 @@ impl OrderLocation {
         match self {
             Self::Database => None,
             Self::ShopService(service) => Some(("the shop's service", service.host())),
-            Self::ShopTables(database, _) => Some(("the shop's database", database.profile().address.clone())),
+            Self::ShopTables(database, ..) => Some(("the shop's database", database.profile().address.clone())),
         }
     }
 }

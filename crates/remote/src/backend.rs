@@ -25,7 +25,8 @@ pub trait OrderBackend: Send + Sync + 'static {
     async fn observe(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, Lookup>), StoreError>;
 
     /// Closes orders that still have the revision of their request. After an error, no order was closed, unless the
-    /// shop [remembers closes](Capabilities::remembers_closes), in which case the result is unknown.
+    /// shop [remembers closes](Capabilities::remembers_closes) or [has a hook](Capabilities::closes_by_hook), in which
+    /// case the result is unknown.
     async fn close(&self, requests: &[CloseRequest], by: &Actor) -> Result<ShopReply<CloseResult>, StoreError>;
 
     /// Reports payments to the shop. After an error, the result is unknown.

@@ -23,5 +23,5 @@ pub use remote_store::RemoteStore;
 pub use replies::{reply_to, take_result};
 pub use search::OrderSearch;
 pub use service::{Feature, ServiceError, ShopService, ShopServiceSettings, verify};
-pub use tables::{TableBackend, store_error};
+pub use tables::{ShopHooks, TableBackend, store_error};
 pub use upcoming_orders::UpcomingOrders;

@@ -12,7 +12,7 @@ use store::{
 };
 
 use crate::backend::OrderBackend;
-use crate::replies::{NO_RESPONSE_DELAY, close_request, reply_to, take_result};
+use crate::replies::{NO_RESPONSE_DELAY, UNFINISHED_DELAY, close_request, reply_to, take_result};
 
 /// Replies for the orders that must be loaded again, or need an operator.
 type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
@@ -85,6 +85,7 @@ impl Reconciler<'_> {
         }
 
         let mut replies = self.record_own_closes(&closed_at_shop, reported).await?;
+        replies.extend(self.await_hook(&mut unclassified).await?);
         replies.extend(self.reject_reopened(&pending_in_both).await?);
         self.table
             .set_statuses(&paid_or_cancelled_at_shop, "status reported by the shop")
@@ -114,6 +115,22 @@ impl Reconciler<'_> {
                 .await?;
         }
         Ok(())
+    }
+
+    /// Removes the orders that the shop's hook may still be closing, and returns their replies. A shop that finishes in
+    /// a job may give them an intermediate status.
+    async fn await_hook(&self, unclassified: &mut Vec<StatusChange>) -> Result<Replies, StoreError> {
+        if unclassified.is_empty() || !self.shop.capabilities().closes_by_hook {
+            return Ok(Replies::new());
+        }
+
+        let ids: Vec<OrderId> = unclassified.iter().map(|change| change.id.clone()).collect();
+        let notes = self.table.begun_closes().begun(&ids).await?;
+
+        Ok(unclassified
+            .extract_if(.., |change| notes.get(&change.id).is_some_and(|note| note.is_held))
+            .map(|change| (change.id, ItemReply::Later(UNFINISHED_DELAY)))
+            .collect())
     }
 
     /// Returns the status of each copy. One that is stored as cancelled may be unclassified.

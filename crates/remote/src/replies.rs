@@ -15,6 +15,9 @@ pub(crate) const NO_RESPONSE_DELAY: Duration = Duration::from_secs(1);
 /// number of attempts.
 const RETRY_LATER_DELAY: Duration = Duration::from_secs(15);
 
+/// Delay before an order is read again while a call of the shop's hook may still change it.
+pub(crate) const UNFINISHED_DELAY: Duration = Duration::from_secs(2);
+
 /// Returns the request that records the close of an order as the shop has reported it.
 pub(crate) fn close_request(order: &ShopOrder) -> CloseRequest {
     CloseRequest {
@@ -49,6 +52,8 @@ pub fn reply_to<T>(error: OrderError) -> ItemReply<T> {
         OrderError::Blocked(reason) | OrderError::Malformed(reason) => ItemReply::Locked(reason),
         OrderError::Later(_) => ItemReply::Later(RETRY_LATER_DELAY),
         OrderError::NoResponse => ItemReply::Later(NO_RESPONSE_DELAY),
+        OrderError::Unfinished(_) => ItemReply::Later(UNFINISHED_DELAY),
+        OrderError::Skipped => ItemReply::Later(Duration::ZERO),
         OrderError::Invalid(mistake) => ItemReply::Rejected(mistake),
         OrderError::Rejected(reason) => ItemReply::Rejected(format!("the shop rejected the request: {reason}")),
     }

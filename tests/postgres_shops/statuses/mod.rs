@@ -8,5 +8,5 @@ mod missed;
 mod order_checks;
 mod overtaken;
 mod reads;
-mod stage;
+pub(crate) mod stage;
 mod unclassified;

@@ -8,9 +8,9 @@ use tests::{Process, World, eventually, simulator};
 use crate::shop::Shop;
 
 /// Line of the file that defines cancelled orders.
-pub(super) const CANCELLED: &str = r#"cancelled = '''"orderStatus" in ('EXPIRED', 'CANCELLED') '''"#;
+pub(crate) const CANCELLED: &str = r#"cancelled = '''"orderStatus" in ('EXPIRED', 'CANCELLED') '''"#;
 
-pub(super) struct Stage {
+pub(crate) struct Stage {
     shop: Shop,
     simulator: Simulator,
 }
@@ -24,7 +24,7 @@ impl Deref for Stage {
 }
 
 impl Stage {
-    pub(super) async fn open(world: World) -> Self {
+    pub(crate) async fn open(world: World) -> Self {
         let shop = Shop::empty(world).await;
         shop.execute(
             r#"alter table "Order" alter "orderStatus" type text, add minutes numeric default 30;
@@ -40,11 +40,11 @@ impl Stage {
         }
     }
 
-    pub(super) async fn run(&self) -> Process {
+    pub(crate) async fn run(&self) -> Process {
         self.start(self.settings()).await
     }
 
-    pub(super) fn run_roles(&self, roles: &str) -> Process {
+    pub(crate) fn run_roles(&self, roles: &str) -> Process {
         let mut command = self.command(&["run", "--only", roles]);
         command.envs(self.settings());
         self.world.start_command(command)
@@ -60,12 +60,12 @@ impl Stage {
         settings
     }
 
-    pub(super) async fn finish(self) {
+    pub(crate) async fn finish(self) {
         self.shop.finish().await;
     }
 
     /// Returns whether a command has succeeded, and its output with single spaces.
-    pub(super) async fn cli(&self, arguments: &[&str]) -> (bool, String) {
+    pub(crate) async fn cli(&self, arguments: &[&str]) -> (bool, String) {
         let output = self
             .command(arguments)
             .envs(self.simulator.stripe_settings())
@@ -79,16 +79,16 @@ impl Stage {
         )
     }
 
-    pub(super) fn ledger(&self) -> &Ledger {
+    pub(crate) fn ledger(&self) -> &Ledger {
         self.simulator.ledger()
     }
 
-    pub(super) fn trade_state(&self, id: u32) -> State {
+    pub(crate) fn trade_state(&self, id: u32) -> State {
         self.ledger().trade(&format!("pi_{id}")).unwrap().state
     }
 
     /// Places an order together with its trade.
-    pub(super) async fn checkout(&self, id: u32, status: &str) {
+    pub(crate) async fn checkout(&self, id: u32, status: &str) {
         self.ledger().open(&format!("pi_{id}"), 1999, "CNY");
         self.execute(&format!(
             r#"insert into "Order" (id, "orderStatus") values ({id}, '{status}');
@@ -98,7 +98,7 @@ impl Stage {
     }
 
     /// Changes an order, and sends a message for it instead of waiting for the next poll.
-    pub(super) async fn update(&self, id: u32, assignments: &str) {
+    pub(crate) async fn update(&self, id: u32, assignments: &str) {
         self.execute(&format!(
             r#"update "Order" set {assignments} where id = {id};
                insert into public.outbox (order_id, due_at) values ('{id}', now())"#
@@ -106,24 +106,24 @@ impl Stage {
         .await;
     }
 
-    pub(super) async fn set_status(&self, id: u32, status: &str) {
+    pub(crate) async fn set_status(&self, id: u32, status: &str) {
         self.update(id, &format!(r#""orderStatus" = '{status}'"#)).await;
     }
 
     /// Waits until Overdue's copy has this status.
-    pub(super) async fn wait_for_copy(&self, id: u32, status: &str) {
+    pub(crate) async fn wait_for_copy(&self, id: u32, status: &str) {
         self.wait_for_row(&format!(
             "orders where id = '{id}' and overdue_shop_status(id, status) = '{status}'"
         ))
         .await;
     }
 
-    pub(super) async fn count(&self, rows: &str) -> i64 {
+    pub(crate) async fn count(&self, rows: &str) -> i64 {
         self.world.query_i64(&format!("select count(*) from {rows}")).await
     }
 
     /// Skips all pauses between queries and rechecks until `select … from {rows}` finds a row.
-    pub(super) async fn hurry_until(&self, rows: &str) {
+    pub(crate) async fn hurry_until(&self, rows: &str) {
         eventually(rows, async || {
             for (table, assignment) in [
                 ("payments", "ask_at = now()"),

@@ -76,6 +76,7 @@ impl Snapshot {
                     revision: revision.clone(),
                     row: RowFacts {
                         may_be_closed: row.may_be_closed,
+                        is_paid_and_cancelled: row.is_paid_and_cancelled,
                         is_linked_to_unclassified: has_unclassified && linked.len() > 1,
                         repeated_at: row.times.repeated_at,
                     },
@@ -216,6 +217,7 @@ mod tests {
             let row = OrderRow {
                 status,
                 may_be_closed: status == Closed,
+                is_paid_and_cancelled: false,
                 times,
                 amount,
             };

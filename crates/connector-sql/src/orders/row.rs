@@ -96,6 +96,8 @@ pub(crate) struct OrderRow {
     pub(crate) status: ShopStatus,
     /// See [`connector::RowFacts::may_be_closed`].
     pub(crate) may_be_closed: bool,
+    /// See [`connector::RowFacts::is_paid_and_cancelled`].
+    pub(crate) is_paid_and_cancelled: bool,
     pub(crate) times: OrderTimes,
     pub(crate) amount: Money,
 }
@@ -117,9 +119,13 @@ impl OrderRow {
             times => times?,
         };
 
+        // The values of `close.set` prove nothing, because a payment may write them too, such as `is_open = false`.
+        let looks_cancelled = overlap(row, file).is_some() || (file.close.hook().is_some() && may_be_closed(row));
+
         Ok(Self {
             status,
             may_be_closed: may_be_closed(row),
+            is_paid_and_cancelled: status == ShopStatus::Paid && looks_cancelled,
             times,
             amount: parse_amount(row, file)?,
         })

@@ -128,7 +128,7 @@ fn readiness(context: &Context<'_>, stores: Option<Stores>, api: Option<&OrderSe
     let mut readiness = Readiness::new(client, probe, checks);
 
     if context.settles()
-        && let OrderLocation::ShopTables(shop, _) = &context.orders
+        && let OrderLocation::ShopTables(shop, ..) = &context.orders
     {
         let shop = Arc::clone(shop);
         let check = move || {

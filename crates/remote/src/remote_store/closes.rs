@@ -14,11 +14,11 @@ use super::RemoteStore;
 use crate::backend::ShopReply;
 use crate::replies::{reply_to, take_result};
 
-/// Maximum number of orders that are closed before their closes are recorded, if the shop does not remember them.
+/// Maximum number of orders that are closed before their closes are recorded, if SQL closes them.
 const CLOSES_MAX: usize = 2048;
 
 impl RemoteStore {
-    /// Closes orders, a limited number at a time if the shop does not remember its closes. A failure of the first part
+    /// Closes orders, a limited number at a time if SQL closes them. A failure of the first part
     /// is returned as the error.
     pub(super) async fn close_in_parts(
         &self,
@@ -26,10 +26,10 @@ impl RemoteStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        let count = if self.capabilities.remembers_closes {
-            requests.len()
-        } else {
+        let count = if self.notes_batches() {
             requests.len().min(CLOSES_MAX)
+        } else {
+            requests.len()
         };
         let (first, rest) = requests.split_at(count);
         let mut replies = self.close_and_record(first, by, trace).await?;
@@ -156,14 +156,14 @@ impl RemoteStore {
         Ok(changed)
     }
 
-    /// Closes orders at the shop. If the shop does not remember closes, the attempt is noted first.
+    /// Closes orders at the shop. A close by SQL is noted first.
     /// Afterwards the note is deleted for orders that stayed open, and kept for those that are or may be closed.
     async fn close_at_shop(&self, requests: &[CloseRequest], by: &Actor) -> Result<ShopReply<CloseResult>, StoreError> {
         let begun = self.table.begun_closes();
-        let attempt = if self.capabilities.remembers_closes {
-            None
-        } else {
+        let attempt = if self.notes_batches() {
             Some(begun.begin(requests).await?)
+        } else {
+            None
         };
 
         let reply = self.shop.close(requests, by).await;
@@ -181,5 +181,10 @@ impl RemoteStore {
         }
 
         reply
+    }
+
+    /// Returns true for closes by SQL. The calls of a hook are noted one by one, and their notes outlast an error.
+    fn notes_batches(&self) -> bool {
+        !self.capabilities.remembers_closes && !self.capabilities.closes_by_hook
     }
 }

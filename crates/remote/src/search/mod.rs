@@ -6,6 +6,7 @@
 //! - `pending_orders` finds the orders that the shop has paid or cancelled, so that their open trades are closed.
 //! - `rechecks` reads orders that do not wait: new ones, unclassified ones, and those that Overdue has closed.
 
+mod hook_review;
 mod intake;
 mod new_orders;
 mod pending_orders;
@@ -21,7 +22,7 @@ use std::time::Duration;
 use connector::Connector;
 use database::Client;
 use periodic::Warning;
-use store::{ShopRechecks, ShopSearch, StoreError, TradeCloses, WatchLog};
+use store::{HookCalls, ShopRechecks, ShopSearch, StoreError, TradeCloses, WatchLog};
 use time::OffsetDateTime;
 use trace::Throttle;
 
@@ -34,6 +35,7 @@ use crate::{RemoteStore, TableBackend};
 pub struct OrderSearch {
     intake: Intake,
     trade_closes: TradeCloses,
+    hook_calls: HookCalls,
     /// True if the whole table was read since the poll last started. Until then, rows from an interruption may be
     /// unseen.
     has_read_table: AtomicBool,
@@ -68,6 +70,7 @@ impl OrderSearch {
 
         Self {
             intake,
+            hook_calls: HookCalls::new(client.clone()),
             trade_closes: TradeCloses::new(client.clone()),
             has_read_table: AtomicBool::new(false),
             warnings: Throttle::default(),

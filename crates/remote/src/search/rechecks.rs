@@ -14,6 +14,7 @@ use order::OrderId;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::{ItemReply, ShopRecheck, ShopStatus, StoreError, sync_apart};
 
+use super::hook_review::review_hook_calls;
 use super::{OrderSearch, RETRY_EVERY, warn_of_interruption};
 use crate::tables::store_error;
 
@@ -39,15 +40,16 @@ impl Periodic for Rechecks<'_> {
     }
 
     async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
-        // A failure of the report must not block the rechecks.
+        // A failure of the reports must not block the rechecks.
         let reported = self.0.report_overtaken_closes().await;
+        let reviewed = review_hook_calls(&*self.0.intake.connector, &self.0.hook_calls).await;
 
         let started = Instant::now();
         let next = match self.0.recheck_page().await? {
             ORDERS_MAX => Next::After(POLL_EVERY.min(started.elapsed() * PAUSE_FACTOR)),
             _ => Next::ScheduledOr(Arc::clone(&self.0.intake.has_rechecks)),
         };
-        reported.map(|()| next)
+        reported.and(reviewed).map(|()| next)
     }
 
     fn warn(error: &StoreError, warning: Warning) {

@@ -110,6 +110,7 @@ impl OrderBackend for ShopService {
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             remembers_closes: true,
+            closes_by_hook: false,
             isolates_failed_closes: false,
             remembers_payments: true,
             guards_closed_orders: true,

@@ -4,6 +4,7 @@
 mod close_guard;
 mod deadlines;
 mod errors;
+mod hooks;
 mod payments;
 mod reading;
 
@@ -18,14 +19,17 @@ use connector::{
 use database::Client;
 use order::{Deadline, OrderId};
 use store::{
-    Actor, CloseRequest, KnownOrder, OverduePage, PageRequest, PaidWith, Payment, PendingOrder, RemoteOrderTable,
-    Revision, ShopStatus, StoreError, TimeoutRecords as _, TradeCloseLog, TradeCloses, TradeNote, registered_gateways,
+    Actor, CloseRequest, HookCalls, KnownOrder, OverduePage, PageRequest, PaidWith, Payment, PendingOrder,
+    RemoteOrderTable, Revision, ShopStatus, StoreError, TimeoutRecords as _, TradeCloseLog, TradeCloses, TradeNote,
+    registered_gateways,
 };
 use time::OffsetDateTime;
 
 use self::close_guard::CopyGuard;
 pub(crate) use self::deadlines::{CheckedDeadlines, Deadlines, Source};
 pub use self::errors::store_error;
+use self::hooks::HookSession;
+pub use self::hooks::ShopHooks;
 use self::reading::{Reading, trades_open_until};
 use crate::ShopService;
 use crate::backend::{OrderBackend, ShopReply};
@@ -42,6 +46,8 @@ pub struct TableBackend {
     trade_closes: TradeCloses,
     /// Service that records payments which the shop has missed, if the file names one.
     payment_service: Option<Arc<ShopService>>,
+    hooks: ShopHooks,
+    hook_calls: HookCalls,
 }
 
 impl TableBackend {
@@ -54,6 +60,8 @@ impl TableBackend {
             deadlines,
             trade_closes: TradeCloses::new(client.clone()),
             table: RemoteOrderTable::new(client.clone()),
+            hooks: ShopHooks::default(),
+            hook_calls: HookCalls::new(client.clone()),
             client,
             payment_service: None,
         }
@@ -67,6 +75,12 @@ impl TableBackend {
             ..self
         }
     }
+
+    /// Sets the hooks that the shop file names.
+    #[must_use]
+    pub fn with_hooks(self, hooks: ShopHooks) -> Self {
+        Self { hooks, ..self }
+    }
 }
 
 #[async_trait]
@@ -74,6 +88,7 @@ impl OrderBackend for TableBackend {
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             remembers_closes: false,
+            closes_by_hook: self.connector.profile().close_hook.is_some(),
             isolates_failed_closes: true,
             remembers_payments: false,
             guards_closed_orders: false,
@@ -103,12 +118,17 @@ impl OrderBackend for TableBackend {
     }
 
     async fn close(&self, requests: &[CloseRequest], _: &Actor) -> Result<ShopReply<CloseResult>, StoreError> {
+        let guard = CopyGuard::new(&self.table, requests);
+        if let Some(hook) = &self.hooks.close {
+            let session = HookSession::new(hook, &*self.connector, &self.hook_calls);
+            return session.close(requests, &guard).await;
+        }
+
         let orders: Vec<(OrderId, Revision)> = requests
             .iter()
             .map(|request| (request.id.clone(), request.revision.clone().unwrap_or_default()))
             .collect();
 
-        let guard = CopyGuard::new(&self.table, requests);
         let (now, results) = self.connector.close(&orders, Some(&guard)).await.map_err(store_error)?;
         Ok(ShopReply {
             now,
@@ -127,7 +147,8 @@ impl OrderBackend for TableBackend {
     }
 
     async fn records_payment_of(&self, id: &OrderId) -> Result<bool, StoreError> {
-        if self.payment_service.is_none() && !self.connector.profile().records_payments {
+        let profile = self.connector.profile();
+        if self.payment_service.is_none() && profile.payment_hook.is_none() && !profile.records_payments {
             return Ok(false);
         }
 

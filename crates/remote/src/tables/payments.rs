@@ -1,6 +1,6 @@
 //! Payments that a gateway has received for orders in the shop's tables. Normally the shop records a payment itself,
 //! because its own code does more than set the status. If the order is still pending, the shop has missed the payment,
-//! and `record_missed` calls the shop's payment service, or else runs the SQL for payments from the shop file. If the
+//! and `record_missed` calls the shop's hook or payment service, or else runs the SQL of the shop file. If the
 //! order is pending even then, an event asks the shop to record the payment.
 //!
 //! Nothing is decided here: the result is the shop's view of each payment, an input of the decision table.
@@ -11,6 +11,7 @@ use connector::{Lookup, MissedPayment, OrderError, PayResult, Recording, Trade};
 use order::OrderId;
 use store::{Actor, PaidWith, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
 
+use super::hooks::{HookSession, PaymentAttempts, hold_back};
 use super::reading::Reading;
 use super::{TableBackend, store_error};
 use crate::ShopService;
@@ -33,12 +34,13 @@ impl TableBackend {
 
         let is_missed = |payment: &&Payment| has_status(&orders, &payment.id, ShopStatus::Pending);
         let mut missed: Vec<&Payment> = payments.iter().filter(is_missed).collect();
-        let mut attempts = HashMap::new();
+        let mut attempts = PaymentAttempts::default();
         if !missed.is_empty() {
-            attempts = self.record_missed(&missed, by).await;
+            attempts = self.record_missed(&missed, &orders, by).await?;
             Reading { now, orders, .. } = self.read(&ids).await?;
 
             missed.retain(|payment| has_status(&orders, &payment.id, ShopStatus::Pending));
+            missed.retain(|payment| !attempts.delayed.contains(&payment.id));
             self.table.announce_unrecorded(&missed).await?;
         }
 
@@ -50,7 +52,7 @@ impl TableBackend {
 
         let mut results = HashMap::new();
         for payment @ Payment { id, .. } in payments {
-            let result = self.shop_view(payment, orders.get(id), attempts.remove(id), paid_with.get(id));
+            let result = self.shop_view(payment, orders.get(id), attempts.records.remove(id), paid_with.get(id));
             results.insert(id.clone(), result);
         }
 
@@ -94,18 +96,22 @@ impl TableBackend {
             None => return Err(OrderError::NotFound),
         };
 
+        let named = identify_payment(
+            paid_with.map(String::as_str),
+            payment,
+            &order.trades().cloned().collect::<Vec<_>>(),
+            &self.connector.profile().unqueried_gateways,
+        );
+        // A hook also returns 200 if another payment came first.
+        let may_be_other = self.hooks.payment.is_some() && !matches!(named, ShopRecord::This | ShopRecord::Unknown);
+
         let record = match (order.status, attempt) {
             (ShopStatus::Pending, Some(ShopRecord::Accepted) | None) => {
                 ShopRecord::Failed("it was recorded, but the order still waits".to_owned())
             }
             (ShopStatus::Pending, Some(failure)) => failure,
-            (ShopStatus::Paid, Some(ShopRecord::Accepted)) => ShopRecord::Accepted,
-            (ShopStatus::Paid, _) => identify_payment(
-                paid_with.map(String::as_str),
-                payment,
-                &order.trades().cloned().collect::<Vec<_>>(),
-                &self.connector.profile().unqueried_gateways,
-            ),
+            (ShopStatus::Paid, Some(ShopRecord::Accepted)) if !may_be_other => ShopRecord::Accepted,
+            (ShopStatus::Paid, _) => named,
             _ => ShopRecord::Unknown,
         };
 
@@ -117,7 +123,28 @@ impl TableBackend {
 
     /// Records payments that the shop has missed, if it offers a way. An order that has ended in the meantime
     /// may have no result.
-    async fn record_missed(&self, payments: &[&Payment], by: &Actor) -> HashMap<OrderId, ShopRecord> {
+    async fn record_missed(
+        &self,
+        payments: &[&Payment],
+        orders: &Orders,
+        by: &Actor,
+    ) -> Result<PaymentAttempts, StoreError> {
+        if let Some(hook) = &self.hooks.payment {
+            let session = HookSession::new(hook, &*self.connector, &self.hook_calls);
+            return session.pay(payments, orders).await;
+        }
+
+        let mut payments = payments.to_vec();
+        let mut attempts = match self.hooks.close {
+            Some(_) => hold_back(&self.hook_calls, &mut payments).await?,
+            None => PaymentAttempts::default(),
+        };
+
+        attempts.records.extend(self.record_without_hook(&payments, by).await);
+        Ok(attempts)
+    }
+
+    async fn record_without_hook(&self, payments: &[&Payment], by: &Actor) -> HashMap<OrderId, ShopRecord> {
         if let Some(service) = &self.payment_service {
             return record_by_service(service, payments, by).await;
         }

@@ -43,7 +43,7 @@ pub(super) async fn run(
     }
 
     let search = match &orders {
-        OrderLocation::ShopTables(database, _) => Some(OrderSearch::new(Arc::clone(database), &client)),
+        OrderLocation::ShopTables(database, ..) => Some(OrderSearch::new(Arc::clone(database), &client)),
         OrderLocation::Database | OrderLocation::ShopService(_) => None,
     };
 

@@ -1,0 +1,128 @@
+//! The work for one order, or for orders that share their trades.
+
+use std::collections::HashMap;
+use std::time::Instant;
+
+use connector::{HookAction, Lookup, OrderError, Revision, ShopOrder, ShopStatus};
+use order::{Deadline, OrderId};
+use store::HookClaim;
+use time::OffsetDateTime;
+
+pub(super) type Orders = HashMap<OrderId, Lookup>;
+
+/// Orders that get the same action. They are claimed together and called one after another, because the shop's function
+/// for one of them may change the others too.
+pub(super) struct Job {
+    /// Waiting orders. The first one is called next.
+    pub(super) ids: Vec<OrderId>,
+    pub(super) action: HookAction,
+    /// Revision that the orders of a close must still have.
+    pub(super) revision: Option<Revision>,
+    /// Start of the last call, if that has failed.
+    pub(super) failed_at: Option<Instant>,
+}
+
+/// Job whose orders are claimed, and were then found waiting.
+pub(super) struct ClaimedJob {
+    pub(super) job: Job,
+    /// Claims in the sequence of `job.ids`.
+    pub(super) claims: Vec<HookClaim>,
+    /// Orders as they were before the call.
+    pub(super) before: Vec<ShopOrder>,
+}
+
+/// Result for one order.
+#[derive(Debug, Clone)]
+pub(super) enum Outcome {
+    /// The order had the requested status at this time of the shop's database.
+    Done(OffsetDateTime),
+    /// The order has changed in another way.
+    Changed,
+    /// A call may still change the order. The string describes its state.
+    Unfinished(String),
+    /// The hook fails for this reason, possibly for all orders.
+    HookFailed(String),
+    /// The call has failed again for this reason, although other orders have succeeded in between.
+    OrderFailed(String),
+    /// The time of the batch has ended before the order's turn.
+    Skipped,
+}
+
+impl Job {
+    pub(super) fn new(mut ids: Vec<OrderId>, action: HookAction, revision: Option<Revision>) -> Self {
+        ids.sort_unstable();
+        Self {
+            ids,
+            action,
+            revision,
+            failed_at: None,
+        }
+    }
+
+    /// Returns the deadline of a close.
+    pub(super) fn deadline(&self) -> Option<Deadline> {
+        match self.action {
+            HookAction::Close(deadline) => Some(deadline),
+            HookAction::Pay(..) => None,
+        }
+    }
+
+    /// Returns the status that the hook must produce.
+    pub(super) fn target(&self) -> ShopStatus {
+        match self.action {
+            HookAction::Close(_) => ShopStatus::Closed,
+            HookAction::Pay(..) => ShopStatus::Paid,
+        }
+    }
+
+    /// Returns true if all orders still wait, with the revision of a close.
+    pub(super) fn is_current(&self, orders: &Orders) -> bool {
+        self.ids.iter().all(|id| {
+            let current = valid(orders, id).map(|order| &order.revision);
+            status_of(orders, id) == Some(ShopStatus::Pending)
+                && self.revision.as_ref().is_none_or(|revision| current == Some(revision))
+        })
+    }
+}
+
+impl ClaimedJob {
+    /// Returns the job for the orders that still wait after a successful call, or `None` if a close must start over
+    /// because they have changed.
+    pub(super) fn continuation(&self, waiting: &[OrderId], orders: &Orders) -> Option<Job> {
+        let job = Job::new(waiting.to_vec(), self.job.action.clone(), None);
+        if self.job.revision.is_none() {
+            return Some(job);
+        }
+
+        let is_as_expected = |before: &ShopOrder| {
+            valid(orders, &before.id).is_some_and(|after| match after.status {
+                ShopStatus::Pending => {
+                    after.deadline <= before.deadline
+                        && after.amount == before.amount
+                        && after.attempts == before.attempts
+                }
+                status => status == ShopStatus::Closed,
+            })
+        };
+
+        // A revision lists the waiting orders, so the call itself has changed it.
+        let revision = Some(valid(orders, waiting.first()?)?.revision.clone());
+        self.before
+            .iter()
+            .all(is_as_expected)
+            .then_some(Job { revision, ..job })
+    }
+}
+
+pub(super) fn valid<'a>(orders: &'a Orders, id: &OrderId) -> Option<&'a ShopOrder> {
+    orders.get(id)?.as_ref().ok()
+}
+
+/// Returns `None` if the row is missing or invalid. Only a waiting order can be blocked by another one.
+pub(super) fn status_of(orders: &Orders, id: &OrderId) -> Option<ShopStatus> {
+    match orders.get(id)? {
+        Ok(order) => Some(order.status),
+        Err(OrderError::Blocked(_)) => Some(ShopStatus::Pending),
+        Err(_) => None,
+    }
+}

@@ -1,0 +1,51 @@
+//! Closes and pays orders through the shop's hooks. A `Job` is the work for orders that share their trades. `starter`
+//! claims and reads the orders and sends the requests, while `verifier` reads them again and takes each result from the
+//! rows. `breaker` pauses a failing hook, and `requests` translates for the table backend.
+
+mod breaker;
+mod job;
+mod requests;
+mod session;
+mod starter;
+mod verifier;
+
+use std::sync::Arc;
+
+use connector::Hooks;
+use tokio::sync::Semaphore;
+
+pub(super) use self::requests::{PaymentAttempts, hold_back};
+use self::session::Endpoint;
+pub(super) use self::session::HookSession;
+
+/// Hooks of a shop file, with the concurrency limit and circuit breakers of this process. Clones share both.
+#[derive(Clone, Default)]
+pub struct ShopHooks {
+    pub(super) close: Option<Arc<Endpoint>>,
+    pub(super) payment: Option<Arc<Endpoint>>,
+}
+
+impl ShopHooks {
+    /// Returns hooks that together get at most this number of concurrent calls.
+    #[must_use]
+    pub fn new(hooks: Hooks, calls_in_flight_max: usize) -> Self {
+        let slots = Arc::new(Semaphore::new(calls_in_flight_max));
+        let endpoint = |hook| Arc::new(Endpoint::new(hook, Arc::clone(&slots)));
+
+        Self {
+            close: hooks.close.map(endpoint),
+            payment: hooks.payment.map(endpoint),
+        }
+    }
+
+    /// Returns the clients, for checks.
+    #[must_use]
+    pub fn clients(&self) -> Hooks {
+        let client = |endpoint: &Arc<Endpoint>| Arc::clone(&endpoint.hook);
+
+        Hooks {
+            close: self.close.as_ref().map(client),
+            payment: self.payment.as_ref().map(client),
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! Turns closes and payments into jobs, runs these, and translates their outcomes.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::time::Instant;
+
+use connector::{CloseGuard, CloseResult, Closed, HookAction, OrderError, ShopRecord, ShopStatus, Trade};
+use order::OrderId;
+use store::{CloseRequest, HookCalls, Payment, StoreError};
+use time::OffsetDateTime;
+use tokio::sync::mpsc::unbounded_channel;
+
+use super::job::{Job, Orders, Outcome};
+use super::session::HookSession;
+use super::starter::Starter;
+use super::verifier::Verifier;
+use crate::backend::ShopReply;
+use crate::tables::errors::store_error;
+
+/// Results of the attempts to record payments.
+#[derive(Default)]
+pub(crate) struct PaymentAttempts {
+    pub(crate) records: HashMap<OrderId, ShopRecord>,
+    /// Orders whose payment is only delayed, so that the shop is not asked to record it.
+    pub(crate) delayed: HashSet<OrderId>,
+}
+
+impl PaymentAttempts {
+    fn delay(&mut self, id: &OrderId, reason: &str) {
+        self.records.insert(id.clone(), ShopRecord::Failed(reason.to_owned()));
+        self.delayed.insert(id.clone());
+    }
+}
+
+/// Removes the payments of orders that a call of the hook may still close, and returns their results.
+pub(crate) async fn hold_back(calls: &HookCalls, payments: &mut Vec<&Payment>) -> Result<PaymentAttempts, StoreError> {
+    let ids: Vec<&OrderId> = payments.iter().map(|payment| &payment.id).collect();
+
+    let mut attempts = PaymentAttempts::default();
+    for (id, call) in calls.last(&ids).await? {
+        if call.is_held {
+            attempts.delay(&id, "the shop's hook may still be closing the order");
+        }
+    }
+
+    payments.retain(|payment| !attempts.delayed.contains(&payment.id));
+    Ok(attempts)
+}
+
+impl<'a> HookSession<'a> {
+    /// Closes the orders that still have the revision of their request, and pass the guard.
+    pub(crate) async fn close(
+        mut self,
+        requests: &[CloseRequest],
+        guard: &'a dyn CloseGuard,
+    ) -> Result<ShopReply<CloseResult>, StoreError> {
+        let mut groups: BTreeMap<_, Vec<&CloseRequest>> = BTreeMap::new();
+        for request in requests {
+            groups
+                .entry(request.revision.clone().unwrap_or_default())
+                .or_default()
+                .push(request);
+        }
+
+        let mut jobs = Vec::new();
+        for (revision, group) in groups {
+            let ids = group.iter().map(|request| request.id.clone()).collect();
+            jobs.push(Job::new(ids, HookAction::Close(group[0].deadline), Some(revision)));
+        }
+
+        self.guard = Some(guard);
+        let mut outcomes = self.run(jobs).await?;
+
+        let results = requests
+            .iter()
+            .map(|request| (request.id.clone(), close_result(outcomes.remove(&request.id))))
+            .collect();
+        Ok(ShopReply {
+            // Each closed order has its own time from the shop's clock.
+            now: OffsetDateTime::now_utc(),
+            results,
+            partial_failure: None,
+        })
+    }
+
+    /// Records each payment for all waiting orders of its trade. `orders` has these orders.
+    pub(crate) async fn pay(self, payments: &[&Payment], orders: &Orders) -> Result<PaymentAttempts, StoreError> {
+        let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
+        let excluded = self.connector.excluded_among(&ids).await.map_err(store_error)?;
+
+        let mut attempts = PaymentAttempts::default();
+        attempts
+            .records
+            .extend(excluded.into_iter().map(|id| (id, ShopRecord::Excluded)));
+        let mut payments = payments.to_vec();
+        payments.retain(|payment| !attempts.records.contains_key(&payment.id));
+
+        let (jobs, trades) = payment_jobs(&payments, orders);
+        let mut outcomes = self.run(jobs).await?;
+
+        for payment @ Payment { id, .. } in payments {
+            let is_this_payment = trades.get(id) == Some(&trade_of(payment));
+
+            match outcomes.remove(id).filter(|_| is_this_payment) {
+                Some(Outcome::Done(_)) => {
+                    attempts.records.insert(id.clone(), ShopRecord::Accepted);
+                }
+                Some(Outcome::HookFailed(error) | Outcome::OrderFailed(error)) => {
+                    attempts.records.insert(id.clone(), ShopRecord::Failed(error));
+                }
+                Some(Outcome::Unfinished(state)) => attempts.delay(id, &state),
+                Some(Outcome::Changed | Outcome::Skipped) | None => {
+                    attempts.delay(id, "the hook has not been called yet")
+                }
+            }
+        }
+        Ok(attempts)
+    }
+
+    /// Runs jobs that have no order in common. Orders that a failing database has kept from their call have no outcome.
+    async fn run(self, jobs: Vec<Job>) -> Result<HashMap<OrderId, Outcome>, StoreError> {
+        let mut jobs = self.without_held(jobs).await?;
+
+        while !jobs.is_empty() {
+            let (sender, receiver) = unbounded_channel();
+            let starter = Starter::new(&self, jobs, sender);
+            let (started, continuations) = tokio::join!(starter.run(), Verifier::new(&self).run(receiver));
+
+            // Closed orders must be reported. A lasting error also fails the next attempt for the others.
+            let is_done = |outcome: &Outcome| matches!(outcome, Outcome::Done(_));
+            if !self.outcomes.lock().values().any(is_done) {
+                started?;
+            }
+            jobs = continuations;
+        }
+
+        Ok(self.outcomes.into_inner())
+    }
+
+    /// Returns the jobs that no call holds. Those that have failed come last and take turns, so that each gets a probe.
+    async fn without_held(&self, mut jobs: Vec<Job>) -> Result<Vec<Job>, StoreError> {
+        let ids: Vec<&OrderId> = jobs.iter().flat_map(|job| &job.ids).collect();
+        let last = self.calls.last(&ids).await?;
+        let now = Instant::now();
+
+        jobs.retain_mut(|job| {
+            let Some(call) = last.get(&job.ids[0]) else { return true };
+            if call.is_held {
+                let outcome = call.error.clone().map_or_else(|| self.held(), Outcome::Unfinished);
+                self.set_outcome(&job.ids, &outcome);
+            }
+
+            job.failed_at = call.error.is_some().then(|| now.checked_sub(call.age).unwrap_or(now));
+            !call.is_held
+        });
+
+        jobs.sort_by_key(|job| (job.failed_at, job.deadline()));
+        Ok(jobs)
+    }
+}
+
+fn close_result(outcome: Option<Outcome>) -> CloseResult {
+    match outcome {
+        Some(Outcome::Done(at)) => Ok(Closed { at: Some(at) }),
+        Some(Outcome::Changed) => Err(OrderError::Changed),
+        Some(Outcome::Unfinished(state)) => Err(OrderError::Unfinished(state)),
+        Some(Outcome::HookFailed(error)) => Err(OrderError::Later(error)),
+        Some(Outcome::OrderFailed(error)) => Err(OrderError::Blocked(error)),
+        Some(Outcome::Skipped) | None => Err(OrderError::Skipped),
+    }
+}
+
+/// Returns a job per paid trade, and the trade that pays each order. If two trades pay an order, the second has no job.
+fn payment_jobs(payments: &[&Payment], orders: &Orders) -> (Vec<Job>, HashMap<OrderId, Trade>) {
+    let mut waiting: HashMap<&Trade, HashSet<&OrderId>> = HashMap::new();
+    for order in orders
+        .values()
+        .flatten()
+        .filter(|order| order.status == ShopStatus::Pending)
+    {
+        for trade in order.trades() {
+            waiting.entry(trade).or_default().insert(&order.id);
+        }
+    }
+
+    let mut jobs = Vec::new();
+    let mut trades = HashMap::new();
+    for payment in payments {
+        let trade = trade_of(payment);
+        let mut ids = waiting.get(&trade).cloned().unwrap_or_default();
+        ids.insert(&payment.id);
+        if ids.iter().any(|id| trades.contains_key(*id)) {
+            continue;
+        }
+
+        trades.extend(ids.iter().map(|&id| (id.clone(), trade.clone())));
+        let action = HookAction::Pay(trade, payment.receipt.clone());
+        jobs.push(Job::new(ids.into_iter().cloned().collect(), action, None));
+    }
+
+    (jobs, trades)
+}
+
+/// Returns the trade as the shop's tables name it: without the account that `gateway@account` adds.
+fn trade_of(payment: &Payment) -> Trade {
+    let gateway = payment.gateway.split('@').next().unwrap_or_default();
+
+    Trade {
+        gateway: gateway.to_owned(),
+        trade_no: payment.trade_no.clone(),
+    }
+}

@@ -1,0 +1,116 @@
+//! State that the calls of a process, and those of one batch, share.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use connector::{CloseGuard, Connector, Hook, HookResponse};
+use order::OrderId;
+use parking_lot::Mutex;
+use store::{CallEnd, HookCalls, HookClaim};
+use tokio::sync::Semaphore;
+use trace::Throttle;
+
+use super::breaker::Breaker;
+use super::job::{ClaimedJob, Outcome};
+
+/// Hook for one action.
+pub(crate) struct Endpoint {
+    pub(super) hook: Arc<dyn Hook>,
+    /// Permits for calls, which both actions share.
+    pub(super) slots: Arc<Semaphore>,
+    pub(super) breaker: Mutex<Breaker>,
+    pub(super) warnings: Throttle,
+}
+
+/// Calls of a hook for one batch of orders.
+pub(crate) struct HookSession<'a> {
+    pub(super) endpoint: &'a Arc<Endpoint>,
+    pub(super) connector: &'a dyn Connector,
+    pub(super) calls: &'a HookCalls,
+    pub(super) guard: Option<&'a dyn CloseGuard>,
+    pub(super) started_at: Instant,
+    pub(super) outcomes: Mutex<HashMap<OrderId, Outcome>>,
+}
+
+/// Request that has ended, and whose result has yet to be read from the shop's database.
+pub(super) struct Call {
+    pub(super) claimed: ClaimedJob,
+    pub(super) response: HookResponse,
+    pub(super) ended_at: Instant,
+}
+
+impl Endpoint {
+    pub(super) fn new(hook: Arc<dyn Hook>, slots: Arc<Semaphore>) -> Self {
+        Self {
+            hook,
+            slots,
+            breaker: Mutex::default(),
+            warnings: Throttle::default(),
+        }
+    }
+
+    /// Calls the hook for the job's first order, and updates the circuit breaker.
+    pub(super) async fn call(&self, claimed: ClaimedJob) -> Call {
+        let job = &claimed.job;
+        let response = self.hook.call(&job.ids[0], &job.action).await;
+        let ended_at = Instant::now();
+
+        match &response {
+            HookResponse::Accepted(_) => self.breaker.lock().record_response(),
+            failure => self
+                .breaker
+                .lock()
+                .record_failure(job, self.describe(failure), ended_at),
+        }
+
+        Call {
+            claimed,
+            response,
+            ended_at,
+        }
+    }
+
+    pub(super) fn describe(&self, response: &HookResponse) -> String {
+        let address = self.hook.address();
+        match response {
+            HookResponse::Accepted(status) => format!("the hook at {address} returned {status}"),
+            HookResponse::Failed(cause) | HookResponse::Unknown(cause) => {
+                format!("the hook at {address} failed: {cause}")
+            }
+        }
+    }
+}
+
+impl<'a> HookSession<'a> {
+    pub(crate) fn new(endpoint: &'a Arc<Endpoint>, connector: &'a dyn Connector, calls: &'a HookCalls) -> Self {
+        Self {
+            endpoint,
+            connector,
+            calls,
+            guard: None,
+            started_at: Instant::now(),
+            outcomes: Mutex::default(),
+        }
+    }
+
+    pub(super) fn set_outcome(&self, ids: &[OrderId], outcome: &Outcome) {
+        let mut outcomes = self.outcomes.lock();
+        outcomes.extend(ids.iter().map(|id| (id.clone(), outcome.clone())));
+    }
+
+    /// Returns the outcome of an order that another call holds.
+    pub(super) fn held(&self) -> Outcome {
+        let address = self.endpoint.hook.address();
+        Outcome::Unfinished(format!("an earlier call of the hook at {address} may still be running"))
+    }
+
+    /// Ends claims. A failure only delays their orders, as a crash would.
+    pub(super) async fn end_claims(&self, ends: &[(HookClaim, CallEnd)]) {
+        if let Err(error) = self.calls.end(ends).await
+            && let Some(more) = self.endpoint.warnings.lets_through("claims")
+        {
+            tracing::warn!(%error, more, "the results of calls of the shop's hook cannot be stored");
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Starts the calls of a batch. Whenever a call may start, its orders are claimed first and read second, so that the
+//! read follows every earlier call. A fast hook gets several calls per claim and read.
+
+use std::collections::{HashSet, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use order::OrderId;
+use store::{CallEnd, HookClaim, StoreError};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::job::{ClaimedJob, Job, Orders, Outcome, valid};
+use super::session::{Call, HookSession};
+use crate::tables::errors::store_error;
+
+/// Time after which a batch starts no further call. It limits the delay of events and of a shutdown.
+const BATCH_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Time for which orders that were read may wait for a free slot. After that, they are read again.
+const READ_AGE_MAX: Duration = Duration::from_millis(100);
+
+/// Age at which a claim is too old to start a call, as after a process was suspended.
+const CLAIM_AGE_MAX: Duration = Duration::from_secs(10);
+
+/// Maximum number of jobs that are claimed together. A crash holds all of them.
+const JOBS_MAX: usize = 128;
+
+pub(super) struct Starter<'a> {
+    session: &'a HookSession<'a>,
+    queue: VecDeque<Job>,
+    verifier: UnboundedSender<Call>,
+    /// Starts of the last calls, from which the hook's pace is estimated.
+    starts: VecDeque<Instant>,
+    /// Claims without a call. They are released after the others have started, which must not wait.
+    unused: Vec<HookClaim>,
+}
+
+impl<'a> Starter<'a> {
+    pub(super) fn new(session: &'a HookSession<'a>, jobs: Vec<Job>, verifier: UnboundedSender<Call>) -> Self {
+        Self {
+            session,
+            queue: jobs.into(),
+            verifier,
+            starts: VecDeque::new(),
+            unused: Vec::new(),
+        }
+    }
+
+    /// Starts one call per job. After an error, the remaining jobs have no outcome.
+    pub(super) async fn run(mut self) -> Result<(), StoreError> {
+        while !self.queue.is_empty()
+            && let Some(slot) = self.slot_before(self.session.started_at + BATCH_TIME_MAX).await
+        {
+            let jobs = self.next_jobs();
+            if jobs.is_empty() {
+                break;
+            }
+
+            let claimed_at = Instant::now();
+            let claimed = self.claim_and_read(jobs).await?;
+            self.start_calls(claimed, slot, claimed_at).await;
+            self.release_unused().await;
+        }
+
+        for job in &self.queue {
+            self.session.set_outcome(&job.ids, &Outcome::Skipped);
+        }
+        Ok(())
+    }
+
+    async fn slot_before(&self, limit: Instant) -> Option<OwnedSemaphorePermit> {
+        let slot = Arc::clone(&self.session.endpoint.slots).acquire_owned();
+        let slot = tokio::time::timeout_at(limit.into(), slot).await.ok()?.ok()?;
+
+        (Instant::now() < limit).then_some(slot)
+    }
+
+    /// Takes as many jobs as will probably start before their read is too old.
+    fn next_jobs(&mut self) -> Vec<Job> {
+        let endpoint = self.session.endpoint;
+        self.starts.retain(|start| start.elapsed() < READ_AGE_MAX / 2);
+        let count = JOBS_MAX.min(1 + endpoint.slots.available_permits() + self.starts.len());
+
+        let mut jobs = Vec::new();
+        while jobs.len() < count
+            && let Some(job) = self.queue.pop_front()
+        {
+            match endpoint.breaker.lock().check(&job, Instant::now()) {
+                Ok(()) => jobs.push(job),
+                Err(error) => self.session.set_outcome(&job.ids, &Outcome::HookFailed(error)),
+            }
+        }
+        jobs
+    }
+
+    /// Returns the jobs whose orders are all claimed and unchanged.
+    async fn claim_and_read(&mut self, jobs: Vec<Job>) -> Result<Vec<ClaimedJob>, StoreError> {
+        let session = self.session;
+        let wanted: Vec<_> = jobs
+            .iter()
+            .flat_map(|job| job.ids.iter().map(|id| (id, job.deadline())))
+            .collect();
+        let mut claims = session.calls.claim(&wanted, session.endpoint.hook.timeout()).await?;
+
+        let ids: Vec<OrderId> = claims.keys().cloned().collect();
+        let (orders, outdated) = match self.read(&ids).await {
+            Ok(reading) => reading,
+            Err(error) => {
+                self.unused.extend(claims.into_values());
+                self.release_unused().await;
+                return Err(error);
+            }
+        };
+
+        let mut claimed = Vec::new();
+        for job in jobs {
+            if !job.ids.iter().all(|id| claims.contains_key(id)) {
+                session.set_outcome(&job.ids, &session.held());
+            } else if !job.is_current(&orders) || job.ids.iter().any(|id| outdated.contains(id)) {
+                session.set_outcome(&job.ids, &Outcome::Changed);
+            } else {
+                claimed.push(ClaimedJob {
+                    claims: job.ids.iter().filter_map(|id| claims.remove(id)).collect(),
+                    before: job.ids.iter().filter_map(|id| valid(&orders, id)).cloned().collect(),
+                    job,
+                });
+            }
+        }
+
+        self.unused.extend(claims.into_values());
+        Ok(claimed)
+    }
+
+    /// Returns the shop's rows, and the orders that Overdue's copies keep from closing.
+    async fn read(&self, ids: &[OrderId]) -> Result<(Orders, HashSet<OrderId>), StoreError> {
+        let outdated = match self.session.guard {
+            Some(guard) => guard.outdated_among(ids).await.map_err(StoreError::Unavailable)?,
+            None => HashSet::new(),
+        };
+
+        let (_, orders) = self.session.connector.load(ids).await.map_err(store_error)?;
+        Ok((orders, outdated))
+    }
+
+    /// Starts the calls that get a slot in time, and returns the other jobs to the queue.
+    async fn start_calls(&mut self, jobs: Vec<ClaimedJob>, first_slot: OwnedSemaphorePermit, claimed_at: Instant) {
+        let limit = Instant::now() + READ_AGE_MAX;
+        let mut first_slot = Some(first_slot);
+
+        for claimed in jobs {
+            let slot = match first_slot.take() {
+                Some(slot) => Some(slot),
+                None => self.slot_before(limit).await,
+            };
+
+            let breaker = &self.session.endpoint.breaker;
+            if let Some(slot) = slot
+                && claimed_at.elapsed() < CLAIM_AGE_MAX
+                && breaker.lock().admit(&claimed.job, Instant::now()).is_ok()
+            {
+                self.spawn_call(claimed, slot);
+            } else {
+                self.unused.extend(claimed.claims);
+                self.queue.push_front(claimed.job);
+            }
+        }
+    }
+
+    /// A call has a task of its own, so that it is not broken off if the batch is dropped.
+    fn spawn_call(&mut self, claimed: ClaimedJob, slot: OwnedSemaphorePermit) {
+        let endpoint = Arc::clone(self.session.endpoint);
+        let verifier = self.verifier.clone();
+        self.starts.push_back(Instant::now());
+
+        tokio::spawn(async move {
+            // Without a verifier, the claims expire as after a crash.
+            let _ = verifier.send(endpoint.call(claimed).await);
+            drop(slot);
+        });
+    }
+
+    async fn release_unused(&mut self) {
+        let ends: Vec<_> = std::mem::take(&mut self.unused)
+            .into_iter()
+            .map(|claim| (claim, CallEnd::NotSent))
+            .collect();
+        self.session.end_claims(&ends).await;
+    }
+}

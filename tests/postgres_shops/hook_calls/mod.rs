@@ -1,0 +1,7 @@
+//! Calls of the shop's hook by an order store. Each test plays the hook itself, which forces the races.
+//! `tests/applications` covers processes and real hooks.
+
+mod closes;
+mod conflicts;
+mod fixture;
+mod payments;
