@@ -154,6 +154,10 @@ impl Outcome {
             ItemReply::Done(reply) => done(reply),
             ItemReply::Changed | ItemReply::Unknown => None,
             ItemReply::Locked(why) => Some(Self::reload_when_unlocked(attempts, why, now)),
+            ItemReply::Later(Duration::ZERO) => Some(Self::ReloadLater {
+                attempts: attempts.clone(),
+                when: RetryTime::AT_ONCE,
+            }),
             ItemReply::Later(wait) => Some(Self::reload_at(attempts, now + wait)),
             ItemReply::Rejected(detail) => Some(Self::Parked {
                 reason: ParkReason::RefusedByDatabase,
@@ -190,6 +194,12 @@ impl Outcome {
 }
 
 impl RetryTime {
+    /// Time for an order that has not failed, but for which its batch had no time left.
+    pub(crate) const AT_ONCE: Self = Self {
+        not_before: OffsetDateTime::UNIX_EPOCH,
+        back_off: Duration::ZERO,
+    };
+
     /// Returns this instant, without a back-off.
     pub(crate) fn at(instant: OffsetDateTime) -> Self {
         Self {

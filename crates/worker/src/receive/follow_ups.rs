@@ -95,7 +95,7 @@ pub(crate) fn follow_ups<'a>(
     let mut follow_ups: Vec<FollowUp<'a>> = waiting.into_iter().map(FollowUp::Wait).collect();
     follow_ups.extend(handed_over);
     follow_ups.extend(recheck(rechecks, now));
-    follow_ups.extend(messages.iter().filter_map(|message| reload_later(message, &to_reload)));
+    follow_ups.extend(messages.iter().flat_map(|message| reload_later(message, &to_reload)));
     follow_ups.extend(messages.iter().flat_map(|message| park(message, &parked)));
     follow_ups
 }
@@ -131,35 +131,37 @@ fn recheck(rechecks: &[Recheck], now: OffsetDateTime) -> Vec<FollowUp<'static>> 
     follow_ups
 }
 
-/// Returns one follow-up for all orders of the message that must be loaded again. Orders that arrived together stay
-/// together, and the latest of their times counts for all.
+/// Returns the follow-ups for the orders of a message that must be loaded again. Orders stay together, with the latest
+/// of their times, unless one would inherit the attempts of another, or would wait although it has not failed.
 fn reload_later<'a>(
     message: &'a TimeoutMessage,
     to_reload: &HashMap<&TimeoutId, (&Attempts, RetryTime)>,
-) -> Option<FollowUp<'a>> {
-    let mut latest: Option<(&Attempts, RetryTime)> = None;
-    let mut orders = Vec::new();
-
-    for id in &message.content.as_ref().ok()?.ids {
+) -> Vec<FollowUp<'a>> {
+    let mut groups: BTreeMap<(u32, bool), Vec<TimeoutId>> = BTreeMap::new();
+    for id in message.content.iter().flat_map(|content| &content.ids) {
         let Some((attempts, when)) = to_reload.get(id) else {
             continue;
         };
+
+        let orders = groups.entry((attempts.made, *when == RetryTime::AT_ONCE)).or_default();
         if !orders.contains(id) {
             orders.push(id.clone());
         }
-
-        // `nominal` is the time with its full back-off, before the random part is chosen.
-        if latest.is_none_or(|(_, latest)| latest.nominal() < when.nominal()) {
-            latest = Some((attempts, *when));
-        }
     }
 
-    latest.map(|(attempts, when)| FollowUp::ReloadLater {
-        message,
-        orders,
-        attempts: attempts.clone(),
-        when,
-    })
+    let follow_up = |orders: Vec<TimeoutId>| {
+        let (attempts, when) = orders
+            .iter()
+            .map(|id| to_reload[id])
+            .max_by_key(|(_, when)| when.nominal())?;
+        Some(FollowUp::ReloadLater {
+            message,
+            orders,
+            attempts: attempts.clone(),
+            when,
+        })
+    };
+    groups.into_values().filter_map(follow_up).collect()
 }
 
 /// Returns the follow-ups that park parts of this message: entries that name no order, and orders that cannot be

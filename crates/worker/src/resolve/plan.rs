@@ -45,7 +45,7 @@ pub(crate) struct DueOrder<'a> {
 pub(crate) struct Plan {
     /// Orders to close.
     pub(crate) close: Vec<CloseRequest>,
-    /// Notes and later queries that apply only if the close of their order succeeds.
+    /// Notes and later queries that depend on the result of the close.
     pub(crate) after_close: Vec<AfterClose>,
     /// Orders in `close` that have waited for a payment under way. Their delay does not count as lateness.
     pub(crate) late_by_design: Vec<OrderId>,

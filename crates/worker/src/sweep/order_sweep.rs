@@ -17,7 +17,7 @@ use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
-use crate::outcome::Outcome;
+use crate::outcome::{Outcome, RetryTime};
 use crate::resolve::handler::Context;
 use crate::resolve::order_source::OrderSource;
 use crate::resolve::resolver::Resolver;
@@ -197,6 +197,7 @@ impl OrderSweep {
         for (id, outcome) in outcomes {
             match outcome {
                 Outcome::HandedOver { .. } => {}
+                Outcome::ReloadLater { when, .. } if *when == RetryTime::AT_ONCE => {}
                 Outcome::Unrecorded
                 | Outcome::Retried(_)
                 | Outcome::Deferred(_)

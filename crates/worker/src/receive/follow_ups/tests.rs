@@ -123,7 +123,7 @@ fn unsettled_orders_of_a_message_stay_together() {
         when: RetryTime::at(now() + Duration::from_secs(in_s)),
     };
     let settled = batch_outcome([
-        ("a".to_owned(), reload(1, 5)),
+        ("a".to_owned(), reload(3, 5)),
         ("b".to_owned(), reload(3, 9)),
         ("c".to_owned(), Outcome::Closed),
     ]);
@@ -153,6 +153,19 @@ fn unsettled_orders_of_a_message_stay_together() {
     );
     assert_eq!(attempts.made, 3);
     assert_eq!(*when, RetryTime::at(now() + Duration::from_secs(9)));
+}
+
+#[test]
+fn an_order_inherits_neither_attempts_nor_a_needless_wait() {
+    let later = RetryTime::at(now() + Duration::from_secs(15));
+    let outcomes = [("a", 0, RetryTime::AT_ONCE), ("b", 0, later), ("c", 1, later)].map(|(name, made, when)| {
+        let attempts = attempts(made);
+        (name.to_owned(), Outcome::ReloadLater { attempts, when })
+    });
+    let settled = batch_outcome(outcomes);
+    let message = message(r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"c"}]}"#);
+
+    assert_eq!(follow_ups(&[&message], &settled, Vec::new(), WINDOW, now()).len(), 3);
 }
 
 #[test]

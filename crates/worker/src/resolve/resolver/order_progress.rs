@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use order::{Attempts, OrderId, ParkReason, Verdict};
-use store::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeClose, TradeNote};
+use store::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeClose, TradeFinding, TradeNote};
 use support::retry::Delays;
 use time::OffsetDateTime;
 
@@ -136,9 +136,21 @@ impl<'a> OrderProgress<'a> {
 
         let mut notes = plan.notes;
         for after_close in plan.after_close {
-            if self.batch.result.outcomes.get(&after_close.id) == Some(&Outcome::Closed) {
-                notes.extend(after_close.notes);
-                self.batch.result.rechecks.extend(after_close.recheck);
+            match self.batch.result.outcomes.get(&after_close.id) {
+                Some(Outcome::Closed) => {
+                    notes.extend(after_close.notes);
+                    self.batch.result.rechecks.extend(after_close.recheck);
+                }
+                // The close is only postponed, and its retries need not query a closed trade again.
+                Some(Outcome::ReloadLater { when, .. }) if when.back_off.is_zero() => {
+                    notes.extend(
+                        after_close
+                            .notes
+                            .into_iter()
+                            .filter(|note| note.finding == TradeFinding::Gone),
+                    );
+                }
+                _ => {}
             }
         }
 
