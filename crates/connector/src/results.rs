@@ -48,9 +48,9 @@ pub enum OrderError {
     /// The request with this order got no response.
     #[error("the shop has not responded")]
     NoResponse,
-    /// A call of the shop's hook may still change the order. The string describes its state.
-    #[error("{0}")]
-    Unfinished(String),
+    /// A call of the shop's hook may still change the order.
+    #[error("a call of the shop's hook may still be running")]
+    Unfinished,
     /// The batch has ended before the order's turn.
     #[error("the orders before it took too long")]
     Skipped,
@@ -60,6 +60,6 @@ impl OrderError {
     /// Returns true if the request may have taken effect.
     #[must_use]
     pub fn is_uncertain(&self) -> bool {
-        matches!(self, Self::Malformed(_) | Self::NoResponse | Self::Unfinished(_))
+        matches!(self, Self::Malformed(_) | Self::NoResponse | Self::Unfinished)
     }
 }

@@ -52,7 +52,7 @@ pub fn reply_to<T>(error: OrderError) -> ItemReply<T> {
         OrderError::Blocked(reason) | OrderError::Malformed(reason) => ItemReply::Locked(reason),
         OrderError::Later(_) => ItemReply::Later(RETRY_LATER_DELAY),
         OrderError::NoResponse => ItemReply::Later(NO_RESPONSE_DELAY),
-        OrderError::Unfinished(_) => ItemReply::Later(UNFINISHED_DELAY),
+        OrderError::Unfinished => ItemReply::Later(UNFINISHED_DELAY),
         OrderError::Skipped => ItemReply::Later(Duration::ZERO),
         OrderError::Invalid(mistake) => ItemReply::Rejected(mistake),
         OrderError::Rejected(reason) => ItemReply::Rejected(format!("the shop rejected the request: {reason}")),

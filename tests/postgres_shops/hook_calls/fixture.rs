@@ -233,8 +233,8 @@ impl Worker {
         })
     }
 
-    /// Starts to record the payment `ch_1` of the trade `pi_1` for order 1.
-    pub(super) fn pay(&self) -> JoinHandle<PaymentOutcome> {
+    /// Starts to record the payment `ch_1` of the trade `pi_1` for order 1. `None` means that it is delayed.
+    pub(super) fn pay(&self) -> JoinHandle<Option<PaymentOutcome>> {
         let store = Arc::clone(&self.0);
         let payment = Payment {
             id: id("1"),
@@ -257,7 +257,8 @@ impl Worker {
             let reply = store.pay(&[payment], &Actor::on_timeout("test"), None).await;
 
             match reply.unwrap().items.remove(&id("1")) {
-                Some(ItemReply::Done(outcome)) => outcome,
+                Some(ItemReply::Done(outcome)) => Some(outcome),
+                Some(ItemReply::Later(_)) => None,
                 other => panic!("{other:?}"),
             }
         })

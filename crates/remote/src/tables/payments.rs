@@ -40,7 +40,7 @@ impl TableBackend {
             Reading { now, orders, .. } = self.read(&ids).await?;
 
             missed.retain(|payment| has_status(&orders, &payment.id, ShopStatus::Pending));
-            missed.retain(|payment| !attempts.delayed.contains(&payment.id));
+            missed.retain(|payment| attempts.get(&payment.id).is_none_or(Result::is_ok));
             self.table.announce_unrecorded(&missed).await?;
         }
 
@@ -52,7 +52,7 @@ impl TableBackend {
 
         let mut results = HashMap::new();
         for payment @ Payment { id, .. } in payments {
-            let result = self.shop_view(payment, orders.get(id), attempts.records.remove(id), paid_with.get(id));
+            let result = self.shop_view(payment, orders.get(id), attempts.remove(id), paid_with.get(id));
             results.insert(id.clone(), result);
         }
 
@@ -86,7 +86,7 @@ impl TableBackend {
         &self,
         payment: &Payment,
         order: Option<&Lookup>,
-        attempt: Option<ShopRecord>,
+        attempt: Option<Result<ShopRecord, OrderError>>,
         paid_with: Option<&String>,
     ) -> PayResult {
         let order = match order {
@@ -94,6 +94,12 @@ impl TableBackend {
             Some(Err(OrderError::Invalid(mistake))) => return Err(OrderError::Rejected(mistake.clone())),
             Some(Err(error)) => return Err(error.clone()),
             None => return Err(OrderError::NotFound),
+        };
+
+        // A delay does not matter if the order has ended meanwhile.
+        let attempt = match order.status {
+            ShopStatus::Pending | ShopStatus::Unclassified => attempt.transpose()?,
+            _ => attempt.and_then(Result::ok),
         };
 
         let named = identify_payment(
@@ -140,7 +146,8 @@ impl TableBackend {
             None => PaymentAttempts::default(),
         };
 
-        attempts.records.extend(self.record_without_hook(&payments, by).await);
+        let records = self.record_without_hook(&payments, by).await;
+        attempts.extend(records.into_iter().map(|(id, record)| (id, Ok(record))));
         Ok(attempts)
     }
 

@@ -2,7 +2,7 @@
 
 use database::Client;
 use order::{Deadline, OrderId};
-use store::{ItemReply, OrderStep, ParkedTable, PostgresStore, StoreError};
+use store::{HookCalls, ItemReply, OrderStep, ParkedTable, PostgresStore, StoreError};
 
 /// Number of the order's last steps and parked messages that are read.
 const ROWS_MAX: i64 = 50;
@@ -31,6 +31,12 @@ pub(super) async fn open_reasons(client: &Client, id: &OrderId) -> Result<Vec<St
         ));
     }
     reasons.dedup();
+
+    if reasons.is_empty() {
+        let call = HookCalls::new(client.clone()).last(&[id]).await?.remove(id);
+        let running = || "a call of the shop's hook may still be running".to_owned();
+        reasons.extend(call.and_then(|call| call.error.or_else(|| call.is_held.then(running))));
+    }
 
     if reasons.is_empty() {
         let steps = store::order_steps(client, id.as_str(), ROWS_MAX).await?;

@@ -48,9 +48,8 @@ impl Breaker {
         self.last_error = error;
     }
 
-    /// Records a successful response, which closes both circuits.
+    /// Records a successful response. Retries need more, because a hook may respond without changing anything.
     pub(super) fn record_response(&mut self) {
-        self.retries.record_success();
         if self.first_calls.record_success() {
             tracing::info!("the shop's hook responds again");
         }
@@ -59,6 +58,8 @@ impl Breaker {
     /// Records that an order has reached its status. If its call has timed out, the hook is slow but works.
     pub(super) fn record_done(&mut self, has_timed_out: bool, now: Instant) {
         self.done_at = Some(now);
+        self.retries.record_success();
+
         if has_timed_out {
             self.record_response();
         }

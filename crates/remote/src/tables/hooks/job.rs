@@ -38,8 +38,10 @@ pub(super) enum Outcome {
     Done(OffsetDateTime),
     /// The order has changed in another way.
     Changed,
-    /// A call may still change the order. The string describes its state.
-    Unfinished(String),
+    /// A call may still change the order.
+    Unfinished,
+    /// Like `Unfinished`, for a call so old that its order is read less often.
+    Stalled,
     /// The hook fails for this reason, possibly for all orders.
     HookFailed(String),
     /// The call has failed again for this reason, although other orders have succeeded in between.

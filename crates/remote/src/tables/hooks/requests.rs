@@ -1,7 +1,7 @@
 //! Turns closes and payments into jobs, runs these, and translates their outcomes.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use connector::{CloseGuard, CloseResult, Closed, HookAction, OrderError, ShopRecord, ShopStatus, Trade};
 use order::OrderId;
@@ -16,20 +16,11 @@ use super::verifier::Verifier;
 use crate::backend::ShopReply;
 use crate::tables::errors::store_error;
 
-/// Results of the attempts to record payments.
-#[derive(Default)]
-pub(crate) struct PaymentAttempts {
-    pub(crate) records: HashMap<OrderId, ShopRecord>,
-    /// Orders whose payment is only delayed, so that the shop is not asked to record it.
-    pub(crate) delayed: HashSet<OrderId>,
-}
+/// Age from which an unfinished call counts as stalled.
+const STALLED_AFTER: Duration = Duration::from_secs(15);
 
-impl PaymentAttempts {
-    fn delay(&mut self, id: &OrderId, reason: &str) {
-        self.records.insert(id.clone(), ShopRecord::Failed(reason.to_owned()));
-        self.delayed.insert(id.clone());
-    }
-}
+/// Results of the attempts to record payments. After an error, a payment is only delayed.
+pub(crate) type PaymentAttempts = HashMap<OrderId, Result<ShopRecord, OrderError>>;
 
 /// Removes the payments of orders that a call of the hook may still close, and returns their results.
 pub(crate) async fn hold_back(calls: &HookCalls, payments: &mut Vec<&Payment>) -> Result<PaymentAttempts, StoreError> {
@@ -38,11 +29,12 @@ pub(crate) async fn hold_back(calls: &HookCalls, payments: &mut Vec<&Payment>) -
     let mut attempts = PaymentAttempts::default();
     for (id, call) in calls.last(&ids).await? {
         if call.is_held {
-            attempts.delay(&id, "the shop's hook may still be closing the order");
+            let reason = "the shop's hook may still be closing the order";
+            attempts.insert(id, Err(OrderError::Later(reason.to_owned())));
         }
     }
 
-    payments.retain(|payment| !attempts.delayed.contains(&payment.id));
+    payments.retain(|payment| !attempts.contains_key(&payment.id));
     Ok(attempts)
 }
 
@@ -87,12 +79,9 @@ impl<'a> HookSession<'a> {
         let ids: Vec<OrderId> = payments.iter().map(|payment| payment.id.clone()).collect();
         let excluded = self.connector.excluded_among(&ids).await.map_err(store_error)?;
 
-        let mut attempts = PaymentAttempts::default();
-        attempts
-            .records
-            .extend(excluded.into_iter().map(|id| (id, ShopRecord::Excluded)));
+        let mut attempts: PaymentAttempts = excluded.into_iter().map(|id| (id, Ok(ShopRecord::Excluded))).collect();
         let mut payments = payments.to_vec();
-        payments.retain(|payment| !attempts.records.contains_key(&payment.id));
+        payments.retain(|payment| !attempts.contains_key(&payment.id));
 
         let (jobs, trades) = payment_jobs(&payments, orders);
         let mut outcomes = self.run(jobs).await?;
@@ -100,18 +89,10 @@ impl<'a> HookSession<'a> {
         for payment @ Payment { id, .. } in payments {
             let is_this_payment = trades.get(id) == Some(&trade_of(payment));
 
-            match outcomes.remove(id).filter(|_| is_this_payment) {
-                Some(Outcome::Done(_)) => {
-                    attempts.records.insert(id.clone(), ShopRecord::Accepted);
-                }
-                Some(Outcome::HookFailed(error) | Outcome::OrderFailed(error)) => {
-                    attempts.records.insert(id.clone(), ShopRecord::Failed(error));
-                }
-                Some(Outcome::Unfinished(state)) => attempts.delay(id, &state),
-                Some(Outcome::Changed | Outcome::Skipped) | None => {
-                    attempts.delay(id, "the hook has not been called yet")
-                }
-            }
+            attempts.insert(
+                id.clone(),
+                payment_result(outcomes.remove(id).filter(|_| is_this_payment)),
+            );
         }
         Ok(attempts)
     }
@@ -145,7 +126,11 @@ impl<'a> HookSession<'a> {
         jobs.retain_mut(|job| {
             let Some(call) = last.get(&job.ids[0]) else { return true };
             if call.is_held {
-                let outcome = call.error.clone().map_or_else(|| self.held(), Outcome::Unfinished);
+                let outcome = if call.age > STALLED_AFTER {
+                    Outcome::Stalled
+                } else {
+                    Outcome::Unfinished
+                };
                 self.set_outcome(&job.ids, &outcome);
             }
 
@@ -162,10 +147,21 @@ fn close_result(outcome: Option<Outcome>) -> CloseResult {
     match outcome {
         Some(Outcome::Done(at)) => Ok(Closed { at: Some(at) }),
         Some(Outcome::Changed) => Err(OrderError::Changed),
-        Some(Outcome::Unfinished(state)) => Err(OrderError::Unfinished(state)),
+        Some(Outcome::Unfinished) => Err(OrderError::Unfinished),
+        Some(Outcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
         Some(Outcome::HookFailed(error)) => Err(OrderError::Later(error)),
         Some(Outcome::OrderFailed(error)) => Err(OrderError::Blocked(error)),
         Some(Outcome::Skipped) | None => Err(OrderError::Skipped),
+    }
+}
+
+fn payment_result(outcome: Option<Outcome>) -> Result<ShopRecord, OrderError> {
+    match outcome {
+        Some(Outcome::Done(_)) => Ok(ShopRecord::Accepted),
+        Some(Outcome::HookFailed(error) | Outcome::OrderFailed(error)) => Ok(ShopRecord::Failed(error)),
+        Some(Outcome::Unfinished) => Err(OrderError::Unfinished),
+        Some(Outcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
+        Some(Outcome::Changed | Outcome::Skipped) | None => Err(OrderError::Skipped),
     }
 }
 

@@ -99,12 +99,6 @@ impl<'a> HookSession<'a> {
         outcomes.extend(ids.iter().map(|id| (id.clone(), outcome.clone())));
     }
 
-    /// Returns the outcome of an order that another call holds.
-    pub(super) fn held(&self) -> Outcome {
-        let address = self.endpoint.hook.address();
-        Outcome::Unfinished(format!("an earlier call of the hook at {address} may still be running"))
-    }
-
     /// Ends claims. A failure only delays their orders, as a crash would.
     pub(super) async fn end_claims(&self, ends: &[(HookClaim, CallEnd)]) {
         if let Err(error) = self.calls.end(ends).await

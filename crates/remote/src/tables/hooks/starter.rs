@@ -116,7 +116,7 @@ impl<'a> Starter<'a> {
         let mut claimed = Vec::new();
         for job in jobs {
             if !job.ids.iter().all(|id| claims.contains_key(id)) {
-                session.set_outcome(&job.ids, &session.held());
+                session.set_outcome(&job.ids, &Outcome::Unfinished);
             } else if !job.is_current(&orders) || job.ids.iter().any(|id| outdated.contains(id)) {
                 session.set_outcome(&job.ids, &Outcome::Changed);
             } else {

@@ -86,7 +86,7 @@ impl<'a> Verifier<'a> {
                 Err(error) if !may_wait => {
                     let reason = format!("the order cannot be read after the call of the hook: {error}");
                     for claim in call.claimed.claims {
-                        self.end(claim, CallEnd::Unfinished(None), &Outcome::Unfinished(reason.clone()));
+                        self.end(claim, CallEnd::Unknown(Some(reason.clone())), &Outcome::Unfinished);
                     }
                 }
                 _ => self.open.push(call),
@@ -117,8 +117,9 @@ impl<'a> Verifier<'a> {
             let (end, outcome) = match status_of(orders, id) {
                 _ if is_done(id) => (CallEnd::Done, Outcome::Done(now)),
                 // The order stays held, so that it is reviewed in case the hook has ignored its status.
-                Some(ShopStatus::Paid | ShopStatus::Closed) => (CallEnd::Unfinished(None), Outcome::Changed),
-                Some(ShopStatus::Pending) if has_succeeded && !may_run => {
+                Some(ShopStatus::Paid | ShopStatus::Closed) => (CallEnd::Overtaken, Outcome::Changed),
+                Some(ShopStatus::Pending) if has_succeeded && may_run => (CallEnd::Unknown(None), Outcome::Unfinished),
+                Some(ShopStatus::Pending) if has_succeeded => {
                     next.push(id.clone());
                     (CallEnd::NotSent, Outcome::Skipped)
                 }
@@ -145,11 +146,19 @@ impl<'a> Verifier<'a> {
                 Some(Err(problem)) => format!(", but {problem}"),
                 None => ", but the order has disappeared".to_owned(),
             };
+
+            // The first time, a slow job may be the cause.
+            if job.failed_at.is_some() {
+                endpoint
+                    .breaker
+                    .lock()
+                    .record_failure(job, error.clone(), Instant::now());
+            }
         }
 
         let has_ended = matches!(call.response, HookResponse::Failed(_));
         let outcome = if !has_ended && job.failed_at.is_none() {
-            Outcome::Unfinished(error.clone())
+            Outcome::Unfinished
         } else if endpoint.breaker.lock().blames(job) {
             Outcome::OrderFailed(error.clone())
         } else {
@@ -158,18 +167,19 @@ impl<'a> Verifier<'a> {
 
         if let Some(more) = endpoint.warnings.lets_through(&error) {
             let action = job.action.name();
-            if matches!(outcome, Outcome::Unfinished(_)) {
+            if matches!(outcome, Outcome::Unfinished) {
                 tracing::warn!(order = %id, action, error, more, "the shop's hook has not settled an order yet");
             } else {
                 tracing::error!(order = %id, action, error, more, "the shop's hook does not settle an order");
             }
         }
 
-        if has_ended {
-            (CallEnd::Failed(error), outcome)
-        } else {
-            (CallEnd::Unfinished(Some(error)), outcome)
-        }
+        let end = match call.response {
+            HookResponse::Accepted(_) => CallEnd::Accepted(error),
+            HookResponse::Failed(_) => CallEnd::Failed(error),
+            HookResponse::Unknown(_) => CallEnd::Unknown(Some(error)),
+        };
+        (end, outcome)
     }
 
     fn end(&mut self, claim: HookClaim, end: CallEnd, outcome: &Outcome) {

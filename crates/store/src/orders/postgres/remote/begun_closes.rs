@@ -140,11 +140,12 @@ impl BegunCloses {
         Ok(())
     }
 
-    /// Checks that this user may write to the table.
+    /// Checks that this user may read and write the notes.
     ///
     /// # Errors
     /// [`StoreError::Misconfigured`] names a missing privilege.
     pub async fn ready(&self) -> Result<(), StoreError> {
+        self.begun(&[]).await.map_err(StoreError::into_misconfigured)?;
         self.begin(&[]).await.map(drop).map_err(StoreError::into_misconfigured)
     }
 }

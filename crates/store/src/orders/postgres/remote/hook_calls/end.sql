@@ -6,27 +6,39 @@ with ending as (
     from unnest($1::text[], $2::text[], $3::text[], $4::text[]) as ending (order_id, attempt, result, error)
 ),
 
--- Rows are locked in the same sequence as by a claim, which prevents deadlocks.
+-- Adds the new state, or null if the row has no further use. Locking in the sequence of a claim prevents deadlocks.
 locked as materialized (
-    select e.*, e.result = 'done' or (e.result = 'not_sent' and h.error is null) as is_obsolete
+    select order_id, e.error, e.result, case
+               -- A sync during the call has seen the order end the other way.
+               when e.result = 'done' then (
+                   select 'overtaken' from order_log l
+                   where l.order_id = h.order_id and l.at >= h.begun_at
+                     and l.to_status = case h.action when 'close' then 'paid' else 'cancelled' end
+                   limit 1)
+               when e.result = 'overtaken' then 'overtaken'
+               when e.result in ('accepted', 'unknown') then 'unfinished'
+               when e.result = 'failed' or h.error is not null then 'ended'
+           end as state
     from hook_calls h join ending e using (order_id, attempt)
     order by h.order_id
     for update of h
 ),
 
 deleted as (
-    delete from hook_calls h using locked l where h.order_id = l.order_id and l.is_obsolete
+    delete from hook_calls h using locked l where h.order_id = l.order_id and l.state is null
 ),
 
 kept as (
     update hook_calls h
-    set state = case l.result when 'unfinished' then 'unfinished' else 'ended' end,
-        held_until = clock_timestamp() + (l.result = 'unfinished')::int * ($5 * interval '1 second'),
+    set state = l.state,
+        held_until = clock_timestamp() + case l.state when 'ended' then '0' else $5 * interval '1 second' end,
         error = coalesce(l.error, h.error),
-        failing_since = coalesce(h.failing_since, h.begun_at)
+        report_at = least(h.report_at, h.begun_at + case l.result when 'accepted' then interval '30 s' else '0' end)
     from locked l
-    where h.order_id = l.order_id and not l.is_obsolete
+    where h.order_id = l.order_id and l.state is not null
 )
 
+-- Without its note, a later cancellation counts as the shop's own, so that an earlier payment is not refunded.
 delete from shop_closes s using ending e
-where s.order_id = e.order_id and s.attempt = e.attempt and e.result in ('not_sent', 'failed')
+where s.order_id = e.order_id and s.recorded_at is null
+  and (e.result = 'overtaken' or (s.attempt = e.attempt and e.result in ('not_sent', 'failed')))

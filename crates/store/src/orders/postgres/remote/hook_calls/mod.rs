@@ -29,7 +29,7 @@ pub struct HookClaim {
     attempt: String,
 }
 
-/// End of a claim.
+/// End of a claim. The last three keep the order held.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CallEnd {
     /// No request was sent for the order.
@@ -38,8 +38,12 @@ pub enum CallEnd {
     Done,
     /// The call has ended with this error, and has left the order unchanged.
     Failed(String),
-    /// The call may still change the order, which stays held. The string is the error in case it does not.
-    Unfinished(Option<String>),
+    /// The hook has accepted the call, and a job may follow. The string is the error in case none does.
+    Accepted(String),
+    /// The call may still be running after this error, or its result cannot be read.
+    Unknown(Option<String>),
+    /// The order has ended the other way, and the call must not change it.
+    Overtaken,
 }
 
 /// Last call for an order, unless it has succeeded.
@@ -132,7 +136,9 @@ impl HookCalls {
                 CallEnd::NotSent => ("not_sent", None),
                 CallEnd::Done => ("done", None),
                 CallEnd::Failed(error) => ("failed", Some(error)),
-                CallEnd::Unfinished(error) => ("unfinished", error.as_ref()),
+                CallEnd::Accepted(error) => ("accepted", Some(error)),
+                CallEnd::Unknown(error) => ("unknown", error.as_ref()),
+                CallEnd::Overtaken => ("overtaken", None),
             })
             .unzip();
 
