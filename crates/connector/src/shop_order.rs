@@ -81,7 +81,8 @@ pub struct Revision(pub String);
 /// Facts from which Overdue interprets a row of the shop's table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RowFacts {
-    /// True if the file's close may have produced this row.
+    /// True if the file's close may have produced this row. For a paid row and a close by hook, it means that the
+    /// order is also cancelled.
     pub may_be_closed: bool,
     /// True if the row meets `paid`, but also has the status of a cancelled order.
     pub is_paid_and_cancelled: bool,

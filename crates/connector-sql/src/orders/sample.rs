@@ -54,6 +54,9 @@ pub(crate) async fn sample(
         }
     }
 
+    // A `cancelled` that names no status may be too wide, so it does not show that a hook has produced the row.
+    let shows_close = file.close.hook().is_none() || file.closed.is_some();
+
     let mut orders = Vec::new();
     for id in ids {
         let Some(row) = rows.get(&id) else { continue };
@@ -61,7 +64,7 @@ pub(crate) async fn sample(
             created_at: row::creation_time(row),
             status: row::status(row),
             overlap: row::overlap(row, file),
-            may_be_closed: row::may_be_closed(row),
+            may_be_closed: shows_close && row::may_be_closed(row),
             values: row::further_values(row).map(ToString::to_string).collect(),
             trades: trades_by_order.remove(&id).unwrap_or_default(),
             is_free: row::is_free(row),

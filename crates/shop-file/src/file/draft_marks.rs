@@ -46,23 +46,29 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
 
     entries.extend(orders.cancelled.iter().map(|sql| ("orders.cancelled", sql)));
     entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
-    entries.extend(close.set.iter().map(|sql| ("close.set", sql)));
-    entries.extend(
-        close
-            .step
-            .iter()
-            .flat_map(|step| step_entries(step.get_ref(), CLOSE_STEP)),
-    );
+
+    // Beside a hook, the SQL has to be removed instead of completed.
+    if close.hook.is_none() {
+        entries.extend(close.set.iter().map(|sql| ("close.set", sql)));
+        entries.extend(
+            close
+                .step
+                .iter()
+                .flat_map(|step| step_entries(step.get_ref(), CLOSE_STEP)),
+        );
+    }
 
     if let Some(payment) = document.payment.as_ref().map(Spanned::get_ref) {
         entries.extend(payment.only.iter().map(|sql| ("payment.only", sql)));
-        entries.extend(payment.set.iter().map(|sql| ("payment.set", sql)));
-        entries.extend(
-            payment
-                .step
-                .iter()
-                .flat_map(|step| step_entries(step.get_ref(), PAYMENT_STEP)),
-        );
+        if payment.hook.is_none() {
+            entries.extend(payment.set.iter().map(|sql| ("payment.set", sql)));
+            entries.extend(
+                payment
+                    .step
+                    .iter()
+                    .flat_map(|step| step_entries(step.get_ref(), PAYMENT_STEP)),
+            );
+        }
     }
 
     entries.retain(|(_, sql)| has_blank(sql.get_ref(), source.syntax));

@@ -1,5 +1,6 @@
 //! File that describes a shop's orders in SQL, and how to close them.
 
+mod cancelled_status;
 mod checks;
 mod document;
 mod draft_marks;
@@ -51,7 +52,8 @@ pub struct ShopFile {
     pub lock: Statement,
     /// Section `[close]`.
     pub close: CloseMethod,
-    /// Condition of rows with the status that a close sets, if `close.set` shows it.
+    /// Condition of rows with the status that a close sets, if `close.set` shows it, or for a hook `cancelled`. Paid
+    /// rows can meet it too. With `None`, `cancelled` itself takes its place.
     pub closed: Option<String>,
     /// True if the shop returns the stock whenever it ends an order itself. A hook does not imply this, because the
     /// shop may also cancel orders by other code.
@@ -119,7 +121,10 @@ impl ShopFile {
             time_zone: time_zone.map(|zone| read_time_zone(&source, zone)).transpose()?,
             own_timeout: document.own_timeout,
             lock,
-            closed: status_columns::closed_condition(&orders, &close),
+            closed: match &close {
+                CloseMethod::Statements(close) => status_columns::closed_condition(&orders, close),
+                CloseMethod::Hook(_) => cancelled_status::closed_by_hook(&orders),
+            },
             close,
             shop_returns_stock,
             payment,
@@ -240,5 +245,7 @@ fn with_quoted_name(table: Spanned<String>, syntax: Syntax) -> Spanned<String> {
     Spanned::new(table.span(), parts.join("."))
 }
 
+#[cfg(test)]
+mod hook_tests;
 #[cfg(test)]
 mod tests;

@@ -78,9 +78,8 @@ impl Settlement {
 }
 
 /// Returns the condition that a row has the constants which the close assigns to the columns of `waiting`.
-pub(super) fn closed_condition(orders: &Orders, close: &CloseMethod) -> Option<String> {
+pub(super) fn closed_condition(orders: &Orders, close: &Settlement) -> Option<String> {
     let constants: Vec<&Constant> = close
-        .statements()?
         .constants()
         .filter(|constant| orders.reads(&orders.waiting, &constant.column))
         .collect();

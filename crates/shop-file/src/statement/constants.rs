@@ -36,7 +36,7 @@ fn constant(name: &ObjectName, value: &Expr) -> Option<Constant> {
 }
 
 /// Returns the literal within parentheses, casts and signs.
-fn literal(expr: &Expr) -> Option<&Value> {
+pub(super) fn literal(expr: &Expr) -> Option<&Value> {
     match expr {
         Expr::Value(value) => Some(&value.value),
         Expr::Nested(expr)

@@ -1,5 +1,6 @@
 //! SQL statements of a shop file. The server runs their original text; the syntax tree only supplies facts about them.
 
+mod condition;
 mod constants;
 mod index_advice;
 mod keyed_update;
@@ -14,6 +15,7 @@ use std::ops::Range;
 
 use sqlparser::tokenizer::Token as Kind;
 
+pub(crate) use self::condition::{Condition, ValueTest};
 pub use self::keyed_update::KeyedUpdate;
 pub use self::outline::{Action, TableUse};
 pub(crate) use self::outline::{ColumnRef, Constant, Filter, Outline};

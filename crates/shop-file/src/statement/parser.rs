@@ -29,9 +29,7 @@ pub(super) fn outline(tokens: &[Token], syntax: Syntax) -> Option<Outline> {
         return None;
     }
 
-    let mut parser = Parser::new(syntax.grammar())
-        .with_recursion_limit(NESTING_MAX)
-        .with_tokens_with_locations(parser_input(tokens));
+    let mut parser = parser(tokens, syntax);
     let mut tree = parser.parse_statement().ok()?;
     if parser.peek_token().token != Kind::EOF {
         return None;
@@ -81,6 +79,24 @@ pub(super) fn outline(tokens: &[Token], syntax: Syntax) -> Option<Outline> {
     }
 
     Some(outline)
+}
+
+/// Parses an expression. Returns `None` unless the tree certainly has the same structure as on the server.
+pub(super) fn expression(tokens: &[Token], syntax: Syntax) -> Option<Expr> {
+    let has_other_precedence = |token: &Token| token.kind == Kind::StringConcat || token.is_among(&["xor"]);
+    if tokens.len() > TOKENS_MAX || tokens.iter().any(has_other_precedence) {
+        return None;
+    }
+
+    let mut parser = parser(tokens, syntax);
+    let expr = parser.parse_expr().ok()?;
+    (parser.peek_token().token == Kind::EOF).then_some(expr)
+}
+
+fn parser(tokens: &[Token], syntax: Syntax) -> Parser<'static> {
+    Parser::new(syntax.grammar())
+        .with_recursion_limit(NESTING_MAX)
+        .with_tokens_with_locations(parser_input(tokens))
 }
 
 /// Returns the tokens for the parser. Common syntax that it lacks is dropped, or replaced by syntax that uses the same
