@@ -160,6 +160,7 @@ impl WatchPage {
             StockSample::Changes(changes) => changes.is_empty().then_some(self.texts.no_items),
             StockSample::NoOrders => Some(self.texts.no_sample),
             StockSample::InService => Some(self.texts.stock_in_service),
+            StockSample::InHook => Some(self.texts.stock_in_hook),
             StockSample::Failed => Some(self.texts.sample_failed),
         }
     }

@@ -65,6 +65,9 @@ texts! {
     stock_in_service:
         "Your service changes the stock. Test it with `overdue shop verify`.",
         "库存由你的服务更改，请用 `overdue shop verify` 测试。";
+    stock_in_hook:
+        "Your hook changes the stock. Test it with `overdue shop test-hook`.",
+        "库存由你的钩子更改，请用 `overdue shop test-hook` 测试。";
     sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
 
     switch: "Overdue orders at the switch", "切换时的逾期订单";

@@ -10,7 +10,7 @@ use super::stock_sample::StockSample;
 use crate::{examine_sample, recorded_payments, unreadable_sample};
 
 /// Returns the evidence about the search and the closes.
-pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
+pub(super) fn of_orders(report: &Report, tables: Option<&dyn Connector>) -> Evidence {
     let mut evidence = Evidence::default();
 
     match &report.pending {
@@ -48,8 +48,10 @@ pub(super) fn of_orders(report: &Report, has_shop_file: bool) -> Evidence {
         ));
     }
 
+    let has_close_hook = tables.is_some_and(|tables| tables.profile().close_hook.is_some());
     let advice = match report.stock {
-        _ if has_shop_file => "overdue shop compare FILE",
+        _ if has_close_hook => "on a copy of the shop: overdue shop test-hook FILE",
+        _ if tables.is_some() => "overdue shop compare FILE",
         Some(StockSample::InService) => "overdue shop verify",
         _ => "compare the stock sample of `overdue watch` with an order that the shop closes",
     };

@@ -84,7 +84,7 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     report.blockers.extend(blockers::find(&report));
     report.blockers.extend(stock_blockers);
 
-    report.merge(coverage::of_orders(&report, tables.is_some()));
+    report.merge(coverage::of_orders(&report, tables));
     if let Some(tables) = tables {
         report.merge(coverage::of_statuses(tables).await);
     }

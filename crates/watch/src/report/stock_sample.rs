@@ -18,6 +18,8 @@ pub enum StockSample {
     NoOrders,
     /// The shop's service changes the stock, so Overdue cannot see it.
     InService,
+    /// The shop's hook changes the stock, and a dry run sends it no order.
+    InHook,
     /// No close could be tried. The reason is among the findings of the report.
     Failed,
 }
@@ -47,6 +49,7 @@ pub(super) async fn take(
     let result = match tables {
         // The orders are in the shop's database, where a trial close needs a pending order.
         Some(tables) if has_pending => sample_shop_tables(reader.client(), tables).await,
+        Some(tables) if tables.profile().close_hook.is_some() => Ok((StockSample::InHook, Vec::new())),
         Some(_) => Ok((StockSample::NoOrders, Vec::new())),
 
         // The orders are in Overdue's database.
@@ -168,6 +171,8 @@ async fn sample_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(
         StockSample::Changes(changes)
     } else if report.has_errors() {
         StockSample::Failed
+    } else if tables.profile().close_hook.is_some() {
+        StockSample::InHook
     } else {
         StockSample::NoOrders
     };
