@@ -10,6 +10,7 @@ mod locks;
 mod processes;
 mod schemas;
 mod search;
+mod select_only;
 mod shop;
 mod statuses;
 mod times;

@@ -33,6 +33,7 @@ mod proxies;
 mod recording;
 mod reminders;
 mod search;
+mod select_only;
 mod shop;
 mod small_shop;
 mod statements;

@@ -203,6 +203,8 @@ impl Session for MySqlSession {
         Ok(ServerInfo {
             version,
             is_read_only,
+            // The status of the replication needs a further privilege.
+            may_be_replica: is_read_only,
             search_path: None,
         })
     }

@@ -39,6 +39,8 @@ struct PostgresDriver {
     url: Reloadable<PostgresUrl>,
     read_again: Option<ReadUrl>,
     orders_table: Option<TableName>,
+    /// False if a read-only session suffices.
+    changes_rows: bool,
     /// Zone of the file, or else that of the server at the first login, in the server's notation.
     time_zone: OnceCell<String>,
 }
@@ -52,6 +54,7 @@ impl PostgresDriver {
             url: Reloadable::new(url),
             read_again,
             orders_table: file.and_then(ShopFile::orders_table).cloned(),
+            changes_rows: file.is_some_and(ShopFile::changes_rows),
             time_zone: OnceCell::new_with(time_zone.map(zone_setting)),
         }
     }
@@ -61,7 +64,12 @@ impl PostgresDriver {
     }
 
     async fn open(&self, url: Arc<PostgresUrl>) -> Result<Connection, SqlError> {
-        let database = &url.0;
+        let database = if self.changes_rows {
+            Arc::clone(&url.0)
+        } else {
+            Arc::new(url.0.for_reads().map_err(login_error)?)
+        };
+
         let connection = database.connect().await.map_err(login_error)?;
         let time_zone = self
             .time_zone

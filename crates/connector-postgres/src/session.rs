@@ -228,13 +228,14 @@ impl Session for PostgresSession {
 
     async fn server(&mut self) -> Result<ServerInfo, SqlError> {
         let select = "select current_setting('server_version'), current_setting('transaction_read_only')::boolean,
-            array_to_string(current_schemas(false), ',')";
+            pg_is_in_recovery(), array_to_string(current_schemas(false), ',')";
         let row = self.row(select).await?;
-        let [version, is_read_only, search_path] = row.columns();
+        let [version, is_read_only, is_standby, search_path] = row.columns();
 
         Ok(ServerInfo {
             version: format!("PostgreSQL {version}"),
             is_read_only: is_read_only.is_true(),
+            may_be_replica: is_standby.is_true(),
             search_path: Some(search_path.to_string()),
         })
     }

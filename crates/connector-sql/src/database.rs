@@ -30,19 +30,26 @@ impl Database {
         }
     }
 
-    /// Checks that the server accepts changes and has the table of orders. Returns its time.
+    /// Checks that the server is the primary and has the table of orders. Returns its time.
     pub(crate) async fn ready(&self) -> Result<OffsetDateTime, SqlError> {
         self.pool
             .call(async |connection| {
-                if connection.server().await?.is_read_only {
-                    let text = format!("{} is read-only: name the primary server", self.pool.driver().address());
-                    return Err(SqlError::unreachable(text));
-                }
-
+                self.require_primary(connection).await?;
                 self.schema(connection).await?;
                 now(connection).await
             })
             .await
+    }
+
+    async fn require_primary(&self, connection: &mut Connection) -> Result<(), SqlError> {
+        let Some(reason) = connection.server().await?.unsuitability(&self.file) else {
+            return Ok(());
+        };
+
+        let address = self.pool.driver().address();
+        Err(SqlError::unreachable(format!(
+            "{address} {reason}: name the primary server"
+        )))
     }
 
     /// Returns the file with the current types of its columns.
@@ -51,6 +58,11 @@ impl Database {
         let columns = match cached {
             Some((columns, read_at)) if read_at.elapsed() < COLUMNS_AGE_MAX => columns,
             _ => {
+                // After a failover, SQL changes fail on the former primary, whereas a hook would still be called.
+                if self.file.has_hook() {
+                    self.require_primary(connection).await?;
+                }
+
                 let columns = Columns::read(connection, &self.file).await?;
                 *self.columns.lock() = Some((columns, Instant::now()));
                 columns

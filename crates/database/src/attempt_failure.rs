@@ -35,10 +35,10 @@ impl AttemptFailure {
     }
 
     pub(crate) fn wrong_target(target: Target) -> Self {
-        let reason = if target == Target::Primary {
-            "the server does not accept writes: it is a standby, or read-only"
-        } else {
-            "the server accepts writes, but a standby is required"
+        let reason = match target {
+            Target::Primary => "the server does not accept writes: it is a standby, or read-only",
+            Target::PrimaryForReads => "the server is a standby, whose rows may be outdated: name the primary server",
+            Target::Standby | Target::Any => "the server accepts writes, but a standby is required",
         };
         Self::temporary(reason.to_owned())
     }

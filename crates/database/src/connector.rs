@@ -115,6 +115,18 @@ impl Connector {
         })
     }
 
+    /// Returns a variant of an [external](Self::external) connector that also accepts a read-only user.
+    pub(crate) fn for_reads(&self) -> Self {
+        let state_query = format!("select {IN_RECOVERY}");
+
+        Self {
+            target: Target::PrimaryForReads,
+            setup_sql: state_query.clone(),
+            state_query,
+            ..self.clone()
+        }
+    }
+
     /// Returns the attempts in URL order.
     pub(crate) fn attempts(&self) -> Arc<Vec<Attempt>> {
         self.attempts.current()

@@ -26,6 +26,16 @@ impl ExternalDatabase {
         })
     }
 
+    /// Returns a source that accepts a user with `default_transaction_read_only`. It still rejects a standby.
+    pub fn for_reads(&self) -> Result<Self, DatabaseError> {
+        let connector = self.connector.for_reads();
+        Ok(Self {
+            url: self.url.clone(),
+            manager: SqlxManager::new(connector.clone())?,
+            connector,
+        })
+    }
+
     /// Returns hosts, ports and database, for messages.
     pub fn address(&self) -> String {
         format!("{}/{}", self.url.address(), self.name())

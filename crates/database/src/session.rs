@@ -24,6 +24,8 @@ pub(crate) enum Target {
     Any,
     /// Server that accepts writes.
     Primary,
+    /// Primary server, on which the session may be read-only.
+    PrimaryForReads,
     /// Server that rejects writes.
     Standby,
 }
@@ -33,7 +35,7 @@ impl Target {
     pub(crate) fn accepts(self, read_only: bool) -> bool {
         match self {
             Self::Any => true,
-            Self::Primary => !read_only,
+            Self::Primary | Self::PrimaryForReads => !read_only,
             Self::Standby => read_only,
         }
     }

@@ -1,9 +1,10 @@
 //! Part of `overdue shop check` that runs `explain` for the queries of the shop file, and reports those that read a
 //! whole table.
 
+use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{Orders, Query, Statement, TableUse, Value};
-use support::finding::Code;
+use support::finding::{Code, Finding};
 
 use super::examination::Check;
 use crate::driver::{Fetch as _, FullRead, SqlError};
@@ -17,7 +18,7 @@ impl Check<'_> {
         let close = self.file.close.statements();
         let ids: Vec<Value> = columns.id(id).into_iter().collect();
         if let Ok(query) = self.file.lock.for_orders(&ids)
-            && let Some(read) = self.connection.full_reads(&query).await?.first()
+            && let Some(read) = self.full_reads(&query, self.file.lock.line).await?.first()
             && table_of(read, &self.file.lock).is_some()
         {
             let effect = if close.is_some() && self.connection.dialect().locks_scanned_rows() {
@@ -38,12 +39,27 @@ impl Check<'_> {
                 continue;
             };
 
-            for read in self.connection.full_reads(&query).await? {
+            for read in self.full_reads(&query, statement.line).await? {
                 self.note_full_read(&read, statement);
             }
         }
 
         Ok(())
+    }
+
+    /// Explains a query. MySQL rejects that for a view if the user has only `select`, which must suffice for hooks.
+    async fn full_reads(&mut self, query: &Query, line: usize) -> Result<Vec<FullRead>, SqlError> {
+        match self.connection.full_reads(query).await {
+            Err(error) if error.kind != ErrorKind::Unreachable && !self.file.changes_rows() => {
+                let problem = format!("the query may read a whole table, because it cannot be explained: {error}");
+                let advice = "as an administrator, verify with `explain` that it uses an index";
+                let finding = Finding::new(Code::FullScan, self.file.place(line), problem, advice);
+
+                self.report.not_verified.push(finding);
+                Ok(Vec::new())
+            }
+            reads => reads,
+        }
     }
 
     pub(super) fn note_full_read(&mut self, read: &FullRead, statement: &Statement) {

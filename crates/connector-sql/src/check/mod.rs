@@ -152,12 +152,12 @@ impl Check<'_> {
     /// Checks that a trial can run, and can be undone.
     async fn examine_setup(&mut self) -> Result<(), SqlError> {
         let server = self.connection.server().await?;
-        self.report.server = server.version;
-        if server.is_read_only {
+        self.report.server.clone_from(&server.version);
+        if let Some(reason) = server.unsuitability(self.file) {
             self.report.error(
                 Code::DatabaseReadOnly,
                 None,
-                "the server is read-only, as a replica is",
+                format!("the server {reason}"),
                 "name the primary server in the URL",
             );
         }

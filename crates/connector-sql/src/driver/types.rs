@@ -1,6 +1,6 @@
 //! Arguments and results of a session's methods.
 
-use shop_file::{Row, TableName, Value};
+use shop_file::{Row, ShopFile, TableName, Value};
 
 /// Behaviour of a statement that meets a locked row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,8 +88,22 @@ pub struct ServerInfo {
     pub version: String,
     /// True if the server rejects changes, as a replica does.
     pub is_read_only: bool,
+    /// True if that applies to the whole server, and not only to this session.
+    pub may_be_replica: bool,
     /// Schemas in which statements and triggers find unqualified names, if the server has such a setting.
     pub search_path: Option<String>,
+}
+
+impl ServerInfo {
+    /// Returns the reason why this file cannot use the server, as the end of a sentence about the server.
+    pub(crate) fn unsuitability(&self, file: &ShopFile) -> Option<&'static str> {
+        if file.changes_rows() {
+            self.is_read_only.then_some("is read-only, as a replica is")
+        } else {
+            self.may_be_replica
+                .then_some("is read-only, as a replica is, so its rows may be outdated")
+        }
+    }
 }
 
 /// User and database of a session.
