@@ -100,7 +100,7 @@ async fn status_columns(
         let is_telling = matches!(name.as_str(), "status" | "order_status")
             || name.contains("cancelled")
             || name.contains("canceled");
-        let is_extra = detail == SampleDetail::Full && (file.close_sets(&name) || is_telling);
+        let is_extra = detail == SampleDetail::Full && (file.close.sets(&file.orders, &name) || is_telling);
 
         (file.orders.tests(&name) || is_extra) && !file.orders.id.mentions(&name)
     });
@@ -135,8 +135,8 @@ fn describe(column: &Column, file: &ShopFile) -> StatusColumn {
     StatusColumn {
         name: column.name.clone(),
         is_status: is_status(column),
-        is_set_by_close: file.close_sets(&name),
-        closed_value: file.closed_value(&name).map(str::to_owned),
+        is_set_by_close: file.close.sets(&file.orders, &name),
+        closed_value: file.close.constant(&name).map(str::to_owned),
     }
 }
 

@@ -1,27 +1,25 @@
 //! Finds the columns that hold the status of an order, and the values that a close writes into them.
 
-use super::ShopFile;
 use super::methods::CloseMethod;
 use super::parts::Orders;
 use super::settlement::Settlement;
 use crate::statement::{Constant, Statement};
 
-impl ShopFile {
+impl CloseMethod {
     /// Returns true if a close sets this column, whose name is given in lower case. A hook is assumed to set the
     /// columns that both `waiting` and `cancelled` read.
-    pub fn close_sets(&self, column: &str) -> bool {
-        let orders = &self.orders;
+    pub fn sets(&self, orders: &Orders, column: &str) -> bool {
         let reads = |condition| orders.reads(condition, column);
 
-        match &self.close {
-            CloseMethod::Statements(close) => close.assigns(column),
-            CloseMethod::Hook(_) => reads(&orders.waiting) && orders.cancelled.as_ref().is_some_and(reads),
+        match self {
+            Self::Statements(close) => close.assigns(column),
+            Self::Hook(_) => reads(&orders.waiting) && orders.cancelled.as_ref().is_some_and(reads),
         }
     }
 
     /// Returns the value that a close writes into this column, if it is a known constant other than null.
-    pub fn closed_value(&self, column: &str) -> Option<&str> {
-        self.close.statements()?.constant(column)
+    pub fn constant(&self, column: &str) -> Option<&str> {
+        self.statements()?.constant(column)
     }
 }
 
