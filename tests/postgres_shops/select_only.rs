@@ -1,8 +1,10 @@
-//! Files with hooks, for a user who may only read. No test here calls a hook.
+//! Files with hooks, for a user who may only read. No hook changes an order here.
 
 use std::time::Duration;
 
 use connector::{Agreement, CompareRequest, CompareSubject, MissedPayment, ShopStatus, Trade};
+use tests::{WatchReport, World};
+use tokio::net::TcpSocket;
 
 use crate::shop::{Shop, close, id, load, problems};
 
@@ -21,9 +23,17 @@ currency = "CNY"
 
 const HOOK: &str = "hook = 'https://shop.invalid/overdue'";
 
-/// Opens a shop whose user has only the privileges that the check prints, and returns those too.
+const KEY: (&str, &str) = (
+    "OVERDUE_SHOP_HOOK_KEY",
+    "whsec_MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=",
+);
+
 async fn open(close: &str, payment: &str) -> (Shop, String) {
-    let mut shop = Shop::open().await;
+    restrict(Shop::open().await, close, payment).await
+}
+
+/// Gives the shop these sections, and a user with only the grants that the check prints, which are returned too.
+async fn restrict(mut shop: Shop, close: &str, payment: &str) -> (Shop, String) {
     shop.write_file(&format!("{ORDERS}[close]\n{close}\n[payment]\n{payment}\n"));
     shop.use_new_user().await;
 
@@ -143,5 +153,46 @@ async fn a_paid_order_may_be_closed_only_if_it_has_the_cancelled_status() {
         let order = load(&*connector, "1").await;
         assert_eq!((order.status, order.row.may_be_closed), expected, "{status}");
     }
+    shop.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_command_asks_for_more_than_select() {
+    // The port is reserved, but rejects connections.
+    let socket = TcpSocket::new_v4().unwrap();
+    socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let hook = format!("hook = 'http://{}'", socket.local_addr().unwrap());
+
+    let (shop, _) = restrict(Shop::empty(World::new().await).await, &hook, &hook).await;
+    shop.edit_file("minutes = 30", "minutes = 0.02");
+    let command = |arguments: &[&str]| {
+        let mut command = shop.command(arguments);
+        command.envs([KEY]);
+        command
+    };
+
+    assert!(command(&["watch", "start"]).output().await.unwrap().status.success());
+    let process = shop.start(vec![(KEY.0, KEY.1.to_owned())]).await;
+    shop.place(1).await;
+    shop.wait_for_row("watched_orders where decision = 'close'").await;
+    assert_eq!(WatchReport::of(command(&["watch"])).await.0["stock"], "in_hook");
+
+    for (arguments, expected) in [
+        (&["shop", "check", shop.file_path()][..], "would be closed by the hook"),
+        (&["watch"], "shop test-hook"),
+        (&["doctor"], "accepts the statements of the shop file"),
+        (&["audit"], "the shop stores it"),
+        (&["go-live", "--force"], "is live"),
+    ] {
+        let output = command(arguments).output().await.unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+
+        assert!(text.contains(expected), "{arguments:?}: {text}");
+        for wrong in ["permission denied", "grant ", "shop compare", "no [payment]"] {
+            assert!(!text.contains(wrong), "{arguments:?}: {text}");
+        }
+    }
+
+    process.stop().await;
     shop.finish().await;
 }

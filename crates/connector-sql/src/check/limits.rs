@@ -10,7 +10,7 @@ pub(crate) const HOOK_UNTRIED: &str = "no order was sent to the hook, because it
 
 /// Returns the way to verify a hook.
 pub(crate) fn hook_advice(file: &ShopFile) -> String {
-    format!("on a copy of the shop: overdue shop test-hook {}", file.name)
+    format!("on a copy of the shop: overdue shop test-hook {} ORDER...", file.name)
 }
 
 impl Check<'_> {

@@ -50,7 +50,7 @@ pub(super) fn of_orders(report: &Report, tables: Option<&dyn Connector>) -> Evid
 
     let has_close_hook = tables.is_some_and(|tables| tables.profile().close_hook.is_some());
     let advice = match report.stock {
-        _ if has_close_hook => "on a copy of the shop: overdue shop test-hook FILE",
+        _ if has_close_hook => "on a copy of the shop: overdue shop test-hook FILE ORDER...",
         _ if tables.is_some() => "overdue shop compare FILE",
         Some(StockSample::InService) => "overdue shop verify",
         _ => "compare the stock sample of `overdue watch` with an order that the shop closes",
