@@ -207,6 +207,7 @@ fn describe(follow_up: &FollowUp<'_>) -> String {
         },
         FollowUp::HandOver(_) => "handed over to query the gateway".to_owned(),
         FollowUp::Recheck { attempts, when, .. } => format!("gateway queried again {}", retry_detail(when, attempts)),
+        FollowUp::ReloadLater { when, .. } if *when == RetryTime::AT_ONCE => "left for the next batch".to_owned(),
         FollowUp::ReloadLater { attempts, when, .. } => format!("loaded again {}", retry_detail(when, attempts)),
         FollowUp::Park { reason, detail, .. } => format!("parked ({reason}): {detail}"),
     }

@@ -121,6 +121,18 @@ async fn an_order_closes_if_its_gateway_reports_the_trade_as_closed() {
 }
 
 #[tokio::test]
+async fn a_closed_trade_is_recorded_although_the_close_of_its_order_is_postponed() {
+    let store = FakeStore::with(&[("1", overdue_at_gateway())]);
+    store.state().slow = vec![id("1")];
+    let gateways = gateways(FakeGateway::in_state(TradeState::Closed));
+
+    settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
+
+    assert_eq!(store.status("1"), OrderStatus::Pending);
+    assert_eq!(store.state().notes[0].finding, TradeFinding::Gone);
+}
+
+#[tokio::test]
 async fn an_order_that_changes_between_load_and_close_is_loaded_again() {
     let store = FakeStore::with(&[("1", overdue())]);
     // The customer pays after the order was loaded, so the close finds another revision.
