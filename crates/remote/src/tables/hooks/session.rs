@@ -101,10 +101,13 @@ impl<'a> HookSession<'a> {
 
     /// Ends claims. A failure only delays their orders, as a crash would.
     pub(super) async fn end_claims(&self, ends: &[(HookClaim, CallEnd)]) {
-        if let Err(error) = self.calls.end(ends).await
-            && let Some(more) = self.endpoint.warnings.lets_through("claims")
-        {
-            tracing::warn!(%error, more, "the results of calls of the shop's hook cannot be stored");
+        match self.calls.end(ends).await {
+            Ok(overtaken) => self.set_outcome(&overtaken, &Outcome::Changed),
+            Err(error) => {
+                if let Some(more) = self.endpoint.warnings.lets_through("claims") {
+                    tracing::warn!(%error, more, "the results of calls of the shop's hook cannot be stored");
+                }
+            }
         }
     }
 }

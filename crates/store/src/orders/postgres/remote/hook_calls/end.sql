@@ -1,4 +1,4 @@
--- Ends claims, unless other calls have replaced them.
+-- Ends claims, unless other calls have replaced them. Returns the orders that have ended the other way.
 --
 -- $1: order IDs. $2: their attempts. $3: names of `CallEnd`. $4: errors. $5: seconds for which unfinished calls hold.
 with ending as (
@@ -8,7 +8,7 @@ with ending as (
 
 -- Adds the new state, or null if the row has no further use. Locking in the sequence of a claim prevents deadlocks.
 locked as materialized (
-    select order_id, e.error, e.result, case
+    select order_id, attempt, e.error, e.result, case
                -- A sync during the call has seen the order end the other way.
                when e.result = 'done' then (
                    select 'overtaken' from order_log l
@@ -36,9 +36,13 @@ kept as (
         report_at = least(h.report_at, h.begun_at + case l.result when 'accepted' then interval '30 s' else '0' end)
     from locked l
     where h.order_id = l.order_id and l.state is not null
+),
+
+-- Without its note, a cancellation counts as the shop's own, so that an earlier payment is not refunded.
+abandoned as (
+    delete from shop_closes s using locked l
+    where s.order_id = l.order_id and s.recorded_at is null
+      and (l.state = 'overtaken' or (s.attempt = l.attempt and l.result in ('not_sent', 'failed')))
 )
 
--- Without its note, a later cancellation counts as the shop's own, so that an earlier payment is not refunded.
-delete from shop_closes s using ending e
-where s.order_id = e.order_id and s.recorded_at is null
-  and (e.result = 'overtaken' or (s.attempt = e.attempt and e.result in ('not_sent', 'failed')))
+select order_id from locked where state = 'overtaken'

@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use database::Client;
+use database::{Arguments, Client};
 use order::{Deadline, OrderId};
 use support::finding::{Code, Finding};
 
-use crate::sql::{array_of, bigint};
+use crate::sql::{array_of, bigint, order_ids};
 use crate::{ShopStatus, StoreError};
 
 /// Time for which the shop's code may still run after Overdue has stopped waiting. Web servers commonly end a request
@@ -122,10 +122,10 @@ impl HookCalls {
         Ok(claims)
     }
 
-    /// Ends these claims.
-    pub async fn end(&self, ends: &[(HookClaim, CallEnd)]) -> Result<(), StoreError> {
+    /// Ends these claims. Returns the orders that have ended the other way, which only their copies may show.
+    pub async fn end(&self, ends: &[(HookClaim, CallEnd)]) -> Result<Vec<OrderId>, StoreError> {
         if ends.is_empty() {
-            return Ok(());
+            return Ok(Vec::new());
         }
 
         let ids = array_of(ends, |(claim, _)| claim.id.as_str());
@@ -142,11 +142,11 @@ impl HookCalls {
             })
             .unzip();
 
-        let end = include_str!("end.sql");
-        self.client
-            .execute(end, &[&ids, &attempts, &results, &errors, &HOLD.as_secs_f64()])
-            .await?;
-        Ok(())
+        let arguments: Arguments<'_> = &[&ids, &attempts, &results, &errors, &HOLD.as_secs_f64()];
+        order_ids(
+            &self.client.query(include_str!("end.sql"), arguments).await?,
+            "order_id",
+        )
     }
 
     /// Returns the unfinished calls whose order has stopped waiting, until [`Self::end_review`].
