@@ -13,4 +13,5 @@ mod search;
 mod select_only;
 mod shop;
 mod statuses;
+mod test_hook;
 mod times;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, FoundOrders, Lookup, MissedPayment,
-    OrderFeed, Profile, Recording, Report, Revision, Sample, SampleDetail, TablePart, Trade,
+    CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, FoundOrders, HookTestReport,
+    HookTestRequest, Lookup, MissedPayment, OrderFeed, Profile, Recording, Report, Revision, Sample, SampleDetail,
+    TablePart, Trade,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
@@ -172,6 +173,10 @@ impl Connector for SqlConnector {
 
     async fn compare(&self, request: CompareRequest<'_>) -> Result<Comparison, ConnectorError> {
         Ok(crate::compare::compare(&self.database, request).await?)
+    }
+
+    async fn test_hooks(&self, request: HookTestRequest<'_>) -> Result<HookTestReport, ConnectorError> {
+        Ok(crate::compare::test_hooks(&self.database, request).await?)
     }
 
     async fn sample(&self, detail: SampleDetail) -> Result<Sample, ConnectorError> {

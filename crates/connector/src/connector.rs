@@ -9,6 +9,7 @@ use time::{Duration, OffsetDateTime};
 
 use crate::comparison::{CompareRequest, Comparison};
 use crate::error::ConnectorError;
+use crate::hook_test::{HookTestReport, HookTestRequest};
 use crate::payments::{MissedPayment, Recording, Trade};
 use crate::report::Report;
 use crate::results::{CloseResult, Lookup};
@@ -81,6 +82,9 @@ pub trait Connector: Send + Sync + 'static {
 
     /// Closes or pays orders and rolls back, waits until the shop does so itself, and compares the changes of both.
     async fn compare(&self, request: CompareRequest<'_>) -> Result<Comparison, ConnectorError>;
+
+    /// Lets the hooks really close and pay the named orders, and checks the changes of each call.
+    async fn test_hooks(&self, request: HookTestRequest<'_>) -> Result<HookTestReport, ConnectorError>;
 
     /// Returns the most recent orders with their statuses.
     async fn sample(&self, detail: SampleDetail) -> Result<Sample, ConnectorError>;

@@ -131,14 +131,14 @@ impl Command {
         )
     }
 
-    /// Returns true if the installed settings are the command's defaults. `dev` and `demo` must not touch that
-    /// deployment, `setup` and `settings` read the files themselves, and `notify` leaves that to its checks.
+    /// Returns true if the installed settings are the command's defaults. `dev`, `demo` and `shop test-hook` must not
+    /// touch that deployment, `setup` and `settings` read the files themselves, and `notify` leaves that to its checks.
     pub(crate) fn uses_installed_settings(&self) -> bool {
-        self.uses_servers()
-            && !matches!(
-                self,
-                Self::Dev(_) | Self::Demo(_) | Self::Setup(_) | Self::Settings(_) | Self::Notify(_)
-            )
+        match self {
+            Self::Dev(_) | Self::Demo(_) | Self::Setup(_) | Self::Settings(_) | Self::Notify(_) => false,
+            Self::Shop(args) => !matches!(**args, shop::Args::TestHook { .. }),
+            _ => self.uses_servers(),
+        }
     }
 
     /// Returns the shop file that the command has as a positional argument.
@@ -146,7 +146,9 @@ impl Command {
         let Self::Shop(args) = self else { return None };
 
         match &**args {
-            shop::Args::Check { file, .. } | shop::Args::Compare { file, .. } => Some(file),
+            shop::Args::Check { file, .. } | shop::Args::Compare { file, .. } | shop::Args::TestHook { file, .. } => {
+                Some(file)
+            }
             shop::Args::Init { .. } | shop::Args::Service(_) => None,
         }
     }

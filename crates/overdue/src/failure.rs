@@ -53,7 +53,7 @@ pub(crate) const EXIT_CODES: &str = "Exit codes:
   3  a server denied access or cannot be reached; `run` waits for servers that cannot be reached
   4  schema or topology does not match this version, or another deployment owns the virtual host
   5  the shutdown timeout expired before all work was finished (unfinished messages are delivered again),
-     or `shop compare` or `order check` reached no conclusion
+     or `shop compare`, `shop test-hook` or `order check` reached no conclusion
  10  any other error";
 
 impl Failure {

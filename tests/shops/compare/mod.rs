@@ -6,6 +6,7 @@ mod included_shops;
 mod interference;
 mod payments;
 mod rows;
+mod test_hook;
 
 use std::time::Duration;
 

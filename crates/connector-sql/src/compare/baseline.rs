@@ -109,6 +109,19 @@ impl Baseline {
         Ok(changes)
     }
 
+    /// Moves the baseline to the present, on a new connection. Returns the changes in all tables since the old state.
+    pub(super) async fn advance(&mut self, mut connection: Connection, scope: &Scope) -> Result<Changes, SqlError> {
+        let tables = scope.current(&mut connection).await?;
+        let mut next = Self::open(connection, scope).await?;
+
+        let changes = self.changes(&mut next.connection, &tables).await?;
+        next.connection.release_tables().await?;
+
+        let unread = std::mem::replace(self, next).close().await;
+        self.unread.extend(unread);
+        Ok(changes)
+    }
+
     /// Compares the checksums of a table, and then the old and new rows of the buckets that differ.
     async fn delta(&mut self, current: &mut Connection, table: &TableStatus) -> Result<TableDelta, SqlError> {
         let new = self.current_checksums(current, table).await?;

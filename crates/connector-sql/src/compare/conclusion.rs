@@ -287,15 +287,7 @@ impl Observation {
             limits.push(Finding::new(self.subject.not_compared(), column, problem, advice));
         }
 
-        if !file.ignored.is_empty() {
-            let advice = "remove them from `ignore` to compare them";
-            limits.push(Finding::new(
-                Code::DifferencesIgnored,
-                "intended differences",
-                file.ignored.join(", "),
-                advice,
-            ));
-        }
+        limits.extend(ignored_differences(file));
 
         if let Some(delay) = self.ending.delay
             && self.subject == CompareSubject::Close
@@ -335,4 +327,18 @@ impl Observation {
         ));
         limits
     }
+}
+
+/// Reports the tables and columns that the file ignores, if there are any.
+pub(super) fn ignored_differences(file: &ShopFile) -> Option<Finding> {
+    if file.ignored.is_empty() {
+        return None;
+    }
+
+    Some(Finding::new(
+        Code::DifferencesIgnored,
+        "intended differences",
+        file.ignored.join(", "),
+        "remove them from `ignore` to compare them",
+    ))
 }

@@ -53,6 +53,21 @@ impl TableDelta {
         }));
         Self { definition, rows }
     }
+
+    /// Discards the updates of the columns whose name meets a condition, and the rows that have no other change.
+    pub(super) fn discard_columns(&mut self, is_discarded: impl Fn(&str) -> bool) {
+        let columns = self.definition.columns.iter().enumerate();
+
+        for (column, _) in columns.filter(|(_, column)| is_discarded(&column.name)) {
+            for RowDelta { before, after } in &mut self.rows {
+                if let (Some(before), Some(after)) = (before, after) {
+                    after[column].clone_from(&before[column]);
+                }
+            }
+        }
+
+        self.rows.retain(|row| row.before != row.after);
+    }
 }
 
 /// Returns the changed rows of one table.

@@ -3,13 +3,14 @@
 //! One connection holds a snapshot, the `baseline`. A second one settles the `orders` and rolls back (`prediction`),
 //! and then waits for the shop (`wait`). Both results are read as differences to the baseline, so changes by triggers
 //! and in unmentioned tables count. `matching` pairs the changes, and `conclusion` judges them. A `payment` also has
-//! values that are not known in advance, the `unknowns`.
+//! values that are not known in advance, the `unknowns`. `hook_test` uses the same snapshots to test a hook.
 
 mod activity;
 mod baseline;
 mod conclusion;
 mod delta;
 mod hints;
+mod hook_test;
 mod matching;
 mod orders;
 mod payment;
@@ -27,6 +28,7 @@ use support::finding::{Code, Finding};
 
 use self::baseline::Baseline;
 use self::conclusion::Observation;
+pub(crate) use self::hook_test::test_hooks;
 use self::prediction::Predictor;
 use self::scope::Scope;
 use self::stop::Stop;

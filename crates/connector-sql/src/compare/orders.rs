@@ -83,12 +83,19 @@ pub(super) async fn choose_for_payment(
 
 /// Returns the order if the file can settle it.
 pub(super) fn require_waiting<'a>(id: &OrderId, lookup: Option<&'a Lookup>) -> Result<&'a ShopOrder, Stop> {
+    let order = require_order(id, lookup)?;
+    if order.status != ShopStatus::Pending {
+        let reason = format!("order {id} does not meet `waiting`");
+        return Err(Stop::not_verified(reason, PLACE_ORDER));
+    }
+
+    Ok(order)
+}
+
+/// Returns the order if it exists and is valid.
+pub(super) fn require_order<'a>(id: &OrderId, lookup: Option<&'a Lookup>) -> Result<&'a ShopOrder, Stop> {
     match lookup {
-        Some(Ok(order)) if order.status == ShopStatus::Pending => Ok(order),
-        Some(Ok(_)) => Err(Stop::not_verified(
-            format!("order {id} does not meet `waiting`"),
-            PLACE_ORDER,
-        )),
+        Some(Ok(order)) => Ok(order),
         Some(Err(error)) => Err(Stop::Failed(vec![Finding::new(
             Code::OrderUnusable,
             format!("order {id}"),

@@ -21,12 +21,16 @@ impl Scope {
     pub(super) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, Stop> {
         let session_database = connection.account().await?.database;
 
+        // A file with hooks may have no statement that changes the table of orders.
+        let mut tables: Vec<_> = file.orders_table().into_iter().cloned().collect();
+        for change in file.changes() {
+            tables.extend(change.statement.possibly_changed_tables(&Catalog::new()));
+        }
+
         // `None` is the session's own database.
         let mut databases = BTreeSet::from([None]);
-        for change in file.changes() {
-            for table in change.statement.possibly_changed_tables(&Catalog::new()) {
-                databases.insert(table.database.filter(|database| *database != session_database));
-            }
+        for table in tables {
+            databases.insert(table.database.filter(|database| *database != session_database));
         }
 
         for database in &databases {

@@ -15,7 +15,7 @@ use super::stop::Stop;
 use crate::driver::Connection;
 use crate::orders::{Schema, Snapshot, read};
 
-const POLL_EVERY: Duration = Duration::from_millis(250);
+pub(super) const POLL_EVERY: Duration = Duration::from_millis(250);
 
 /// Observations during the wait.
 pub(super) struct Ending {

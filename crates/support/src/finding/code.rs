@@ -318,6 +318,12 @@ pub enum Code {
     ComparisonDisturbed,
     /// The file excludes tables or columns from the comparison.
     DifferencesIgnored,
+    /// A hook failed a test of `overdue shop test-hook`.
+    HookTestFailed,
+    /// A test of a hook did not run, or reached no conclusion.
+    HookNotTested,
+    /// Two simultaneous calls of a hook may have run one after the other.
+    HookLockUnverified,
 
     // Dry runs.
     /// The deployment is in a dry run.

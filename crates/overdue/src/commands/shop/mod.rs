@@ -1,10 +1,11 @@
-//! `overdue shop init`, `check` and `compare`: create and test a shop file, which describes how orders are found and
-//! closed in the shop's tables. `shop_service.rs` has the other subcommands.
+//! `overdue shop init`, `check`, `compare` and `test-hook`: create and test a shop file, which describes how orders are
+//! found and closed in the shop's tables. `shop_service.rs` has the other subcommands.
 
 mod check;
 mod compare;
 mod row_table;
 mod status_table;
+mod test_hook;
 
 use std::path::PathBuf;
 
@@ -50,6 +51,18 @@ pub(crate) enum Args {
         #[command(flatten)]
         database: ShopDatabaseSettings,
     },
+    /// Test the file's hooks on a copy of the shop. This really cancels or pays the named orders; exit 1 if a test
+    /// fails, and 5 without a conclusion
+    TestHook {
+        /// Path of the shop file, whose database and hooks must be those of the copy
+        file: PathBuf,
+        #[command(flatten)]
+        options: test_hook::Options,
+        #[command(flatten)]
+        database: ShopDatabaseSettings,
+        #[command(flatten)]
+        hook: ShopHookSettings,
+    },
     #[command(flatten)]
     Service(shop_service::Args),
 }
@@ -69,6 +82,15 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             options,
             database,
         } => compare::run(&*database.connector(&file)?, &options).await,
+        Args::TestHook {
+            file,
+            options,
+            database,
+            hook,
+        } => {
+            let shop = database.connector(&file)?;
+            test_hook::run(&*shop, &hook.hooks(shop.profile())?, &options).await
+        }
         Args::Service(args) => shop_service::run(args).await,
     }
 }
