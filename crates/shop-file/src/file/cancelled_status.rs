@@ -7,8 +7,8 @@
 use super::parts::Orders;
 use crate::statement::{Condition, Statement, ValueTest};
 
-/// Last words of statuses that only a cancellation sets. Some shops also use `closed` for delivered orders.
-const CANCEL_WORDS: &str = "cancel cancelled canceled expired void voided abandoned withdrawn timeout 已取消";
+/// Values of a flag that is set.
+const SET: [&str; 3] = ["true", "y", "yes"];
 
 /// Values of a time, flag or payment status that is not set.
 const UNSET: [&str; 7] = ["null", "false", "0", "", "n", "no", "unpaid"];
@@ -76,9 +76,11 @@ impl OtherClasses<'_> {
                 .any(|waiting| is_unset(waiting) && is_opposite(waiting));
         }
 
+        // A flag may just mean "not waiting", and a word that `paid` lists is also used for paid orders.
+        let paid = self.paid.text.to_lowercase();
         let names_it = |value: &String| {
-            let last_word = value.rsplit(['_', '-', ' ']).next();
-            CANCEL_WORDS.split(' ').any(|word| Some(word) == last_word)
+            let is_flag = SET.iter().chain(&UNSET).any(|flag| flag == value);
+            !is_flag && value.parse::<i64>().is_err() && !paid.contains(&format!("'{value}'"))
         };
         let is_not_waiting = |value: &String| self.waiting_tests(test).any(|waiting| !waiting.accepts(value));
         !test.is_negated && test.values.iter().all(|value| names_it(value) && is_not_waiting(value))

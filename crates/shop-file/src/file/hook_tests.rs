@@ -90,7 +90,7 @@ fn either_hook_needs_cancelled() {
 fn only_a_certain_status_shows_that_a_paid_order_is_cancelled() {
     for (waiting, cancelled, expected) in [
         ("status = 'new'", "status = 'wc-cancelled'", "status = 'wc-cancelled'"),
-        ("status = 'new'", "status in ('void', 'closed')", "status = 'void'"),
+        ("status = 'new'", "status in ('void', 'new')", "status = 'void'"),
         ("status <> 'expired'", "status = 'expired'", "status = 'expired'"),
         ("status = 0 and kind = 1", "status = -1 and kind = 1", "status = -1"),
         ("status = 10", "status in (0, 60)", "status in 0, 60"),
@@ -100,7 +100,9 @@ fn only_a_certain_status_shows_that_a_paid_order_is_cancelled() {
         ("status = 'new'", "status <> 'new'", ""),
         ("status = 'new'", "not (status = 'new')", ""),
         ("status = 'new'", "status not in ('new', 'void')", ""),
-        ("status = 'new'", "status = 'closed'", ""),
+        ("status = 'new'", "status = 'closed'", "status = 'closed'"),
+        ("is_open = 'Y'", "is_open = 'N'", ""),
+        ("not is_done", "is_done", ""),
         ("status = 'new'", "status = 'new' and deleted", ""),
         ("status = 'new'", "cancelled_at is not null", ""),
         ("status = 'new'", "session = 'expired'", ""),
