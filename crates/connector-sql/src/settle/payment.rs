@@ -1,6 +1,6 @@
 //! Records a payment that the shop has missed in its tables, with the statements under `[payment]` in the shop file.
 
-use connector::{ErrorKind, MissedPayment, Recording, Trade};
+use connector::{ErrorKind, MissedPayment, Recording};
 use order::OrderId;
 use shop_file::{Catalog, ORDER_ID, Plan, Query, Row, Settlement, Value};
 use time::OffsetDateTime;
@@ -54,9 +54,8 @@ async fn orders_of_trade(database: &Database, payment: &MissedPayment) -> Result
         .read_at_primary(async |connection, schema| read(connection, schema, paid).await)
         .await?;
 
-    // A replaced merchant account is named `gateway@account`, whereas the shop's tables name only the gateway.
-    let Trade { gateway, trade_no } = &payment.trade;
-    let gateway = gateway.split_once('@').map_or(gateway.as_str(), |(name, _)| name);
+    let gateway = payment.trade.gateway_without_account();
+    let trade_no = &payment.trade.trade_no;
 
     let mut ids: Vec<OrderId> = snapshot
         .trades
