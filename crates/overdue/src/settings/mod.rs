@@ -54,7 +54,7 @@ pub(crate) use self::retention::RetentionSettings;
 pub(crate) use self::roles::{Role, RoleSettings, Tuning};
 pub(crate) use self::service_url::service_url;
 pub(crate) use self::shop::ShopSettings;
-pub(crate) use self::shop_hook::ShopHookSettings;
+pub(crate) use self::shop_hook::{HookKeySettings, ShopHookSettings};
 pub(crate) use self::timers::{TimerKinds, TimerSettings, timer_kind};
 pub(crate) use self::webhooks::{WebhookSettings, topology};
 pub(crate) use shop_database::ShopDatabaseSettings;

@@ -39,7 +39,7 @@ pub(crate) struct ShopSettings {
     #[arg(long, variable = env::OVERDUE_SHOP_OLD_SECRET_FILE, value_name = "FILE")]
     shop_old_secret_file: Option<PathBuf>,
     #[command(flatten)]
-    hook: ShopHookSettings,
+    pub(crate) hook: ShopHookSettings,
     #[arg(long, variable = env::OVERDUE_SHOP_CALLS_IN_FLIGHT_MAX, value_name = "CALLS")]
     #[arg(default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..))]
     shop_calls_in_flight_max: u16,

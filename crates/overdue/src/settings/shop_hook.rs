@@ -24,7 +24,7 @@ const KEY_ADVICE: &str = concat!(
 #[derive(Debug, Clone, Args)]
 pub(crate) struct ShopHookSettings {
     #[command(flatten)]
-    key: HookKeySettings,
+    pub(crate) key: HookKeySettings,
     #[arg(long, variable = env::OVERDUE_SHOP_CALL_TIMEOUT, value_name = "DURATION")]
     #[arg(default_value = "5s", value_parser = call_timeout)]
     shop_call_timeout: HumanDuration,
@@ -74,6 +74,11 @@ impl ShopHookSettings {
 }
 
 impl HookKeySettings {
+    /// Returns true if a key or its file is given.
+    pub(crate) fn is_set(&self) -> bool {
+        self.shop_hook_key.is_some() || self.shop_hook_key_file.is_some()
+    }
+
     /// Returns the unparsed keys, or `None` if neither flag nor variable sets them.
     pub(crate) fn text(&self) -> Result<Option<SecretString>, Failure> {
         let variables = [env::OVERDUE_SHOP_HOOK_KEY, env::OVERDUE_SHOP_HOOK_KEY_FILE];

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use crate::settings::{BrokerSettings, DatabaseSettings, ShopDatabaseSettings, address, env};
+use crate::settings::{BrokerSettings, DatabaseSettings, HookKeySettings, ShopDatabaseSettings, address, env};
 
 #[derive(Debug, clap::Args)]
 #[command(mut_args = hide_unstored)]
@@ -24,6 +24,8 @@ pub(crate) struct Args {
     pub(super) broker: BrokerSettings,
     #[command(flatten)]
     pub(super) shop_database: ShopDatabaseSettings,
+    #[command(flatten)]
+    pub(super) hook_key: HookKeySettings,
 }
 
 /// Returns true if setup stores this setting for the services. All others belong in the settings file.
@@ -33,6 +35,7 @@ pub(super) fn is_stored(name: &str) -> bool {
         env::OVERDUE_DATABASE_URL,
         env::OVERDUE_AMQP_URL,
         env::OVERDUE_SHOP_DATABASE_URL,
+        env::OVERDUE_SHOP_HOOK_KEY,
     ]
     .iter()
     .any(|variable| env::is_same_setting(name, variable.name))

@@ -13,6 +13,7 @@ use crate::installed::Variables;
 use crate::settings::Role;
 use crate::settings::env::{self, Variable};
 
+#[derive(Default)]
 pub(super) struct Plan {
     /// Servers on which setup creates the users.
     managed: Vec<Server>,
@@ -32,12 +33,8 @@ impl Plan {
     /// Creates and validates the plan. `flags` are the settings on the command line.
     pub(super) async fn new(args: &Args, flags: &Variables) -> Result<Self, Failure> {
         let mut plan = Self {
-            managed: Vec::new(),
-            files: Vec::new(),
-            additions: Vec::new(),
-            named_files: Vec::new(),
-            roles: Vec::new(),
             variables: layout::variables(&layout::settings_file()).map_err(Failure::settings)?,
+            ..Self::default()
         };
         plan.reject_unstored(flags)?;
         plan.choose_roles()?;
@@ -48,6 +45,11 @@ impl Plan {
         plan.add_shop(args)?;
 
         plan.validate().await?;
+
+        // A shop that is down must not prevent an upgrade, so only a given file or key has to pass the pings.
+        if args.shop_file.is_some() || args.hook_key.is_set() {
+            validation::check_hooks(&plan.variables).await?;
+        }
         Ok(plan)
     }
 
@@ -148,27 +150,13 @@ impl Plan {
         Ok(())
     }
 
-    /// Plans the files for the shop's database URL and the shop file, if the arguments name them.
+    /// Plans the files for the shop's database URL, the hook's key and the shop file, if the arguments name them.
     fn add_shop(&mut self, args: &Args) -> Result<(), Failure> {
-        let installed_url = self.variables.get(env::OVERDUE_SHOP_DATABASE_URL.name).cloned();
-        let given_url = args.shop_database.url_text()?.map(|url| url.expose_secret().to_owned());
+        let url_variables = [env::OVERDUE_SHOP_DATABASE_URL, env::OVERDUE_SHOP_DATABASE_URL_FILE];
+        self.add_secret(args.shop_database.url_text()?, url_variables, "shop-database-url")?;
 
-        if let Some(url) = given_url.filter(|url| Some(url) != installed_url.as_ref()) {
-            if installed_url.is_some() {
-                return Err(Failure::settings(format!(
-                    "{} has another {}: change it there",
-                    layout::settings_file().display(),
-                    env::OVERDUE_SHOP_DATABASE_URL
-                )));
-            }
-
-            self.add_file(
-                env::OVERDUE_SHOP_DATABASE_URL_FILE,
-                "shop-database-url",
-                format!("{url}\n").into(),
-            );
-            self.variables.insert(env::OVERDUE_SHOP_DATABASE_URL.to_string(), url);
-        }
+        let key_variables = [env::OVERDUE_SHOP_HOOK_KEY, env::OVERDUE_SHOP_HOOK_KEY_FILE];
+        self.add_secret(args.hook_key.text()?, key_variables, "shop-hook-key")?;
 
         if let Some(path) = &args.shop_file {
             let unreadable = |error| Failure::settings(format!("--shop-file: cannot read {}: {error}", path.display()));
@@ -219,6 +207,30 @@ impl Plan {
         Ok(())
     }
 
+    /// Plans a file for a given secret, unless the settings file contains the secret itself.
+    fn add_secret(
+        &mut self,
+        given: Option<SecretString>,
+        [variable, file_variable]: [Variable; 2],
+        file_name: &str,
+    ) -> Result<(), Failure> {
+        let Some(given) = given else { return Ok(()) };
+        let secret = given.expose_secret();
+
+        match self.variables.get(variable.name) {
+            Some(installed) if installed == secret => Ok(()),
+            Some(_) => Err(Failure::settings(format!(
+                "{} has another {variable}: change it there",
+                layout::settings_file().display()
+            ))),
+            None => {
+                self.add_file(file_variable, file_name, format!("{secret}\n").into());
+                self.variables.insert(variable.to_string(), secret.to_owned());
+                Ok(())
+            }
+        }
+    }
+
     /// Plans a file in the credentials folder, which replaces the one that `variable` names.
     fn add_file(&mut self, variable: Variable, name: &str, content: Vec<u8>) {
         let path = Path::new(layout::CREDENTIALS).join(name);
@@ -233,4 +245,41 @@ impl Plan {
 /// Returns true for a missing file that setup will create, or that systemd passes only to a running unit.
 fn is_provided_later(path: &Path) -> bool {
     !path.exists() && (path == Path::new(layout::CONSOLE_USERS) || path.starts_with("/run/credentials"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::from_variables;
+
+    fn key(value: &str) -> Variables {
+        [(env::OVERDUE_SHOP_HOOK_KEY.to_string(), value.to_owned())].into()
+    }
+
+    fn plan(installed: Variables, given: &Variables) -> Result<Plan, Failure> {
+        let mut plan = Plan {
+            variables: installed,
+            ..Plan::default()
+        };
+        plan.add_shop(&from_variables(given)?)?;
+        Ok(plan)
+    }
+
+    #[test]
+    fn given_hook_key_is_stored_for_the_services() {
+        let path = Path::new(layout::CREDENTIALS).join("shop-hook-key");
+        let installed = [(env::OVERDUE_SHOP_HOOK_KEY_FILE.to_string(), "/old".to_owned())].into();
+
+        let plan = plan(installed, &key("new")).unwrap();
+
+        assert_eq!(plan.files, [(path, b"new\n".to_vec())]);
+        assert_eq!(plan.additions[0].0.name, env::OVERDUE_SHOP_HOOK_KEY_FILE.name);
+        assert_eq!(plan.variables, key("new"), "the new key is validated");
+    }
+
+    #[test]
+    fn key_in_the_settings_file_is_not_replaced() {
+        assert!(plan(key("old"), &key("old")).unwrap().files.is_empty());
+        assert!(plan(key("old"), &key("new")).is_err());
+    }
 }

@@ -12,7 +12,9 @@ use crate::failure::Failure;
 use crate::gateways::gateways;
 use crate::installed::Variables;
 use crate::order_location::{OrderLocation, check_late_payments};
-use crate::settings::{CaSettings, GatewayName, LogSettings, RoleSettings, ShopDatabaseSettings, env, from_variables};
+use crate::settings::{
+    CaSettings, GatewayName, LogSettings, RoleSettings, ShopDatabaseSettings, ShopSettings, env, from_variables,
+};
 use crate::{run, servers};
 
 /// Checks the settings of a role, the shop's database, and the servers that setup does not manage.
@@ -57,6 +59,16 @@ pub(super) async fn check(variables: &Variables, managed: &[Server]) -> Result<(
         return Err(Failure::settings(conflict).with_advice(&advice));
     }
     check_mode(&client, &roles, &orders).await
+}
+
+/// Fails if a hook of the shop file does not pass its pings.
+pub(super) async fn check_hooks(variables: &Variables) -> Result<(), Failure> {
+    let orders = OrderLocation::of(&from_variables::<ShopSettings>(variables)?)?;
+
+    match orders.hooks().ping().await.failed.first() {
+        Some(finding) => Err(Failure::settings(finding)),
+        None => Ok(()),
+    }
 }
 
 fn check_urls(variables: &Variables) -> Result<(), Failure> {
