@@ -6,6 +6,8 @@ mod closes;
 mod compare;
 mod extra;
 mod hook_calls;
+mod hook_client;
+mod hook_pings;
 mod locks;
 mod processes;
 mod schemas;

@@ -1,8 +1,9 @@
 //! Runs the checks of the crate `doctor` with the settings of this process, for commands and for the console.
 
+use connector::Profile;
 use doctor::{Deployment, Examination, Orders};
 use futures_util::FutureExt as _;
-use support::finding::Diagnosis;
+use support::finding::{Code, Diagnosis, Evidence, Finding};
 
 use crate::failure::Failure;
 use crate::gateways::gateways;
@@ -70,7 +71,7 @@ pub(crate) enum BrokerCheck {
 /// Examines the whole deployment. A server that cannot be reached is a finding.
 pub(crate) async fn examine(scope: &Scope, broker_check: BrokerCheck) -> Result<Diagnosis, Failure> {
     let gateways = gateways(&scope.gateways)?;
-    let location = OrderLocation::of(&scope.shop)?;
+    let location = OrderLocation::for_reading(&scope.shop)?;
     let client = servers::single_client(&scope.database)?;
 
     let deployment = Deployment {
@@ -93,11 +94,16 @@ pub(crate) async fn examine(scope: &Scope, broker_check: BrokerCheck) -> Result<
     };
     let examination = Examination::start(&deployment).await?;
 
-    if broker_check == BrokerCheck::Always || scope.broker.is_set() {
-        examine_broker(scope, examination).boxed().await
+    let mut diagnosis = if broker_check == BrokerCheck::Always || scope.broker.is_set() {
+        examine_broker(scope, examination).boxed().await?
     } else {
-        Ok(examination.finish_without_broker())
+        examination.finish_without_broker()
+    };
+
+    if let Some(tables) = location.tables() {
+        diagnosis.merge(ping_hooks(&scope.shop, tables.profile()).await);
     }
+    Ok(diagnosis)
 }
 
 async fn examine_broker(scope: &Scope, examination: Examination<'_>) -> Result<Diagnosis, Failure> {
@@ -114,4 +120,30 @@ async fn examine_broker(scope: &Scope, examination: Examination<'_>) -> Result<D
     Ok(examination
         .finish_with_broker(&broker, &topology, management.as_ref())
         .await?)
+}
+
+/// Pings the hooks of a shop file. A missing key is not a problem, because only the roles that settle orders need it.
+async fn ping_hooks(settings: &ShopSettings, profile: &Profile) -> Evidence {
+    const OBJECT: &str = "the shop's hook";
+    let mut evidence = Evidence::default();
+
+    match settings.hooks(profile) {
+        Ok(hooks) => evidence.merge(hooks.ping().await),
+        Err(failure) if settings.hook.key.is_set() => {
+            let message = failure.to_string();
+            let problem = message.lines().next().unwrap_or_default();
+            let advice = "correct this setting, because workers do not start with it";
+            evidence
+                .failed
+                .push(Finding::new(Code::ShopMisconfigured, OBJECT, problem, advice));
+        }
+        Err(_) => evidence.not_verified.push(Finding::new(
+            Code::CredentialMissing,
+            OBJECT,
+            "was not pinged, because this process lacks its key",
+            "set OVERDUE_SHOP_HOOK_KEY or OVERDUE_SHOP_HOOK_KEY_FILE",
+        )),
+    }
+
+    evidence
 }

@@ -27,14 +27,24 @@ pub(crate) enum OrderLocation {
 }
 
 impl OrderLocation {
+    /// Returns the location for a process or command that settles orders.
     pub(crate) fn of(settings: &ShopSettings) -> Result<Self, Failure> {
+        let mut location = Self::for_reading(settings)?;
+        if let Self::ShopTables(database, _, hooks) = &mut location {
+            *hooks = ShopHooks::new(settings.hooks(database.profile())?, settings.calls_in_flight_max());
+        }
+
+        Ok(location)
+    }
+
+    /// Returns the location without the shop's hooks, so that a caller that settles no orders needs no key for them.
+    pub(crate) fn for_reading(settings: &ShopSettings) -> Result<Self, Failure> {
         if let Some(database) = settings.tables()? {
             let payments = match database.profile().payment_service.clone() {
                 Some(url) => shop_service(settings, move |settings| settings.payment_service(&url).map(Some))?,
                 None => None,
             };
-            let hooks = ShopHooks::new(settings.hooks(database.profile())?, settings.calls_in_flight_max());
-            return Ok(Self::ShopTables(database, payments, hooks));
+            return Ok(Self::ShopTables(database, payments, ShopHooks::default()));
         }
 
         let service = shop_service(settings, ShopSettings::service)?;

@@ -50,7 +50,7 @@ pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>
         return Ok(None);
     };
 
-    let orders = OrderLocation::of(&scope.shop)?;
+    let orders = OrderLocation::for_reading(&scope.shop)?;
     if let Some(conflict) = store::order_location_conflict(&client, orders.registered()).await? {
         return Err(Failure::settings(conflict));
     }

@@ -72,7 +72,11 @@ impl<'a> Context<'a> {
             Gateways::none()
         };
 
-        let orders = OrderLocation::of(&settings.shop)?;
+        let orders = if settles {
+            OrderLocation::of(&settings.shop)?
+        } else {
+            OrderLocation::for_reading(&settings.shop)?
+        };
         if settles {
             check_late_payments(&orders.registered(), settings.late_payments.rule().treatment)?;
         }

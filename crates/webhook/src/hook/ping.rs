@@ -54,7 +54,7 @@ fn signed_ping_failure(hook: &str, outcome: Outcome) -> Option<Finding> {
     };
 
     let advice = match outcome.status {
-        None => "check `hook` in the shop file, and that this machine reaches the shop without a proxy",
+        None => "check the scheme, host and port of `hook`, and that this machine reaches it without a proxy",
         Some(300..=399 | 404 | 405) => "set `hook` in the shop file to the exact URL of a route that needs no login",
         Some(_) => {
             "see the shop's log: the hook needs the key in OVERDUE_SHOP_HOOK_KEY, and must return 200 for the action \

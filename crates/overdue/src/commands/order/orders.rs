@@ -34,7 +34,7 @@ impl Orders {
     /// Describes where remote orders are stored, according to the settings or else to the location that processes have
     /// registered. Returns `None` if the orders are in Overdue's database.
     pub(super) async fn remote_location(&self) -> Result<Option<String>, Failure> {
-        match OrderLocation::of(&self.shop)?.shop() {
+        match OrderLocation::for_reading(&self.shop)?.shop() {
             None if are_remote(&self.database).await? => Ok(Some("the shop's service or database".to_owned())),
             location => Ok(location),
         }

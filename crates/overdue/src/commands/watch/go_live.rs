@@ -43,13 +43,16 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         return Ok(());
     };
 
+    // Unlike the report, this fails without the key of a hook, whose pings must not be skipped here.
+    let orders = OrderLocation::of(&args.scope.shop)?;
+
     report.blockers.extend(processes_with_watch_flag(&client).await?);
     print(text::decision(&report).join("\n").trim_start());
 
     if !report.blockers.is_empty() && !args.force {
         let mut advice = "the dry run continues: fix the findings above, or accept them with --force".to_owned();
         if watch::has_order_blockers(&report.comparison, &report.paid_orders) {
-            advice = format!("{advice}\n{}", since_advice(&client, &args.scope).await?);
+            advice = format!("{advice}\n{}", since_advice(&client, &orders).await);
         }
         return Err(Failure::negative(advice));
     }
@@ -82,9 +85,7 @@ async fn processes_with_watch_flag(client: &Client) -> Result<Vec<Finding>, Fail
 }
 
 /// Explains how to leave out the orders that block, with a value for `--since` if there is one that does so.
-async fn since_advice(client: &Client, scope: &Scope) -> Result<String, Failure> {
-    let orders = OrderLocation::of(&scope.shop)?;
-
+async fn since_advice(client: &Client, orders: &OrderLocation) -> String {
     let action = match watch::period_without_order_blockers(client, orders.tables()).await {
         Ok(Some(period)) => format!(
             "leave them out with `overdue go-live --since {}`",
@@ -94,9 +95,7 @@ async fn since_advice(client: &Client, scope: &Scope) -> Result<String, Failure>
         Ok(None) | Err(_) => "wait until newer orders come due, then leave out the older ones with --since".to_owned(),
     };
 
-    Ok(format!(
-        "Orders from before a fix still count. If you have fixed the cause, {action}"
-    ))
+    format!("Orders from before a fix still count. If you have fixed the cause, {action}")
 }
 
 /// Asks for confirmation in a terminal. Scripts need no confirmation.

@@ -1,9 +1,11 @@
 //! Starts and stops the roles of a process. `Roles::start` spawns their tasks, and `Roles::finish` waits for them. Each
-//! role has one module; `accounts.rs` and `own_tables.rs` are side tasks of every process that settles orders.
+//! role has one module; `accounts.rs`, `hook_pings.rs` and `own_tables.rs` are side tasks of every process that settles
+//! orders.
 
 mod accounts;
 mod api;
 mod console;
+mod hook_pings;
 mod own_tables;
 mod relay;
 mod sweep;
@@ -23,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::accounts::Accounts;
+use self::hook_pings::log_pings;
 use self::own_tables::warn_of_findings;
 use super::background_task::BackgroundTask;
 use super::context::Context;
@@ -232,6 +235,10 @@ fn spawn_side_tasks(
             settings.late_payments,
             runner.clone(),
         ));
+    }
+
+    if context.settles() && context.mode() == Mode::Watching {
+        tasks.spawn(log_pings(context.orders.hooks(), context.shutdown.clone()).map(Ok));
     }
 
     if context.mode() == Mode::Closing
