@@ -1,4 +1,4 @@
-//! `scripts/lint` checks new shell, Python and JavaScript files.
+//! `scripts/lint` checks new shell, Python, JavaScript and PHP files.
 
 use std::fs;
 use std::process::Command;
@@ -9,6 +9,7 @@ const UNQUOTED_VARIABLE: &str = "#!/bin/sh\nls $1\n";
 const UNUSED_IMPORT: &str = "import os\n";
 const UNTYPED_FUNCTION: &str = "def double(number):\n    return 2 * number\n";
 const UNDEFINED_FUNCTION: &str = "#!/usr/bin/env node\nmissing();\n";
+const WITHOUT_STRICT_TYPES: &str = "<?php\n\necho 1;\n";
 
 #[test]
 fn each_linter_rejects_a_new_file_and_skips_exempt_ones() {
@@ -23,6 +24,7 @@ fn each_linter_rejects_a_new_file_and_skips_exempt_ones() {
         ("tests/new.mjs", UNDEFINED_FUNCTION, Some("eslint")),
         ("scripts/new", UNDEFINED_FUNCTION, Some("eslint")),
         ("examples/new.js", "console.log(require('os'));\n", None),
+        ("examples/new.php", WITHOUT_STRICT_TYPES, Some("phpcs")),
     ] {
         let clone = tempfile::tempdir().unwrap();
         let git_init = Command::new("git").arg("init").arg(clone.path()).output().unwrap();
