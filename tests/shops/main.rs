@@ -28,6 +28,7 @@ mod locks;
 mod paid_orders;
 mod payment_outcomes;
 mod payments;
+mod php_hook;
 mod previews;
 mod proxies;
 mod recording;

@@ -1,0 +1,249 @@
+//! The hook in `examples/shops/php`, with a database user for Overdue that can only read.
+
+use gateway_sim::{Simulator, State};
+use serde_json::{Value, json};
+use sqlx::{AssertSqlSafe, Row as _};
+use tempfile::NamedTempFile;
+use tests::manual::code_blocks;
+use tests::{
+    ENDPOINT_KEY, HOOK_KEY, MySqlKind, MySqlServer, Process, World, eventually, free_port, read, repository, simulator,
+};
+use time::OffsetDateTime;
+use tokio::process::Command;
+use webhook::{Key, Signer};
+
+use crate::support::process::{wait_for_rows, wait_for_search};
+
+const SHOP_FILE: &str = "examples/shops/php/shop.toml";
+
+#[test]
+fn the_manual_shows_the_tested_file() {
+    let shown = code_blocks(&read("docs/hooks.md"), "toml");
+    assert_eq!(shown[0].trim(), read(SHOP_FILE).trim());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_hook_passes_the_checks_closes_an_order_and_records_a_missed_payment() {
+    let world = World::new().await;
+    let shop = PhpShop::open(&world).await;
+    let file = shop.file.path().to_str().unwrap();
+    for order in 1..=3 {
+        shop.place_order(order).await;
+    }
+
+    shop.assert_succeeds(&world, &["shop", "check", file]).await;
+    assert_eq!(shop.state().await, "new,new,new; stock 94");
+
+    let test_hook = ["shop", "test-hook", file, "1", "2", "3", "--grace", "100ms"];
+    shop.assert_succeeds(&world, &test_hook).await;
+    assert_eq!(shop.state().await, "cancelled,cancelled,paid; stock 98");
+
+    shop.execute("delete from orders").await;
+    let process = world.start_command(shop.command(&world, &["run", "--shop-file", file]));
+    wait_for_search(&world).await;
+    shop.place_order(4).await;
+    shop.stripe.ledger().open("pi_5", 3200, "USD");
+    assert!(shop.stripe.ledger().pay("pi_5"));
+    shop.insert_order(5).await;
+
+    wait_for_rows(&world, 1, "orders where id = '4' and status = 'closed'").await;
+    wait_for_rows(&world, 1, "orders where id = '5' and status = 'paid'").await;
+    assert_eq!(shop.state().await, "cancelled,paid; stock 96");
+    assert_eq!(
+        shop.value("select transaction_id from orders where id = 5").await,
+        "pi_5"
+    );
+    assert_eq!(shop.stripe.ledger().trade("pi_4").unwrap().state, State::Closed);
+
+    process.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_close_that_fails_or_races_with_a_payment_changes_nothing() {
+    let world = World::without_broker().await;
+    let shop = PhpShop::open(&world).await;
+    let close = json!({ "action": "close", "order_id": "1" });
+    assert_eq!(shop.php.post(&close, HOOK_KEY, 0).await, 200, "an unknown order");
+
+    shop.place_order(1).await;
+    shop.execute("alter table skus add constraint frozen check (stock = 98)")
+        .await;
+    assert_eq!(shop.php.post(&close, HOOK_KEY, 0).await, 500);
+    assert_eq!(shop.state().await, "new; stock 98");
+
+    shop.execute("alter table skus drop constraint frozen").await;
+    let mut callback = shop
+        .database
+        .lock_rows("shop", "select id from orders for update")
+        .await;
+    let pay = async {
+        let waiters = "select variable_value from information_schema.global_status
+                       where variable_name = 'Innodb_row_lock_current_waits'";
+        eventually("the hook waits", async || shop.value(waiters).await != "0").await;
+
+        let update = sqlx::raw_sql("update orders set status = 'paid'; commit");
+        update.execute(&mut callback).await.unwrap();
+    };
+    let (status, ()) = tokio::join!(shop.php.post(&close, HOOK_KEY, 0), pay);
+
+    assert_eq!(status, 200);
+    assert_eq!(shop.state().await, "paid; stock 98");
+
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_request_needs_the_key_and_a_current_timestamp() {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let ping = json!({ "action": "ping" });
+
+    let php = PhpServer::start(HOOK_KEY, "").await;
+    assert_eq!(php.post(&ping, HOOK_KEY, 0).await, 200);
+    assert_eq!(php.post(&ping, ENDPOINT_KEY, 0).await, 401);
+    assert_eq!(php.post(&ping, HOOK_KEY, 600).await, 401);
+    assert_eq!(php.post(&ping, HOOK_KEY, -600).await, 401);
+
+    let without_key = PhpServer::start("", "").await;
+    assert_eq!(without_key.post(&ping, HOOK_KEY, 0).await, 500);
+}
+
+/// The sample shop, with 100 units of one product.
+struct PhpShop {
+    database: MySqlServer,
+    php: PhpServer,
+    stripe: Simulator,
+    file: NamedTempFile,
+}
+
+impl PhpShop {
+    async fn open(world: &World) -> Self {
+        let database = MySqlServer::start(world, MySqlKind::selected(), &[]).await;
+        let tables = read("examples/shops/php/tables.sql");
+        let setup = sqlx::raw_sql(AssertSqlSafe(format!(
+            "create database shop; use shop; {tables}
+             insert into skus values (1, 100);
+             create user overdue identified by 'PASSWORD';
+             grant select on shop.* to overdue"
+        )));
+        setup.execute(&mut database.connect("mysql").await).await.unwrap();
+
+        let port = database.port;
+        let dsn = format!("mysql:host=127.0.0.1;port={port};dbname=shop;user=root");
+        let php = PhpServer::start(HOOK_KEY, &dsn).await;
+
+        let file = NamedTempFile::new().unwrap();
+        let text = read(SHOP_FILE)
+            .replace("127.0.0.1:8000", &php.address)
+            .replace("127.0.0.1/shop", &format!("127.0.0.1:{port}/shop"))
+            .replace("minutes = 30", "minutes = 0.05");
+        std::fs::write(&file, text).unwrap();
+
+        Self {
+            database,
+            php,
+            stripe: simulator().await,
+            file,
+        }
+    }
+
+    /// Orders two units, and starts their payment.
+    async fn place_order(&self, id: u32) {
+        self.stripe.ledger().open(&format!("pi_{id}"), 3200, "USD");
+        self.insert_order(id).await;
+    }
+
+    async fn insert_order(&self, id: u32) {
+        let statements = format!(
+            "update skus set stock = stock - 2;
+             insert into order_lines values ({id}, 1, 2);
+             insert into orders (id, total, stripe_id) values ({id}, 32, 'pi_{id}')"
+        );
+        self.execute(&statements).await;
+    }
+
+    async fn assert_succeeds(&self, world: &World, arguments: &[&str]) {
+        let output = self.command(world, arguments).output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+
+    /// Returns an `overdue` command with two keys, as during a rotation. The shop has only the second.
+    fn command(&self, world: &World, arguments: &[&str]) -> Command {
+        let mut command = world.command(arguments);
+        command
+            .env("OVERDUE_SHOP_HOOK_KEY", format!("{ENDPOINT_KEY} {HOOK_KEY}"))
+            .envs(self.stripe.stripe_settings());
+        command
+    }
+
+    /// Returns the statuses of all orders, and the stock.
+    async fn state(&self) -> String {
+        let statuses = self.value("select group_concat(status order by id) from orders").await;
+        let stock = self.value("select stock from skus").await;
+        format!("{statuses}; stock {stock}")
+    }
+
+    async fn value(&self, query: &'static str) -> String {
+        let mut connection = self.database.connect("shop").await;
+        let row = sqlx::raw_sql(query).fetch_one(&mut connection).await.unwrap();
+        row.get_unchecked(0)
+    }
+
+    async fn execute(&self, statements: &str) {
+        let mut connection = self.database.connect("shop").await;
+        let statements = sqlx::raw_sql(AssertSqlSafe(statements.to_owned()));
+        statements.execute(&mut connection).await.unwrap();
+    }
+}
+
+/// PHP's built-in server, with several workers.
+struct PhpServer {
+    process: Process,
+    address: String,
+}
+
+impl PhpServer {
+    async fn start(key: &str, dsn: &str) -> Self {
+        let address = format!("127.0.0.1:{}", free_port());
+        let mut command = Command::new("php");
+        command
+            .args(["-d", "display_errors=1", "-S", &address])
+            .current_dir(repository("examples/shops/php"))
+            .env("PHP_CLI_SERVER_WORKERS", "4")
+            .env("OVERDUE_SHOP_HOOK_KEY", key)
+            .env("SHOP_DSN", dsn)
+            .process_group(0);
+
+        let process = Process::spawn(command, "php");
+        process.wait_for_log("started").await;
+        Self { process, address }
+    }
+
+    /// Sends a request with a signature of this age, and returns the status.
+    async fn post(&self, body: &Value, key: &str, age_s: i64) -> u16 {
+        let body = body.to_string();
+        let timestamp = OffsetDateTime::now_utc().unix_timestamp() - age_s;
+        let signer = Signer::new(vec![Key::parse(&key.into()).unwrap()]);
+
+        let request = reqwest::Client::new()
+            .post(format!("http://{}/hook.php", self.address))
+            .header("webhook-id", "msg_1")
+            .header("webhook-timestamp", timestamp)
+            .header(
+                "webhook-signature",
+                signer.signature("msg_1", timestamp, body.as_bytes()),
+            )
+            .body(body);
+        request.send().await.unwrap().status().as_u16()
+    }
+}
+
+impl Drop for PhpServer {
+    /// Kills the whole process group, because the workers would outlive their parent.
+    fn drop(&mut self) {
+        let group = format!("-{}", self.process.id());
+        let _ = std::process::Command::new("kill")
+            .args(["-s", "KILL", "--", &group])
+            .status();
+    }
+}
