@@ -1,4 +1,4 @@
-//! Reads orders after their calls. The row decides the result; the response only shows whether the row may still change.
+//! Reads orders after their calls. The row decides the result; the response only shows whether it may still change.
 
 use std::time::{Duration, Instant};
 
