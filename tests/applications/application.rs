@@ -17,6 +17,16 @@ pub(crate) struct Application {
     pub(crate) closed_kinds: &'static [&'static str],
     /// Kinds of orders that the shop file leaves open.
     pub(crate) excluded_kinds: &'static [&'static str],
+    /// Those of `excluded_kinds` that the file with hooks closes.
+    pub(crate) hook_only_kinds: &'static [&'static str],
+    /// Table of orders, quoted if necessary.
+    pub(crate) orders_table: &'static str,
+    /// Column of that table with the time of the checkout.
+    pub(crate) placed_at: &'static str,
+    /// Expression for the amount of an order, in cents.
+    pub(crate) amount_minor: &'static str,
+    /// Currency of all orders.
+    pub(crate) currency: &'static str,
     /// Columns that may differ between the shop's cancel and Overdue's close, as `table.column`.
     pub(crate) allowed_differences: &'static [&'static str],
     /// Query for the IDs of cancelled orders.

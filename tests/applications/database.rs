@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
-use tests::{World, env};
+use tests::{World, env, eventually};
 use url::Url;
 
 /// Database on the test server. Its name follows the pattern of `World`, so that the next run deletes any leftover.
@@ -18,9 +18,21 @@ impl Database {
         Self::from_template("template0").await
     }
 
-    /// Copies this database, which must have no connections.
+    /// Ends all sessions of this database, and copies it.
     pub(crate) async fn copy(&self) -> Self {
+        execute_on_server(&format!(
+            "select pg_terminate_backend(pid) from pg_stat_activity where datname = '{}' and usename = current_user",
+            self.name
+        ))
+        .await;
+
         Self::from_template(&self.name).await
+    }
+
+    /// Ends all sessions of this database, and replaces it with a copy.
+    pub(crate) async fn replace_with(&self, copy: Self) {
+        execute_on_server(&format!("drop database {} with (force)", self.name)).await;
+        execute_on_server(&format!("alter database {} rename to {}", copy.name, self.name)).await;
     }
 
     async fn from_template(template: &str) -> Self {
@@ -48,6 +60,12 @@ impl Database {
         url
     }
 
+    /// Lets the user of [`Self::create_user`] read the whole database.
+    pub(crate) async fn grant_select_on_all_tables(&self) {
+        let grant = format!("grant select on all tables in schema public to {}", self.name);
+        self.execute(&grant).await;
+    }
+
     /// Runs statements, and returns their session, which keeps its locks until it is dropped.
     pub(crate) async fn execute(&self, statements: &str) -> PgConnection {
         execute(self.url.as_str(), statements).await
@@ -60,6 +78,15 @@ impl Database {
             .fetch_all(&mut connection)
             .await
             .expect(query)
+    }
+
+    /// Waits until at least `count` sessions wait for a lock.
+    pub(crate) async fn wait_for_blocked_sessions(&self, count: usize) {
+        let query =
+            "select query from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
+        let are_blocked = async || self.query_strings(query).await.len() >= count;
+
+        eventually(&format!("{count} sessions are blocked"), are_blocked).await;
     }
 
     /// Deletes the database and its user.

@@ -24,9 +24,20 @@ impl Snapshot {
         Self(rows.iter().map(|row| serde_json::from_str(row).unwrap()).collect())
     }
 
+    /// Asserts that two later snapshots are equal, apart from new IDs, new times and the `ignored` columns.
+    pub(crate) fn assert_same_changes(&self, expected: &Self, actual: &Self, ignored: &[&str]) {
+        let expected = expected.lines(self, ignored);
+        let actual = actual.lines(self, ignored);
+
+        let missing = expected.difference(&actual).map(|line| format!("missing:    {line}\n"));
+        let unexpected = actual.difference(&expected).map(|line| format!("unexpected: {line}\n"));
+        let differences: String = missing.chain(unexpected).collect();
+        assert!(differences.is_empty(), "{differences}");
+    }
+
     /// Returns one line per row, without the `ignored` columns. IDs and times are masked if they are new since
     /// `before`, because they depend on when and in which sequence the orders end.
-    pub(crate) fn lines(&self, before: &Self, ignored: &[&str]) -> BTreeSet<String> {
+    fn lines(&self, before: &Self, ignored: &[&str]) -> BTreeSet<String> {
         let time = Regex::new(r"^\d{4}-\d\d-\d\dT").unwrap();
         let mut lines = BTreeSet::new();
 

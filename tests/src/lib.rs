@@ -52,7 +52,7 @@ pub use pgbouncer::PgBouncer;
 pub use pika::Poison;
 pub use process::{ISOLATION, Process, binary, run_script};
 pub use proxy::Proxy;
-pub use receiver::{Received, Receiver, Reply};
+pub use receiver::{Received, Receiver, Reply, read_request};
 pub use repository::{read, repository, shop_file_text, shop_tables, split_off_payment, sql_files};
 pub use resolver::use_own_resolver;
 pub use restore::{restore_servers, restore_servers_on_panic};

@@ -204,7 +204,7 @@ fn response_head(status: u16, headers: &[(impl Display, String)], content_length
 }
 
 /// Reads the next request, or `None` if the connection closes. `buffer` carries surplus bytes over to the next call.
-pub(crate) async fn read_request(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> Option<Received> {
+pub async fn read_request(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> Option<Received> {
     let body_start = loop {
         if let Some(position) = buffer.windows(4).position(|window| window == b"\r\n\r\n") {
             break position + 4;

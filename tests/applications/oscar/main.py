@@ -20,21 +20,21 @@ def install():
     def add_product(sku, **fields):
         return factories.create_product(title=sku, partner_sku=sku, price=Decimal("12.35"), **fields)
 
-    add_product("tea", num_in_stock=1000)
+    add_product("tea", num_in_stock=100_000)
     add_product("vase", num_in_stock=1).stockrecords.update(low_stock_threshold=1)
 
     # A variant from a second partner. Its low-stock alert stays open after a close.
     shirts = factories.create_product(title="shirts", structure="parent")
     shirt = factories.ProductFactory(parent=shirts, structure="child", product_class=None, stockrecords=None)
-    factories.create_stockrecord(shirt, partner_sku="shirt", partner_name="Tailor", num_in_stock=1000)
-    shirt.stockrecords.update(low_stock_threshold=2000)
+    factories.create_stockrecord(shirt, partner_sku="shirt", partner_name="Tailor", num_in_stock=100_000)
+    shirt.stockrecords.update(low_stock_threshold=200_000)
 
     factories.ProductClassFactory(name="Downloads", track_stock=False)
     add_product("ebook", product_class="Downloads")
 
     factories.create_voucher(code="SAVE")
     factories.UserFactory()
-    for code in ["bank-transfer", "card"]:
+    for code in ["bank-transfer", "card", "stripe"]:
         factories.SourceTypeFactory(name=code, code=code)
 
 

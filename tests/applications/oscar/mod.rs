@@ -1,18 +1,22 @@
-//! Runs the shared scenarios against a django-oscar shop.
+//! The test shop on django-oscar.
 
 use tests::repository;
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 
 use crate::application::Application;
-use crate::scenarios::test_scenarios;
 
-static OSCAR: Application = Application {
+pub(crate) static OSCAR: Application = Application {
     name: "oscar",
     program,
     template: OnceCell::const_new(),
     closed_kinds: &["plain", "last-piece", "untracked", "voucher", "line-released"],
     excluded_kinds: &["card", "no-source", "partly-paid", "payment-event", "shipped"],
+    hook_only_kinds: &[],
+    orders_table: "order_order",
+    placed_at: "date_placed",
+    amount_minor: "total_incl_tax * 100",
+    currency: "GBP",
     allowed_differences: &[],
     cancelled_orders: "select id::text from order_order where status = 'Cancelled'",
     wrong_stock: "
@@ -25,8 +29,6 @@ static OSCAR: Application = Application {
         where coalesce(s.num_allocated, 0) <> ordered",
     sold_out: "select 'no back-in-stock mail' where not exists (select from communication_email)",
 };
-
-test_scenarios!(OSCAR);
 
 fn program() -> Command {
     let libraries = ["target/applications/oscar", "examples/shops/oscar"].map(repository);

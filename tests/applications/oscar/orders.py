@@ -9,6 +9,7 @@ from django.db import connection
 from oscar.apps.basket.models import Basket
 from oscar.apps.checkout.applicator import SurchargeList, SurchargePrice
 from oscar.apps.checkout.calculators import OrderTotalCalculator
+from oscar.apps.checkout.mixins import OrderPlacementMixin
 from oscar.apps.checkout.surcharges import FlatCharge
 from oscar.apps.customer.models import ProductAlert
 from oscar.apps.offer.applicator import Applicator
@@ -21,6 +22,8 @@ from oscar.apps.partner.strategy import Selector
 from oscar.apps.payment.models import SourceType
 from oscar.apps.shipping.methods import FixedPrice
 from oscar.apps.voucher.models import Voucher
+
+PAYMENT_METHOD = os.getenv("SHOP_PAYMENT_METHOD")
 
 handler = order_lock.EventHandler() if os.getenv("SHOP_LOCKS_ORDERS") == "true" else processing.EventHandler()
 
@@ -48,7 +51,7 @@ def place(kind):
             order.sources.get().debit(Decimal(1))
         case "payment-event":
             order = check_out({"tea": 1})
-            handler.create_payment_event(order, PaymentEventType.objects.create(name="Paid"), order.total_incl_tax)
+            handler.create_payment_event(order, PaymentEventType.objects.create(name="Held"), order.total_incl_tax)
         case "shipped":
             order = check_out({"tea": 1})
             handler.handle_shipping_event(order, ShippingEventType.objects.create(name="Sent"), order.lines.all(), [1])
@@ -56,7 +59,7 @@ def place(kind):
     return order.id
 
 
-def check_out(quantities, voucher=None, source="bank-transfer"):
+def check_out(quantities, voucher=None, source=PAYMENT_METHOD):
     """Places an order with taxed shipping and a surcharge."""
     customer = User.objects.get()
     basket = Basket.objects.create()
@@ -78,7 +81,8 @@ def check_out(quantities, voucher=None, source="bank-transfer"):
     order = OrderCreator().place_order(basket, total, shipping, charge, user=customer, surcharges=surcharges)
     basket.submit()
     if source:
-        order.sources.create(source_type=SourceType.objects.get(code=source)).allocate(total.incl_tax)
+        source_type = SourceType.objects.get(code=source)
+        order.sources.create(source_type=source_type, reference=f"pi_{order.id}").allocate(total.incl_tax)
 
     return order
 
@@ -95,7 +99,13 @@ def pay(order_id):
     except InvalidOrderStatus:
         return "rejected"
 
-    order.sources.get().debit()
+    source = order.sources.get()
+    source.debit(reference=source.reference)
+
+    checkout = OrderPlacementMixin()
+    checkout.add_payment_event("Paid", source.amount_debited, source.reference)
+    checkout.save_payment_events(order)
+
     return "paid"
 
 

@@ -23,6 +23,7 @@ HAYSTACK_CONNECTIONS = {"default": {"ENGINE": "haystack.backends.simple_backend.
 INSTALLED_APPS = [*oscar.INSTALLED_APPS, "sorl.thumbnail"]
 MIDDLEWARE = ["django.middleware.csrf.CsrfViewMiddleware"]
 ORDER_WEBHOOK_KEY = os.environ["ORDER_WEBHOOK_KEY"]
+OVERDUE_SHOP_HOOK_KEY = os.environ["OVERDUE_SHOP_HOOK_KEY"]
 ROOT_URLCONF = "urls"
 SECRET_KEY = "for tests"
 SITE_ID = 1

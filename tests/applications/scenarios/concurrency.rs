@@ -1,12 +1,12 @@
 //! Closes while the shop takes orders and payments, or migrates its tables.
 
 use futures_util::future::join_all;
-use tests::{World, eventually};
+use tests::World;
 use tokio::time::sleep;
 
 use crate::application::Application;
 use crate::overdue::{Overdue, PAYMENT_TIMEOUT};
-use crate::shop::{OrderLock, Shop};
+use crate::shop::{Setup, Shop};
 
 /// Blocks the payments of a test shop after they have read their order.
 const PAUSE_PAYMENTS: &str = "select pg_advisory_lock(1)";
@@ -91,7 +91,7 @@ pub(crate) async fn without_the_order_lock_the_shop_accepts_a_payment_for_a_clos
     world: &World,
     application: &'static Application,
 ) {
-    let shop = Shop::open_with(world, application, OrderLock::Missing).await;
+    let shop = Shop::open_with(world, application, Setup::SqlWithoutLock).await;
     let id = shop.place("plain").await;
 
     let is_paid = close_during_request(world, &shop, &id, PAUSE_PAYMENTS, shop.pay(&id)).await;
@@ -113,12 +113,7 @@ pub(crate) async fn close_during_request<T>(
     let lock = shop.database.execute(pause).await;
 
     let close = async {
-        let blocked =
-            "select query from pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'";
-        eventually("the request is blocked", async || {
-            !shop.database.query_strings(blocked).await.is_empty()
-        })
-        .await;
+        shop.database.wait_for_blocked_sessions(1).await;
 
         let process = overdue.run().await;
         shop.wait_until_cancelled(id).await;

@@ -21,9 +21,7 @@ pub(crate) async fn init_check_and_compare_accept_the_shop(world: &World, applic
     overdue.check(ids.len()).await;
 
     // Only the comparison reads all tables.
-    let user = &shop.database.name;
-    let grant = format!("grant select on all tables in schema public to {user}");
-    shop.database.execute(&grant).await;
+    shop.database.grant_select_on_all_tables().await;
 
     let mut compare = overdue.shop_command("compare");
     compare.args(&ids);

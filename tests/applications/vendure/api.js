@@ -1,5 +1,6 @@
 // Clients of the shop's GraphQL APIs.
 const assert = require('node:assert');
+const { setTimeout } = require('node:timers/promises');
 
 class Session {
   constructor(api) {
@@ -35,10 +36,19 @@ class Session {
   }
 }
 
+const admin = new Session('admin-api');
+
+async function finishJobs() {
+  const unfinishedJobs = '{ jobs(options: { filter: { isSettled: { eq: false } } }) { items { isSettled } } }';
+  do {
+    await setTimeout(100);
+  } while ((await admin.request(unfinishedJobs)).items.some((job) => !job.isSettled));
+}
+
 // Returns the input for a configurable operation, such as a shipping calculator.
 function operation(code, values = {}) {
   const list = Object.entries(values).map(([name, value]) => `{ name: "${name}", value: ${JSON.stringify(String(value))} }`);
   return `{ code: "${code}", arguments: [${list}] }`;
 }
 
-module.exports = { Session, admin: new Session('admin-api'), operation };
+module.exports = { Session, admin, finishJobs, operation };

@@ -1,12 +1,10 @@
 // Fills an empty shop. IDs count from 1 in the order of creation.
-const { setTimeout } = require('node:timers/promises');
-
-const { admin, operation } = require('./api');
+const { admin, finishJobs, operation } = require('./api');
 
 // `stock` has one number per stock location.
 const VARIANTS = {
-  tea: { id: 1, tracked: 'TRUE', stock: [1000, 1000] },
-  shirt: { id: 2, tracked: 'INHERIT', stock: [0, 1000] },
+  tea: { id: 1, tracked: 'TRUE', stock: [100_000, 100_000] },
+  shirt: { id: 2, tracked: 'INHERIT', stock: [0, 100_000] },
   vase: { id: 3, tracked: 'TRUE', stock: [1, 0] },
   ebook: { id: 4, tracked: 'FALSE', stock: [0, 0] },
   chair: { id: 5, tracked: 'TRUE', stock: [1, 1000] },
@@ -21,11 +19,7 @@ async function createCatalog() {
   await createMethods();
   await createCoupons();
   await createProducts();
-
-  const unfinishedJobs = '{ jobs(options: { filter: { isSettled: { eq: false } } }) { items { isSettled } } }';
-  do {
-    await setTimeout(100);
-  } while ((await admin.request(unfinishedJobs)).items.some((job) => !job.isSettled));
+  await finishJobs();
 }
 
 async function createTaxes() {
@@ -46,7 +40,7 @@ async function createMethods() {
     `);
   }
 
-  for (const code of ['bank-transfer', 'card']) {
+  for (const code of ['bank-transfer', 'card', 'stripe']) {
     await create('PaymentMethod', `code: "${code}", enabled: true, ${named(code)}, handler: ${operation('manual')}`);
   }
 }

@@ -15,7 +15,12 @@ const manualPayment = new vendure.PaymentMethodHandler({
     connection = injector.get(vendure.TransactionalConnection);
   },
 
-  createPayment: (ctx, order, amount, args, metadata) => ({ amount, state: 'Authorized', ...metadata }),
+  createPayment: (ctx, order, amount, args, metadata) => ({
+    amount,
+    state: 'Authorized',
+    transactionId: `pi_${order.id}`,
+    ...metadata,
+  }),
 
   async settlePayment(ctx) {
     // Tests hold this lock to pause a payment that has read its order.

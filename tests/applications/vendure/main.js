@@ -2,12 +2,16 @@
 process.env.VENDURE_DISABLE_TELEMETRY = 'true';
 
 const { JobQueueService, TransactionalConnection, bootstrap, runMigrations } = require('@vendure/core');
+const express = require('express');
 
+const { addOverdueHook } = require('../../../examples/shops/vendure/overdue-hook');
 const { addOverdueWebhook } = require('../../../examples/shops/vendure/overdue-webhook');
-const { admin } = require('./api');
+const { admin, finishJobs } = require('./api');
 const { createCatalog } = require('./catalog');
 const { config } = require('./config');
-const actions = require('./orders');
+const orders = require('./orders');
+
+const actions = { ...orders, 'finish-jobs': finishJobs, 'load-hook': (key) => addOverdueHook(express(), key) };
 
 async function install() {
   config.dbConnectionOptions.synchronize = true;
@@ -32,9 +36,10 @@ async function addRoutes(app) {
   admin.token = session.token;
 
   addOverdueWebhook(app, process.env.ORDER_WEBHOOK_KEY);
-  app.use('/test/:action/:argument', async ({ params }, response) => {
+  addOverdueHook(app, process.env.OVERDUE_SHOP_HOOK_KEY);
+  app.use('/test/:action', express.text({ type: () => true }), async ({ params, body = '' }, response) => {
     try {
-      response.send(await actions[params.action](params.argument, app));
+      response.send(await actions[params.action](body, app));
     } catch (error) {
       response.status(500).send(error.stack);
     }

@@ -1,4 +1,4 @@
-//! Runs the shared scenarios against a Vendure shop, and tests that apply only to Vendure.
+//! The test shop on Vendure, and tests that apply only to Vendure.
 
 use tests::{World, repository};
 use tokio::process::Command;
@@ -7,12 +7,11 @@ use tokio::sync::OnceCell;
 use crate::application::Application;
 use crate::command::run_ok;
 use crate::scenarios::concurrency::close_during_request;
-use crate::scenarios::test_scenarios;
-use crate::shop::{OrderLock, Shop};
+use crate::shop::{Setup, Shop};
 
 const MODULES: &str = "target/applications/vendure/node_modules";
 
-static VENDURE: Application = Application {
+pub(crate) static VENDURE: Application = Application {
     name: "vendure",
     program,
     template: OnceCell::const_new(),
@@ -33,6 +32,11 @@ static VENDURE: Application = Application {
         "surcharge",
         "fulfilled",
     ],
+    hook_only_kinds: &["split-line", "surcharge"],
+    orders_table: r#""order""#,
+    placed_at: r#""orderPlacedAt""#,
+    amount_minor: r#""subTotalWithTax" + "shippingWithTax""#,
+    currency: "USD",
     // Vendure records the administrator who cancels, and a close has none.
     allowed_differences: &["history_entry.administratorId"],
     cancelled_orders: r#"select id::text from "order" where state = 'Cancelled'"#,
@@ -49,24 +53,22 @@ static VENDURE: Application = Application {
     sold_out: r#"select sku::text from search_index_item where sku = 'vase' and not "inStock""#,
 };
 
-test_scenarios!(VENDURE);
-
 #[tokio::test(flavor = "multi_thread")]
 async fn cancel_racing_with_a_close_releases_stock_twice_unless_the_order_is_locked() {
     // A cancel reads this table between reading and releasing the allocation of a line.
     let pause = "begin; lock table order_line_reference";
 
-    for lock in [OrderLock::Installed, OrderLock::Missing] {
+    for setup in [Setup::Sql, Setup::SqlWithoutLock] {
         let world = World::new().await;
-        let shop = Shop::open_with(&world, &VENDURE, lock).await;
+        let shop = Shop::open_with(&world, &VENDURE, setup).await;
         assert!(shop.pay(&shop.place("plain").await).await);
         let id = shop.place("plain").await;
 
-        let cancel = shop.post(&format!("test/cancel/{id}")).send();
+        let cancel = shop.post("test/cancel").body(id.clone()).send();
         close_during_request(&world, &shop, &id, pause, cancel).await.unwrap();
 
         let wrong_stock = shop.database.query_strings(VENDURE.wrong_stock).await;
-        assert_eq!(wrong_stock.is_empty(), lock == OrderLock::Installed, "{wrong_stock:?}");
+        assert_eq!(wrong_stock.is_empty(), setup == Setup::Sql, "{wrong_stock:?}");
 
         shop.close().await;
         world.close().await;

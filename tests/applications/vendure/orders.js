@@ -4,8 +4,8 @@ const { OrderService, RequestContextService } = require('@vendure/core');
 const { Session, admin, operation } = require('./api');
 const { SHIPPING, VARIANTS } = require('./catalog');
 
-const TRANSFER = 'method: "bank-transfer", metadata: {}';
-const DEPOSIT = 'method: "bank-transfer", metadata: { amount: 100, state: "Settled" }';
+const IN_FULL = `method: "${process.env.SHOP_PAYMENT_METHOD}", metadata: {}`;
+const DEPOSIT = `method: "${process.env.SHOP_PAYMENT_METHOD}", metadata: { amount: 100, state: "Settled" }`;
 const CARD = 'method: "card", metadata: {}';
 
 const KINDS = {
@@ -17,7 +17,7 @@ const KINDS = {
   'gross-shipping': () => checkOut({ tea: 1 }, { shipping: SHIPPING.include }),
   cart: () => checkOut({ tea: 1 }, { payments: [] }),
   card: () => checkOut({ tea: 1 }, { payments: [CARD] }),
-  'partly-paid': () => checkOut({ tea: 1 }, { payments: [DEPOSIT, TRANSFER] }),
+  'partly-paid': () => checkOut({ tea: 1 }, { payments: [DEPOSIT, IN_FULL] }),
   'split-line': () => checkOut({ chair: 3 }),
   sellers: () => checkOut({ tea: 1, painting: 1 }),
   surcharge: async (app) => addSurcharge(app, await checkOut({ tea: 1 })),
@@ -28,7 +28,7 @@ function place(kind, app) {
   return KINDS[kind](app);
 }
 
-async function checkOut(quantities, { coupon, shipping = SHIPPING.exclude, payments = [TRANSFER] } = {}) {
+async function checkOut(quantities, { coupon, shipping = SHIPPING.exclude, payments = [IN_FULL] } = {}) {
   const customer = new Session('shop-api');
   for (const [sku, quantity] of Object.entries(quantities)) {
     await customer.mutate(`addItemToOrder(productVariantId: ${VARIANTS[sku].id}, quantity: ${quantity})`);
