@@ -72,7 +72,7 @@ fn hint(head: &ResponseHead, url: &Url) -> Option<String> {
                 "a redirect to {target:.LOCATION_CHARS_MAX$}, which Overdue does not follow"
             ));
         }
-        400 => "check the key, the clocks, and that the shop allows this host name",
+        400 => "see the shop's log; if pings fail too, check the key, the clocks and the allowed host names",
         // Laravel returns 419 for a missing CSRF token.
         401 | 403 | 419 => "check the key, the clocks, and that the route needs no login or CSRF token",
         404 | 405 => "check that the shop has a POST route at this path",

@@ -198,10 +198,13 @@ fn payment_jobs(payments: &[&Payment], orders: &Orders) -> (Vec<Job>, HashMap<Or
 
 /// Returns the trade as the shop's tables name it: without the account that `gateway@account` adds.
 fn trade_of(payment: &Payment) -> Trade {
-    let gateway = payment.gateway.split('@').next().unwrap_or_default();
+    let trade = Trade {
+        gateway: payment.gateway.clone(),
+        trade_no: payment.trade_no.clone(),
+    };
 
     Trade {
-        gateway: gateway.to_owned(),
-        trade_no: payment.trade_no.clone(),
+        gateway: trade.gateway_without_account().to_owned(),
+        ..trade
     }
 }
