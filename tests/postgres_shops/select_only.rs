@@ -156,6 +156,25 @@ async fn a_paid_order_may_be_closed_only_if_it_has_the_cancelled_status() {
     shop.finish().await;
 }
 
+#[tokio::test]
+async fn either_hook_makes_a_paid_order_with_the_cancelled_status_a_conflict() {
+    let shop = Shop::open().await;
+    let pay = r#"update "Order" set "paidAt" = now(), "orderStatus" = 'PAID';
+        update "Order" set "orderStatus" = 'EXPIRED' where id = 1"#;
+    shop.execute(pay).await;
+
+    let set = r#"set = """"orderStatus" = 'EXPIRED' """"#;
+    for (sections, expected) in [(HOOK, true), (&format!("{set}\n[payment]\n{HOOK}"), true), (set, false)] {
+        shop.write_file(&format!("{ORDERS}[close]\n{sections}"));
+        let connector = shop.connector();
+
+        let row = load(&*connector, "1").await.row;
+        assert_eq!(row.is_paid_and_cancelled, expected, "{sections}");
+        assert!(!load(&*connector, "2").await.row.is_paid_and_cancelled, "{sections}");
+    }
+    shop.finish().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn no_command_asks_for_more_than_select() {
     // The port is reserved, but rejects connections.

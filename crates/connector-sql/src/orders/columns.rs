@@ -23,6 +23,8 @@ pub(crate) struct Columns {
     created: ColumnKind,
     /// True if the server can evaluate the file's condition for closed rows.
     can_test_closed: bool,
+    /// The same for [`ShopFile::closed_by_hook`].
+    can_test_closed_by_hook: bool,
     dialect: &'static dyn Dialect,
 }
 
@@ -36,17 +38,25 @@ impl Columns {
             ))
         };
 
+        let is_rejection = |error: &SqlError| matches!(error.kind, ErrorKind::Misconfigured | ErrorKind::Rejected);
+
         // Some values can be assigned but not compared, such as PostgreSQL's `json`.
         let mut described = connection
             .describe(&select(file.closed.as_deref().unwrap_or("null")))
             .await;
-        let is_rejected = described
-            .as_ref()
-            .is_err_and(|error| matches!(error.kind, ErrorKind::Misconfigured | ErrorKind::Rejected));
-        if is_rejected {
+        let can_test_closed = !described.as_ref().is_err_and(is_rejection);
+        if !can_test_closed {
             described = connection.describe(&select("null")).await;
         }
         let columns = described.map_err(|error| error.at(file, orders.table.line))?;
+
+        let can_test_closed_by_hook = match &file.closed_by_hook {
+            Some(condition) => match connection.describe(&select(condition)).await {
+                Err(error) if !is_rejection(&error) => return Err(error),
+                described => described.is_ok(),
+            },
+            None => false,
+        };
 
         let id = &columns[0];
         let created = &columns[1];
@@ -63,7 +73,8 @@ impl Columns {
         Ok(Self {
             id: id.kind,
             created: created.kind,
-            can_test_closed: !is_rejected,
+            can_test_closed,
+            can_test_closed_by_hook,
             dialect: connection.dialect(),
         })
     }
@@ -71,6 +82,11 @@ impl Columns {
     /// Returns the condition of rows with the status that a close sets, if there is a usable one.
     pub(super) fn closed(self, file: &ShopFile) -> Option<&str> {
         file.closed.as_deref().filter(|_| self.can_test_closed)
+    }
+
+    /// Returns [`ShopFile::closed_by_hook`], if the server can evaluate it.
+    pub(super) fn closed_by_hook(self, file: &ShopFile) -> Option<&str> {
+        file.closed_by_hook.as_deref().filter(|_| self.can_test_closed_by_hook)
     }
 
     pub(crate) fn has_numeric_ids(self) -> bool {

@@ -26,15 +26,19 @@ mod column {
     pub(super) const CANCELLED: usize = 8;
     pub(super) const MAY_BE_CLOSED: usize = 9;
     pub(super) const FURTHER: usize = 10;
+    /// Further expression of a file with a hook. Otherwise it is absent, and reads as null.
+    pub(super) const CLOSED_BY_HOOK: usize = FURTHER;
 }
 
 /// Returns a query for all orders, to which the caller appends `where`. A line break follows each expression of the
 /// shop file, because the expression may end with a comment.
 pub(crate) fn select_orders(schema: Schema<'_>) -> Query {
-    select_orders_with(schema, &[])
+    let closed_by_hook = schema.columns.closed_by_hook(schema.file);
+    let further = closed_by_hook.map(|condition| format!("({condition}) is true"));
+    select_orders_with(schema, further.as_slice())
 }
 
-/// As [`select_orders`], with further expressions, which [`further_values`] returns.
+/// As [`select_orders`], but with these further expressions, which [`further_values`] returns.
 pub(super) fn select_orders_with(Schema { file, columns }: Schema<'_>, further: &[String]) -> Query {
     let further: String = further.iter().flat_map(|expression| [", ", expression]).collect();
     let orders = &file.orders;
@@ -120,7 +124,7 @@ impl OrderRow {
         };
 
         // The values of `close.set` prove nothing, because a payment may write them too, such as `is_open = false`.
-        let looks_cancelled = overlap(row, file).is_some() || (file.close.hook().is_some() && may_be_closed(row));
+        let looks_cancelled = overlap(row, file).is_some() || row.at(column::CLOSED_BY_HOOK).is_true();
 
         Ok(Self {
             status,

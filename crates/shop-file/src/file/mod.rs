@@ -55,6 +55,8 @@ pub struct ShopFile {
     /// Condition of rows with the status that a close sets, if `close.set` shows it, or for a hook `cancelled`. Paid
     /// rows can meet it too. With `None`, `cancelled` itself takes its place.
     pub closed: Option<String>,
+    /// Condition of rows with the status that `cancelled` names, even if they are paid. Only a file with a hook has it.
+    pub closed_by_hook: Option<String>,
     /// True if the shop returns the stock whenever it ends an order itself. A hook does not imply this, because the
     /// shop may also cancel orders by other code.
     pub shop_returns_stock: bool,
@@ -113,6 +115,9 @@ impl ShopFile {
         let lock = lock_query(&source, &orders, changes_rows)?;
         let time_zone = document.time_zone.as_ref();
 
+        let hook = close.hook().or(payment.hook());
+        let closed_by_hook = hook.and_then(|_| cancelled_status::closed_by_hook(&orders));
+
         Ok(Self {
             name: name.to_owned(),
             url: document.url.map(SecretString::from),
@@ -123,8 +128,9 @@ impl ShopFile {
             lock,
             closed: match &close {
                 CloseMethod::Statements(close) => status_columns::closed_condition(&orders, close),
-                CloseMethod::Hook(_) => cancelled_status::closed_by_hook(&orders),
+                CloseMethod::Hook(_) => closed_by_hook.clone(),
             },
+            closed_by_hook,
             close,
             shop_returns_stock,
             payment,
