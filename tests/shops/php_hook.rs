@@ -172,6 +172,7 @@ impl PhpShop {
         let mut command = world.command(arguments);
         command
             .env("OVERDUE_SHOP_HOOK_KEY", format!("{ENDPOINT_KEY} {HOOK_KEY}"))
+            .env("OVERDUE_SHOP_CALL_TIMEOUT", "20s")
             .envs(self.stripe.stripe_settings());
         command
     }

@@ -16,7 +16,7 @@ pub struct HookTestRequest<'a> {
     pub hooks: &'a Hooks,
     /// Orders that the user has named. No other order is sent to a hook.
     pub ids: &'a [OrderId],
-    /// Maximum wait for an order's new status after the response.
+    /// Maximum wait for an order's new status after the response, and the wait for late jobs after the last call.
     pub timeout: Duration,
     /// Time that the shop may take between the status of an order and its other changes.
     pub grace: Duration,

@@ -26,7 +26,11 @@ async fn a_status_check_without_a_lock_fails() {
     copy.expect(
         "1 2 4",
         1,
-        &["Failed:\n- two closes at once: order 2 was closed twice", "96 -> 100"],
+        &[
+            "Failed:\n- two closes at once: order 2 was closed twice",
+            "96 -> 100",
+            "to `ignore`",
+        ],
     )
     .await;
     copy.finish().await;

@@ -1,7 +1,5 @@
 //! Responses, statuses, and calls that must change nothing.
 
-use std::time::Duration;
-
 use serde_json::Value;
 use tests::Reply;
 use tokio::net::{TcpListener, TcpStream};
@@ -18,6 +16,10 @@ async fn a_correct_hook_passes_with_two_waiting_orders_and_a_paid_one() {
         "order 2 was closed once",
         "- payment: no order was named",
         "one worker",
+        "payment of a cancelled order: proves little",
+        "the payment's lock: is never tested",
+        "not compared with the shop's own",
+        "only the tables in Shop",
     ];
     copy.expect("4 1 2", 0, &expected).await;
 
@@ -34,12 +36,12 @@ async fn a_third_waiting_order_is_paid_and_then_serves_as_the_paid_one() {
     let report: Value = serde_json::from_str(&copy.expect("1 2 3 --json", 0, &[]).await).unwrap();
 
     assert_eq!(report["result"], "passed");
+    assert!(!report.to_string().contains("proves little"));
     let tests = report["tests"].as_array().unwrap();
     let orders: Vec<_> = tests.iter().map(|test| test["order"].as_str().unwrap()).collect();
     assert_eq!(orders, ["1", "1", "2", "3", "3", "3", "1"]);
 
     let payments = copy.hook.requests("pay");
-    assert_eq!(payments[0], payments[1]);
     assert_eq!(payments[0]["receipt"]["amount_minor"], 1999);
     assert_ne!(
         payments[0]["receipt"]["transaction_id"],
@@ -107,9 +109,13 @@ async fn an_error_fails_its_test_and_skips_those_that_depend_on_it() {
 #[tokio::test]
 async fn jobs_are_awaited_also_where_nothing_must_change() {
     let copy = HookedShop::open(|mut call: Call| async move {
-        let delay_ms = if call.lock().await == "UNPAID" { 1000 } else { 300 };
+        // The first job runs at once, and the second only after the snapshot that follows its call.
+        let is_repeated = call.lock().await != "UNPAID";
+        let session = call.snapshot_session().await;
         tokio::spawn(async move {
-            tokio::time::sleep(Duration::from_millis(delay_ms)).await;
+            if is_repeated {
+                call.wait_for_end_of(&session).await;
+            }
             call.settle_if(true).await
         });
         Reply::status(202)
@@ -119,6 +125,18 @@ async fn jobs_are_awaited_also_where_nothing_must_change() {
 
     let expected = ["- close: order 1 now meets `cancelled`", "repeated close: inventory"];
     copy.expect("1", 1, &expected).await;
+    copy.finish().await;
+}
+
+#[tokio::test]
+async fn a_hook_with_jobs_passes_only_after_the_timeout() {
+    let copy = HookedShop::open(|call| async {
+        correct(call).await;
+        Reply::status(202)
+    })
+    .await;
+
+    copy.expect("1 2 4 --timeout 300ms", 0, &["within 0.3s"]).await;
     copy.finish().await;
 }
 

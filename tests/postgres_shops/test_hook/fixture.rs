@@ -1,5 +1,7 @@
 //! A shop whose hook runs SQL. The orders 1 to 3 wait, 4 is paid, and 5 is cancelled.
 
+use std::time::Duration;
+
 use serde_json::Value;
 use sqlx::{Connection as _, PgConnection};
 use tests::{HOOK_KEY, Reply, ShopHook};
@@ -27,6 +29,8 @@ trades = '''
     where id in (:orders) or details ? 'trade' '''
 "#;
 
+pub(super) const SQL_CLOSE: &str = "[close]\nset = '''\"orderStatus\" = 'EXPIRED' '''";
+
 pub(super) struct HookedShop {
     pub(super) shop: Shop,
     pub(super) hook: ShopHook,
@@ -36,6 +40,7 @@ pub(super) struct HookedShop {
 pub(super) struct Call {
     pub(super) action: String,
     pub(super) order: String,
+    pub(super) receipt: Value,
     connection: PgConnection,
 }
 
@@ -125,6 +130,7 @@ impl Call {
         let mut call = Self {
             action: request["action"].as_str().unwrap().to_owned(),
             order: request["order_id"].as_str().unwrap().to_owned(),
+            receipt: request["receipt"].clone(),
             connection: PgConnection::connect(url).await.unwrap(),
         };
 
@@ -141,6 +147,20 @@ impl Call {
     pub(super) async fn lock(&mut self) -> String {
         let query = r#"select "orderStatus" from "Order" where id = :id for update"#;
         self.execute(query).await.remove(0)
+    }
+
+    /// Returns the session that holds the command's current snapshot. It ends once the next snapshot is taken.
+    pub(super) async fn snapshot_session(&mut self) -> String {
+        let query = "select pid::text from pg_stat_activity
+            where datname = current_database() and usename <> current_user order by xact_start limit 1";
+        self.execute(query).await.remove(0)
+    }
+
+    pub(super) async fn wait_for_end_of(&mut self, session: &str) {
+        let query = format!("select pid::text from pg_locks where pid = {session}");
+        while !self.execute(&query).await.is_empty() {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
     }
 
     /// Calls the shop's function if the condition holds, and commits.

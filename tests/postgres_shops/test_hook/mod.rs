@@ -4,3 +4,4 @@ mod concurrent;
 mod contract;
 mod fixture;
 mod orders;
+mod payments;

@@ -2,9 +2,7 @@
 
 use tests::HOOK_KEY;
 
-use super::fixture::{HookedShop, correct};
-
-const SQL_CLOSE: &str = "[close]\nset = '''\"orderStatus\" = 'EXPIRED' '''";
+use super::fixture::{HookedShop, SQL_CLOSE, correct};
 
 #[tokio::test]
 async fn no_order_is_sent_unless_all_can_be_used() {

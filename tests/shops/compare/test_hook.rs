@@ -52,6 +52,7 @@ async fn a_reader_sees_a_second_close_also_in_a_table_without_transactions() {
             .args(["--grace", "1ms"])
             .env("OVERDUE_SHOP_DATABASE_URL", shop.clerk_url())
             .env("OVERDUE_SHOP_HOOK_KEY", HOOK_KEY)
+            .env("OVERDUE_SHOP_CALL_TIMEOUT", "20s")
             .output()
             .await
             .unwrap();

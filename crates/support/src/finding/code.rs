@@ -322,7 +322,7 @@ pub enum Code {
     HookTestFailed,
     /// A test of a hook did not run, or reached no conclusion.
     HookNotTested,
-    /// Two simultaneous calls of a hook may have run one after the other.
+    /// No test has shown that a hook locks the order.
     HookLockUnverified,
 
     // Dry runs.

@@ -2,7 +2,9 @@
 //!
 //! `plan` validates the named orders and assigns them to the tests. `runner` calls the hooks, with a snapshot between
 //! any two tests. `verdict` judges the changes, and uses `repetition` to decide whether an order was closed twice.
+//! `limits` lists the points that the tests leave open.
 
+mod limits;
 mod plan;
 mod repetition;
 mod runner;

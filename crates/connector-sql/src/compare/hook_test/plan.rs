@@ -12,6 +12,11 @@ use crate::compare::stop::Stop;
 use crate::driver::Connection;
 use crate::orders::{OrderRow, Schema, excluded, now, read};
 
+/// Problem of an order that is paid and cancelled, and the fix if ordinary paid orders look like that.
+pub(super) const PAID_AND_CANCELLED: &str = "meets `paid`, but also has the status that `cancelled` names";
+pub(super) const NAME_SHARED_STATUS: &str = "if payments set that status too, name it in `paid`, as in \
+    `status in ('paid', 'closed') and paid_at is not null`, and exclude paid orders from `cancelled`";
+
 /// Tests to run, and those for which no order was named.
 pub(super) struct Plan {
     /// Time of the database before the first call.
@@ -145,8 +150,8 @@ impl Plan {
             return Err(unsuitable(&order.id, "has no trade to test a payment with", advice));
         };
 
-        // Two orders must not share the number, because a unique index could then hide a missing check.
-        let number = 1 + u8::from(test == HookTest::PaymentOfCancelled);
+        // Each test has another transaction, because a unique index or an equal value would hide a missing check.
+        let number = test as u8;
         let receipt = Receipt {
             transaction_id: format!("overdue-test-{}-{number}", self.start.unix_timestamp()),
             paid_at: Some(self.start),
@@ -208,7 +213,11 @@ impl NamedOrder {
         let found = snapshot.orders();
         let order = require_order(id, found.get(id))?;
 
-        if order.status == ShopStatus::Unclassified || order.row.is_paid_and_cancelled {
+        if order.row.is_paid_and_cancelled {
+            let advice = format!("name another order; {NAME_SHARED_STATUS}");
+            return Err(unsuitable(id, PAID_AND_CANCELLED, &advice));
+        }
+        if order.status == ShopStatus::Unclassified {
             let problem = "must meet exactly one of `waiting`, `paid` and `cancelled`";
             return Err(unsuitable(id, problem, "name another order, or correct the file"));
         }

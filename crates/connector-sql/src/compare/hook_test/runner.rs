@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use connector::{HookResponse, HookTest, HookTestRequest, Hooks, ShopStatus};
+use connector::{HookResponse, HookTest, HookTestRequest, ShopStatus};
 use order::OrderId;
 use shop_file::TableName;
 use support::finding::{Code, Evidence, Finding};
@@ -13,13 +13,13 @@ use super::plan::{Plan, Step};
 use crate::compare::baseline::Baseline;
 use crate::compare::delta::Changes;
 use crate::compare::scope::{Scope, is_ignored};
-use crate::compare::stop::Stop;
 use crate::compare::wait::POLL_EVERY;
 use crate::database::Database;
 use crate::driver::SqlError;
-use crate::orders::read;
+use crate::orders::{OrderRow, paid_with, read};
 
 /// Everything that the tests have read.
+#[derive(Default)]
 pub(super) struct Observation<'a> {
     /// Results of the pings, and the tests that were skipped.
     pub(super) evidence: Evidence,
@@ -35,8 +35,10 @@ pub(super) struct Run<'a> {
     pub(super) step: &'a Step,
     /// Response of the hook; of two responses, the worse one.
     pub(super) response: HookResponse,
-    /// Status of the order afterwards. `None` if its row is missing, invalid, or both paid and cancelled.
-    pub(super) status: Option<ShopStatus>,
+    /// Row of the order afterwards, unless it is missing or invalid.
+    pub(super) row: Option<OrderRow>,
+    /// Value of `paid_with` afterwards.
+    pub(super) paid_with: Option<String>,
     pub(super) changes: Changes,
     /// Time for which further changes were awaited.
     pub(super) wait: Duration,
@@ -47,7 +49,7 @@ impl Run<'_> {
     fn may_continue(&self) -> bool {
         match self.response {
             HookResponse::Unknown(_) => true,
-            HookResponse::Accepted(_) => self.step.settles() && !has_ended(self.status),
+            HookResponse::Accepted(_) => self.step.settles() && !has_ended(self.row.as_ref()),
             HookResponse::Failed(_) => false,
         }
     }
@@ -59,17 +61,25 @@ pub(super) async fn observe<'a>(
     scope: &Scope,
     plan: &'a Plan,
     request: HookTestRequest<'_>,
-) -> Result<Observation<'a>, Stop> {
+) -> Result<Observation<'a>, SqlError> {
     let mut runner = Runner {
         database,
         scope,
         request,
         baseline: Baseline::open(database.pool.driver().connect().await?, scope).await?,
-        job_delay: Duration::ZERO,
+        job_delay: None,
     };
 
     // The pings follow the first snapshot, so that a table that logs every request counts as busy.
-    let mut evidence = ping(request.hooks).await?;
+    let mut evidence = request.hooks.ping().await;
+    if !evidence.failed.is_empty() || !evidence.not_verified.is_empty() {
+        runner.baseline.close().await;
+        return Ok(Observation {
+            evidence,
+            ..Observation::default()
+        });
+    }
+
     let mut busy_tables: BTreeSet<_> = runner.changes_after(request.grace).await?.into_keys().collect();
 
     let mut runs: Vec<Run<'a>> = Vec::new();
@@ -79,8 +89,9 @@ pub(super) async fn observe<'a>(
             break;
         }
 
-        if runner.status(&step.order.id).await? == Some(step.status_before()) {
-            runs.push(runner.run(step).await?);
+        if has_only_status(runner.row(&step.order.id).await?.as_ref(), step.status_before()) {
+            let is_last = position + 1 == plan.steps.len();
+            runs.push(runner.run(step, is_last).await?);
         } else {
             evidence.not_verified.push(skipped(step));
         }
@@ -100,32 +111,23 @@ pub(super) async fn observe<'a>(
     })
 }
 
-async fn ping(hooks: &Hooks) -> Result<Evidence, Stop> {
-    let mut evidence = hooks.ping().await;
-    if !evidence.failed.is_empty() {
-        return Err(Stop::Failed(evidence.failed));
-    }
-
-    match evidence.not_verified.pop() {
-        Some(finding) => Err(Stop::not_verified(finding.problem, finding.advice)),
-        None => Ok(evidence),
-    }
-}
-
 struct Runner<'a> {
     database: &'a Database,
     scope: &'a Scope,
     request: HookTestRequest<'a>,
     baseline: Baseline,
-    /// Longest time so far between a response and the order's new status.
-    job_delay: Duration,
+    /// Longest time so far between a response and the order's new status. `None` until a job is noticed.
+    job_delay: Option<Duration>,
 }
 
 impl Runner<'_> {
-    async fn run<'a>(&mut self, step: &'a Step) -> Result<Run<'a>, SqlError> {
+    async fn run<'a>(&mut self, step: &'a Step, is_last: bool) -> Result<Run<'a>, SqlError> {
         (self.request.on_test)(step.test, &step.order.id);
         let response = call(step).await;
 
+        if response == HookResponse::Accepted(202) {
+            self.job_delay.get_or_insert_default();
+        }
         if step.settles() && matches!(response, HookResponse::Accepted(_)) {
             self.wait_until_ended(&step.order.id).await?;
         }
@@ -133,15 +135,24 @@ impl Runner<'_> {
         // No status shows the end of a job that must change nothing, so it gets twice the time of the slowest job.
         let job_wait = match step.test {
             HookTest::Close | HookTest::Payment => Duration::ZERO,
-            _ => self.job_delay * 2,
+            _ => self.job_delay.unwrap_or_default() * 2,
         };
-        let wait = self.request.grace.saturating_add(job_wait);
-        let changes = self.changes_after(wait).await?;
+        let mut wait = self.request.grace.saturating_add(job_wait);
+        let mut changes = self.changes_after(wait).await?;
+
+        // A queue that is polled may take much longer than it has so far. The pauses double, because each snapshot
+        // reads all tables.
+        while is_last && self.job_delay.is_some() && changes.is_empty() && wait < self.request.timeout {
+            let pause = wait.max(POLL_EVERY).min(self.request.timeout.saturating_sub(wait));
+            changes = self.changes_after(pause).await?;
+            wait += pause;
+        }
 
         Ok(Run {
             step,
             response,
-            status: self.status(&step.order.id).await?,
+            row: self.row(&step.order.id).await?,
+            paid_with: self.paid_with(&step.order.id).await?,
             changes,
             wait,
         })
@@ -150,30 +161,39 @@ impl Runner<'_> {
     /// Polls the order until it is paid or cancelled, or until the timeout.
     async fn wait_until_ended(&mut self, id: &OrderId) -> Result<(), SqlError> {
         let started = Instant::now();
-        let mut waited = Duration::ZERO;
+        let mut waited = None;
 
-        while !has_ended(self.status(id).await?) {
-            if waited >= self.request.timeout {
+        while !has_ended(self.row(id).await?.as_ref()) {
+            if waited >= Some(self.request.timeout) {
                 return Ok(());
             }
 
             self.pause(POLL_EVERY).await?;
-            waited = started.elapsed();
+            waited = Some(started.elapsed());
         }
 
         self.job_delay = self.job_delay.max(waited);
         Ok(())
     }
 
-    async fn status(&self, id: &OrderId) -> Result<Option<ShopStatus>, SqlError> {
+    async fn row(&self, id: &OrderId) -> Result<Option<OrderRow>, SqlError> {
         let ids = std::slice::from_ref(id);
         let snapshot = self
             .database
             .read_at_primary(async |connection, schema| read(connection, schema, ids).await)
             .await?;
 
-        let row = snapshot.valid_row(id).filter(|row| !row.is_paid_and_cancelled);
-        Ok(row.map(|row| row.status))
+        Ok(snapshot.valid_row(id).cloned())
+    }
+
+    async fn paid_with(&self, id: &OrderId) -> Result<Option<String>, SqlError> {
+        let ids = std::slice::from_ref(id);
+        let mut numbers = self
+            .database
+            .read_at_primary(async |connection, schema| paid_with(connection, schema, ids).await)
+            .await?;
+
+        Ok(numbers.remove(id))
     }
 
     /// Waits, and then returns the changes since the previous call.
@@ -215,8 +235,13 @@ async fn call(step: &Step) -> HookResponse {
     }
 }
 
-fn has_ended(status: Option<ShopStatus>) -> bool {
-    matches!(status, Some(ShopStatus::Paid | ShopStatus::Closed))
+fn has_ended(row: Option<&OrderRow>) -> bool {
+    row.is_some_and(|row| matches!(row.status, ShopStatus::Paid | ShopStatus::Closed))
+}
+
+/// Returns true if the row has this status, and is not both paid and cancelled.
+pub(super) fn has_only_status(row: Option<&OrderRow>, status: ShopStatus) -> bool {
+    row.is_some_and(|row| row.status == status && !row.is_paid_and_cancelled)
 }
 
 fn abandoned(steps: &[Step]) -> Finding {

@@ -1,12 +1,13 @@
 //! Judges the tests of a hook. A change counts against the hook only if no other activity in the shop can explain it.
 
-use connector::{HookResponse, HookTest, HookTestChanges, HookTestReport, HookTestResult, ShopStatus};
+use connector::{HookAction, HookResponse, HookTest, HookTestChanges, HookTestReport, HookTestResult, ShopStatus};
 use shop_file::{ShopFile, TableName};
 use support::finding::{Code, Finding};
 
-use super::plan::Plan;
+use super::limits::limits;
+use super::plan::{NAME_SHARED_STATUS, PAID_AND_CANCELLED, Plan};
 use super::repetition::{Repetition, repetition};
-use super::runner::{Observation, Run};
+use super::runner::{Observation, Run, has_only_status};
 use crate::compare::conclusion::ignored_differences;
 use crate::compare::delta::RowDelta;
 use crate::compare::scope::Scope;
@@ -32,12 +33,12 @@ pub(super) fn conclude(file: &ShopFile, scope: &Scope, plan: &Plan, observation:
 
     let mut evidence = observation.evidence.clone();
     let skipped = std::mem::take(&mut evidence.not_verified);
-    let mut limits = plan.optional.clone();
+    let mut passed = Vec::new();
     for run in &observation.runs {
         match judge.judge(run) {
             Ok(statement) => {
                 evidence.verified.push(format!("{}: {statement}", run.step.test.name()));
-                limits.extend((run.step.test == HookTest::ConcurrentCloses).then(unproven_lock));
+                passed.push(run.step.test);
             }
             Err(finding) if finding.code == Code::HookTestFailed => evidence.failed.push(finding),
             Err(finding) => evidence.not_verified.push(finding),
@@ -61,7 +62,8 @@ pub(super) fn conclude(file: &ShopFile, scope: &Scope, plan: &Plan, observation:
         HookTestResult::NotVerified
     };
 
-    evidence.not_verified.extend(limits);
+    evidence.not_verified.extend(plan.optional.iter().cloned());
+    evidence.not_verified.extend(limits(&passed, scope));
     evidence.not_verified.extend(ignored_differences(file));
     HookTestReport {
         result,
@@ -93,6 +95,7 @@ impl Judge<'_> {
 
         match step.test {
             HookTest::ConcurrentCloses => self.require_single_close(run),
+            HookTest::Payment if self.file.orders.paid_with.is_some() => require_receipt(run),
             _ if step.settles() => Ok(describe_status(run)),
             _ => self.require_no_change(run),
         }
@@ -145,7 +148,8 @@ impl Judge<'_> {
                 let tables = list(&tables);
                 let problem =
                     format!("order {id} was closed twice: it has the changes of order {other} twice in {tables}");
-                Err(step.finding(Code::HookTestFailed, problem, LOCK_ORDER))
+                let advice = format!("{LOCK_ORDER}; for a table that logs every call, {IGNORE}");
+                Err(step.finding(Code::HookTestFailed, problem, advice))
             }
             Repetition::Incomparable(tables) => not_verified(
                 format!(
@@ -213,11 +217,15 @@ fn require_response(run: &Run<'_>) -> Result<(), Finding> {
 
 fn require_status(run: &Run<'_>) -> Result<(), Finding> {
     let step = run.step;
-    if run.status == Some(step.status_after()) {
+    if has_only_status(run.row.as_ref(), step.status_after()) {
         return Ok(());
     }
 
-    let advice = if step.settles() {
+    // After any other test, a change of `paid` would only hide the hook's fault.
+    let is_paid_and_cancelled = run.row.as_ref().is_some_and(|row| row.is_paid_and_cancelled);
+    let advice = if step.test == HookTest::Payment && is_paid_and_cancelled {
+        NAME_SHARED_STATUS
+    } else if step.settles() {
         let class = step.status_after().class();
         &format!(
             "check the hook, `{class}`, and that shop and file use the same database; for a slow job, raise --timeout"
@@ -234,28 +242,43 @@ fn require_status(run: &Run<'_>) -> Result<(), Finding> {
     Err(step.finding(Code::HookTestFailed, problem, advice))
 }
 
+/// Requires that `paid_with` names the payment, as a worker does after its call.
+fn require_receipt(run: &Run<'_>) -> Result<String, Finding> {
+    let paid = describe_status(run);
+    let is_sent = |number: &String| match &run.step.action {
+        HookAction::Pay(trade, receipt) => [&receipt.transaction_id, &trade.trade_no].contains(&number),
+        HookAction::Close(_) => false,
+    };
+
+    let (code, problem) = match &run.paid_with {
+        Some(number) if is_sent(number) => return Ok(format!("{paid}, and `paid_with` names the payment")),
+        Some(number) => (
+            Code::HookTestFailed,
+            format!("{paid}, but `paid_with` is `{number}`, so every recovered payment would need an operator"),
+        ),
+        None => (Code::HookNotTested, format!("{paid}, but `paid_with` is empty")),
+    };
+
+    let advice = "make the hook store the receipt's `transaction_id` or `trade_no` there, or correct `paid_with`";
+    Err(run.step.finding(code, problem, advice))
+}
+
 fn describe_status(run: &Run<'_>) -> String {
     let id = &run.step.order.id;
+    let Some(row) = &run.row else {
+        return format!("order {id} is now missing or invalid, or meets `waiting` and another condition");
+    };
 
-    match run.status {
-        None => format!("order {id} is now missing or invalid, or meets two conditions of the file"),
-        Some(ShopStatus::Unclassified) => format!("order {id} meets no condition of the file"),
-        Some(status) if status == run.step.status_before() => format!("order {id} still meets `{}`", status.class()),
-        Some(status) => format!("order {id} now meets `{}`", status.class()),
+    match row.status {
+        _ if row.is_paid_and_cancelled => format!("order {id} now {PAID_AND_CANCELLED}"),
+        ShopStatus::Unclassified => format!("order {id} meets no condition of the file"),
+        status if status == run.step.status_before() => format!("order {id} still meets `{}`", status.class()),
+        status => format!("order {id} now meets `{}`", status.class()),
     }
 }
 
 fn list(tables: &[&TableName]) -> String {
     tables.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
-}
-
-fn unproven_lock() -> Finding {
-    Finding::new(
-        Code::HookLockUnverified,
-        "the hook's lock",
-        "the two closes may not have overlapped, and on a server with one worker they cannot",
-        "test with at least two workers, and check in the hook's code that it locks the order first",
-    )
 }
 
 fn changes_of(run: &Run<'_>) -> HookTestChanges {

@@ -15,7 +15,7 @@ pub(crate) struct Options {
     /// waiting order and a cancelled one. For both: three waiting orders, of which the last is paid by the test
     #[arg(value_name = "ORDER", required = true)]
     ids: Vec<OrderId>,
-    /// Maximum wait for an order's new status, if the hook finishes in a job
+    /// If the hook finishes in a job: maximum wait for an order's new status, and the wait for late jobs at the end
     #[arg(long, default_value = "1m", value_parser = positive, value_name = "DURATION")]
     timeout: HumanDuration,
     /// Time that the shop may take between an order's status and its other changes, as with a job queue
