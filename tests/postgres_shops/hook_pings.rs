@@ -7,6 +7,7 @@ use crate::shop::Shop;
 
 const KEY: &str = "OVERDUE_SHOP_HOOK_KEY";
 const KEY_FILE: &str = "OVERDUE_SHOP_HOOK_KEY_FILE";
+const CALL_TIMEOUT: &str = "OVERDUE_SHOP_CALL_TIMEOUT";
 
 /// Opens a shop whose hook accepts every request, and whose customers have about a second to pay.
 async fn shop_with_hook(world: World) -> (Shop, Receiver) {
@@ -32,8 +33,8 @@ fn write_file(shop: &Shop, close_url: &str, payment_url: &str) {
     shop.edit_file("minutes = 30", "minutes = 0.02");
 }
 
-fn verify_signatures(hook: &Receiver) {
-    hook.respond_with(|request| Reply::status(if is_signed_with(request, HOOK_KEY) { 200 } else { 401 }));
+fn reject_unsigned(hook: &Receiver, status: u16) {
+    hook.respond_with(move |request| Reply::status(if is_signed_with(request, HOOK_KEY) { 200 } else { status }));
 }
 
 fn assert_only_pings(hook: &Receiver) {
@@ -56,12 +57,39 @@ async fn assert_prints(command: &mut Command, expected: &str) -> i32 {
     output.status.code().unwrap()
 }
 
+/// Asserts that the report of a dry run lists this text as not verified, and has no blocker about the hook.
+async fn assert_only_unverified(watch: Command, expected: &str) {
+    let report = WatchReport::of(watch).await;
+
+    assert!(!report.blockers().contains("hook"), "{report:?}");
+    assert!(report.0["not_verified"].to_string().contains(expected), "{report:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn test_hook_reports_each_inconclusive_ping_and_sends_no_order() {
+    let (shop, hook) = shop_with_hook(World::without_broker().await).await;
+    shop.place(2).await;
+    reject_unsigned(&hook, 500);
+
+    let mut test = shop.command(&["shop", "test-hook", shop.file_path(), "2", "--json"]);
+    let output = test.env(KEY, HOOK_KEY).env(CALL_TIMEOUT, "20s").output().await.unwrap();
+
+    assert_eq!(output.status.code(), Some(5), "{output:?}");
+    let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    for finding in &report["not_verified"].as_array().unwrap()[..2] {
+        assert_eq!(finding["code"], "hook_signature_unverified");
+        assert_eq!(finding["object"], format!("the hook at {}", hook.url_of("/hooks")));
+    }
+    assert_only_pings(&hook);
+    shop.finish().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn shop_check_fails_until_the_hook_verifies_signatures() {
     let (shop, hook) = shop_with_hook(World::without_broker().await).await;
     shop.place(1).await;
     let mut check = shop.command(&["shop", "check", shop.file_path()]);
-    check.env(KEY, HOOK_KEY);
+    check.env(KEY, HOOK_KEY).env(CALL_TIMEOUT, "20s");
 
     assert_eq!(
         assert_prints(&mut check, "HTTP 204 for a ping with a wrong signature").await,
@@ -69,7 +97,7 @@ async fn shop_check_fails_until_the_hook_verifies_signatures() {
     );
     assert_eq!(hook.received().len(), 2, "both sections share the pings");
 
-    verify_signatures(&hook);
+    reject_unsigned(&hook, 401);
     assert_eq!(assert_prints(&mut check, "No test failed").await, 0);
 
     let second_hook = Receiver::start().await;
@@ -91,7 +119,7 @@ async fn a_dry_run_only_pings_and_an_unprotected_hook_blocks_going_live() {
     assert!(simulator.ledger().pay("trade-2"));
 
     let mut settings = wechat_environment(&simulator);
-    settings.push((KEY, HOOK_KEY.to_owned()));
+    settings.extend([(KEY, HOOK_KEY.to_owned()), (CALL_TIMEOUT, "20s".to_owned())]);
     let command = |arguments: &[&str]| {
         let mut command = shop.command(arguments);
         command.envs(settings.clone());
@@ -114,9 +142,16 @@ async fn a_dry_run_only_pings_and_an_unprotected_hook_blocks_going_live() {
     assert_eq!(assert_prints(&mut command(&["go-live"]), "wrong signature").await, 1);
     assert_eq!(assert_prints(command(&["go-live"]).env_remove(KEY), KEY).await, 2);
 
-    verify_signatures(&hook);
-    let blockers = WatchReport::of(command(&["watch"])).await.blockers();
-    assert!(!blockers.contains("hook"), "{blockers}");
+    let without_mount = |name| {
+        let mut command = command(&[name]);
+        command.env_remove(KEY).env(KEY_FILE, "/not/mounted");
+        command
+    };
+    assert_only_unverified(without_mount("watch"), "cannot read /not/mounted").await;
+    assert_eq!(assert_prints(&mut without_mount("go-live"), KEY_FILE).await, 2);
+
+    reject_unsigned(&hook, 500);
+    assert_only_unverified(command(&["watch"]), "hook_signature_unverified").await;
 
     process.stop().await;
     assert_only_pings(&hook);

@@ -70,6 +70,16 @@ pub(crate) enum BrokerCheck {
 
 /// Examines the whole deployment. A server that cannot be reached is a finding.
 pub(crate) async fn examine(scope: &Scope, broker_check: BrokerCheck) -> Result<Diagnosis, Failure> {
+    let (mut diagnosis, pings) = examine_in_parts(scope, broker_check).await?;
+    diagnosis.merge(pings);
+    Ok(diagnosis)
+}
+
+/// As [`examine`], but returns the pings of the hooks separately, because a diagnosis has no codes for untested points.
+pub(crate) async fn examine_in_parts(
+    scope: &Scope,
+    broker_check: BrokerCheck,
+) -> Result<(Diagnosis, Evidence), Failure> {
     let gateways = gateways(&scope.gateways)?;
     let location = OrderLocation::for_reading(&scope.shop)?;
     let client = servers::single_client(&scope.database)?;
@@ -94,16 +104,17 @@ pub(crate) async fn examine(scope: &Scope, broker_check: BrokerCheck) -> Result<
     };
     let examination = Examination::start(&deployment).await?;
 
-    let mut diagnosis = if broker_check == BrokerCheck::Always || scope.broker.is_set() {
+    let diagnosis = if broker_check == BrokerCheck::Always || scope.broker.is_set() {
         examine_broker(scope, examination).boxed().await?
     } else {
         examination.finish_without_broker()
     };
 
-    if let Some(tables) = location.tables() {
-        diagnosis.merge(ping_hooks(&scope.shop, tables.profile()).await);
-    }
-    Ok(diagnosis)
+    let pings = match location.tables() {
+        Some(tables) => ping_hooks(&scope.shop, tables.profile()).await,
+        None => Evidence::default(),
+    };
+    Ok((diagnosis, pings))
 }
 
 async fn examine_broker(scope: &Scope, examination: Examination<'_>) -> Result<Diagnosis, Failure> {
@@ -125,24 +136,23 @@ async fn examine_broker(scope: &Scope, examination: Examination<'_>) -> Result<D
 /// Pings the hooks of a shop file. A missing key is not a problem, because only the roles that settle orders need it.
 async fn ping_hooks(settings: &ShopSettings, profile: &Profile) -> Evidence {
     const OBJECT: &str = "the shop's hook";
-    let mut evidence = Evidence::default();
 
-    match settings.hooks(profile) {
-        Ok(hooks) => evidence.merge(hooks.ping().await),
-        Err(failure) if settings.hook.key.is_set() => {
-            let message = failure.to_string();
-            let problem = message.lines().next().unwrap_or_default();
-            let advice = "correct this setting, because workers do not start with it";
-            evidence
-                .failed
-                .push(Finding::new(Code::ShopMisconfigured, OBJECT, problem, advice));
-        }
-        Err(_) => evidence.not_verified.push(Finding::new(
-            Code::CredentialMissing,
-            OBJECT,
-            "was not pinged, because this process lacks its key",
-            "set OVERDUE_SHOP_HOOK_KEY or OVERDUE_SHOP_HOOK_KEY_FILE",
-        )),
+    let message = match settings.hook.hooks(profile) {
+        Ok(hooks) => return hooks.ping().await,
+        Err(failure) => failure.to_string(),
+    };
+    let cause = message.lines().next().unwrap_or_default();
+
+    let mut evidence = Evidence::default();
+    if settings.hook.key.is_unavailable() {
+        let problem = format!("was not pinged, because this process lacks its key ({cause})");
+        let advice = "run `overdue doctor` with the workers' key";
+        let finding = Finding::new(Code::CredentialMissing, OBJECT, problem, advice);
+        evidence.not_verified.push(finding);
+    } else {
+        let advice = "correct this setting, because workers do not start with it";
+        let finding = Finding::new(Code::ShopMisconfigured, OBJECT, cause, advice);
+        evidence.failed.push(finding);
     }
 
     evidence

@@ -31,7 +31,7 @@ impl OrderLocation {
     pub(crate) fn of(settings: &ShopSettings) -> Result<Self, Failure> {
         let mut location = Self::for_reading(settings)?;
         if let Self::ShopTables(database, _, hooks) = &mut location {
-            *hooks = ShopHooks::new(settings.hooks(database.profile())?, settings.calls_in_flight_max());
+            *hooks = ShopHooks::new(settings.hook.hooks(database.profile())?, settings.calls_in_flight_max());
         }
 
         Ok(location)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use store::{Mode, WatchRecords};
-use support::finding::{Code, Diagnosis, Evidence, Finding};
+use support::finding::{Code, Evidence, Finding};
 use watch::{Report, ReportRequest};
 
 use crate::diagnosis::{self, BrokerCheck, Scope};
@@ -66,22 +66,21 @@ pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>
     let mut report = watch::report(period, request).boxed().await?;
 
     if report.period.mode() == Mode::Watching {
-        let Diagnosis {
-            verified,
-            findings,
-            unchecked,
-            ..
-        } = diagnosis::examine(scope, BrokerCheck::IfConfigured).boxed().await?;
-        let not_verified = unchecked
+        let (diagnosis, pings) = diagnosis::examine_in_parts(scope, BrokerCheck::IfConfigured)
+            .boxed()
+            .await?;
+        let not_verified = diagnosis
+            .unchecked
             .into_iter()
             .map(|text| Finding::new(Code::CheckSkipped, "deployment", text, "overdue doctor"))
             .collect();
 
         report.merge(Evidence {
-            verified,
-            failed: Finding::summarize(&findings),
+            verified: diagnosis.verified,
+            failed: Finding::summarize(&diagnosis.findings),
             not_verified,
         });
+        report.merge(pings);
     }
 
     Ok(Some(report))

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
-use connector::{Connector, Hooks, Profile};
+use connector::Connector;
 use remote::ShopServiceSettings;
 use secrecy::SecretString;
 use url::Url;
@@ -70,11 +70,6 @@ impl ShopSettings {
         }
 
         self.database.connector(file).map(Some)
-    }
-
-    /// Returns the clients for the hooks of a shop file.
-    pub(crate) fn hooks(&self, profile: &Profile) -> Result<Hooks, Failure> {
-        self.hook.hooks(profile)
     }
 
     /// Returns the maximum number of concurrent calls to the shop's service or hooks.

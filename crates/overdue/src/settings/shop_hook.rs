@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use connector::{Hook, Hooks, Profile};
+use payment::config::check_is_path;
 use secrecy::SecretString;
 use webhook::{HookClient, HookKeys};
 
@@ -77,6 +78,15 @@ impl HookKeySettings {
     /// Returns true if a key or its file is given.
     pub(crate) fn is_set(&self) -> bool {
         self.shop_hook_key.is_some() || self.shop_hook_key_file.is_some()
+    }
+
+    /// Returns true if no key is set, or if this process cannot read its file, as in a container without the mount.
+    pub(crate) fn is_unavailable(&self) -> bool {
+        let is_unreadable = |file: &PathBuf| {
+            check_is_path(env::OVERDUE_SHOP_HOOK_KEY_FILE, file).is_ok() && std::fs::read(file).is_err()
+        };
+
+        self.shop_hook_key.is_none() && self.shop_hook_key_file.as_ref().is_none_or(is_unreadable)
     }
 
     /// Returns the unparsed keys, or `None` if neither flag nor variable sets them.
