@@ -54,7 +54,7 @@ pub(crate) async fn a_burst_closes_by_hook(world: &World, application: &'static 
 }
 
 async fn close_in_loop(shop: &Shop, ids: &[String]) -> Duration {
-    // Like Overdue, the loop reuses its connections.
+    // Unlike Overdue, the loop reuses its connections.
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let close = async |id: &String| {
         let request = sign(client.post(shop.url(HOOK)), HOOK_KEY, "close", id);

@@ -185,7 +185,7 @@ fn parse_times(row: &Row, file: &ShopFile) -> Result<OrderTimes, String> {
         .filter(|minutes| *minutes > 0.0 && *minutes < MINUTES_MAX)
         .and_then(|minutes| created_at.checked_add(Duration::seconds_f64(minutes * 60.0)));
     let Some(deadline) = deadline else {
-        let problem = format!("`minutes` is `{minutes}`, not a number between 0 and ten years");
+        let problem = format!("`minutes` is `{minutes}`, not a number above 0 and below ten years");
         return Err(error_at(file, &file.orders.minutes, &problem));
     };
 

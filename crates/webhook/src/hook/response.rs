@@ -75,7 +75,7 @@ fn hint(head: &ResponseHead, url: &Url) -> Option<String> {
         400 => "see the shop's log; if pings fail too, check the key, the clocks and the allowed host names",
         // Laravel returns 419 for a missing CSRF token.
         401 | 403 | 419 => "check the key, the clocks, and that the route needs no login or CSRF token",
-        404 | 405 => "check that the shop has a POST route at this path",
+        404 | 405 => "check that the shop has a POST route at this path, with or without a trailing slash",
         _ => return None,
     };
 

@@ -9,6 +9,9 @@ use crate::failure::{Failure, Kind};
 use crate::output::{escape, print, print_json, print_to_stderr};
 use crate::settings::{HumanDuration, positive};
 
+/// Maximum length of a printed line. The shop's code may store whole mails; `--json` has the complete values.
+const LINE_CHARS_MAX: usize = 200;
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// For a close hook: two waiting orders with the same customer and items, and a paid one. For a payment hook: a
@@ -65,12 +68,44 @@ fn print_text(report: &HookTestReport) {
 
     for run in report.tests.iter().filter(|run| !run.changes.is_empty()) {
         let order = escape(&run.order);
-        let changes = row_table(&run.changes);
+        let changes = shorten_lines(&row_table(&run.changes));
         print(format_args!("\nOrder {order}, {}:\n{changes}", run.test.name()));
     }
 
     evidence_text::lines(&report.evidence).iter().for_each(print);
+    if let Some(run) = report
+        .tests
+        .iter()
+        .find(|run| run.test == HookTest::Payment && !run.changes.is_empty())
+    {
+        print(format_args!(
+            "\nNo gateway has the made-up payment of order {}, so `overdue shop check` and a dry run may report it \
+             as missing. Restore the copy before you run them.",
+            escape(&run.order)
+        ));
+    }
+
     if report.result == HookTestResult::Passed {
         print("\nThe hook passed these tests.");
+    }
+}
+
+fn shorten_lines(text: &str) -> String {
+    let shorten = |line: &str| match line.char_indices().nth(LINE_CHARS_MAX) {
+        Some((end, _)) => format!("{}…", &line[..end]),
+        None => line.to_owned(),
+    };
+
+    text.lines().map(shorten).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_long_lines_are_shortened() {
+        let full = "单".repeat(LINE_CHARS_MAX);
+        assert_eq!(shorten_lines(&format!("{full}\n{full}x")), format!("{full}\n{full}…"));
     }
 }
