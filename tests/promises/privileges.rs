@@ -174,6 +174,18 @@ async fn every_function_is_granted_to_a_role_or_internal() {
 }
 
 #[tokio::test]
+async fn a_worker_can_read_the_outcome_of_an_accepted_payment() {
+    let world = World::without_broker().await;
+    let roles = DatabaseRoles::create(&world).await;
+
+    let outcome = "select * from overdue_payment_outcome('trade', 'stripe', 'transaction', '0')";
+    assert!(!roles.is_denied("worker", outcome).await);
+
+    roles.drop().await;
+    world.close().await;
+}
+
+#[tokio::test]
 async fn every_role_that_serves_metrics_can_count_overdue_orders() {
     let world = World::without_broker().await;
     let roles = DatabaseRoles::create(&world).await;

@@ -77,6 +77,7 @@ impl PaymentFollower {
         let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
         let orders = sync_apart(&*self.store.inner, &Vec::from_iter(ids)).await?;
 
+        let mut result = Ok(());
         for recheck in &due {
             let refund_no = &recheck.refund_no;
             let Some(id) = &recheck.payment.id else { continue };
@@ -87,7 +88,8 @@ impl PaymentFollower {
             let is_paid = order.is_some_and(|order| order.status == OrderStatus::Paid);
 
             if recheck.is_accepted {
-                self.pass_to_shop(id, order, recheck).await?;
+                // One failing payment must not block the others.
+                result = result.and(self.pass_to_shop(id, order, recheck).await);
                 progress.step();
             } else if is_paid && self.follow_ups.report_paid_order(refund_no).await? {
                 tracing::error!(
@@ -97,7 +99,7 @@ impl PaymentFollower {
                 );
             }
         }
-        Ok(Next::Scheduled)
+        result.map(|()| Next::Scheduled)
     }
 
     /// Records a payment at the shop after an operator has accepted it.
