@@ -174,6 +174,10 @@ async fn orders_of_one_trade_are_called_in_turn_until_one_fails() {
     shop.serve("close 3", &[(3, "EXPIRED")], OK).await;
     shop.serve("close 4", &[], server_error()).await;
     assert_eq!(close.await.unwrap(), "closed closed closed later later");
+    assert_eq!(
+        shop.findings().await,
+        ["does not close order 4: the hook at URL failed: HTTP 500"]
+    );
 
     // An extension during the call for one order keeps the next one open.
     let close = worker.close(&worker.sync(4..=5).await);

@@ -8,7 +8,7 @@ use connector::{CloseGuard, Connector, Hook, HookResponse};
 use order::OrderId;
 use parking_lot::Mutex;
 use store::{CallEnd, HookCalls, HookClaim};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use trace::Throttle;
 
 use super::breaker::Breaker;
@@ -38,6 +38,8 @@ pub(super) struct Call {
     pub(super) claimed: ClaimedJob,
     pub(super) response: HookResponse,
     pub(super) ended_at: Instant,
+    /// Slot of a call that may still be running, which counts against the limit while its result is awaited.
+    _slot: Option<OwnedSemaphorePermit>,
 }
 
 impl Endpoint {
@@ -51,7 +53,7 @@ impl Endpoint {
     }
 
     /// Calls the hook for the job's first order, and updates the circuit breaker.
-    pub(super) async fn call(&self, claimed: ClaimedJob) -> Call {
+    pub(super) async fn call(&self, claimed: ClaimedJob, slot: OwnedSemaphorePermit) -> Call {
         let job = &claimed.job;
         let response = self.hook.call(&job.ids[0], &job.action).await;
         let ended_at = Instant::now();
@@ -65,6 +67,7 @@ impl Endpoint {
         }
 
         Call {
+            _slot: matches!(response, HookResponse::Unknown(_)).then_some(slot),
             claimed,
             response,
             ended_at,

@@ -175,8 +175,7 @@ impl<'a> Starter<'a> {
 
         tokio::spawn(async move {
             // Without a verifier, the claims expire as after a crash.
-            let _ = verifier.send(endpoint.call(claimed).await);
-            drop(slot);
+            let _ = verifier.send(endpoint.call(claimed, slot).await);
         });
     }
 

@@ -174,7 +174,10 @@ impl<'a> Verifier<'a> {
             }
         }
 
+        // The other orders of the job only wait, so that their first call does not count as a retry.
         let end = match call.response {
+            HookResponse::Failed(_) if *id != job.ids[0] => CallEnd::NotSent,
+            _ if *id != job.ids[0] => CallEnd::Unknown(None),
             HookResponse::Accepted(_) => CallEnd::Accepted(error),
             HookResponse::Failed(_) => CallEnd::Failed(error),
             HookResponse::Unknown(_) => CallEnd::Unknown(Some(error)),

@@ -33,7 +33,8 @@ kept as (
     set state = l.state,
         held_until = clock_timestamp() + case l.state when 'ended' then '0' else $5 * interval '1 second' end,
         error = coalesce(l.error, h.error),
-        report_at = least(h.report_at, h.begun_at + case l.result when 'accepted' then interval '30 s' else '0' end)
+        report_at = least(h.report_at, case when l.result = 'accepted' then h.begun_at + interval '30 seconds'
+                                            when l.error is not null then h.begun_at end)
     from locked l
     where h.order_id = l.order_id and l.state is not null
 ),
