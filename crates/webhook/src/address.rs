@@ -11,7 +11,7 @@ use url::{Host, Url};
 pub(crate) enum AddressRule {
     Public,
     PublicOrPrivate,
-    /// This machine and private networks, for a hook without TLS.
+    /// Addresses of this machine and of private networks, for a hook without TLS.
     Private,
 }
 

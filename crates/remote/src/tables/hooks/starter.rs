@@ -147,6 +147,7 @@ impl<'a> Starter<'a> {
     async fn start_calls(&mut self, jobs: Vec<ClaimedJob>, first_slot: OwnedSemaphorePermit, claimed_at: Instant) {
         let limit = Instant::now() + READ_AGE_MAX;
         let mut first_slot = Some(first_slot);
+        let mut returned = 0;
 
         for claimed in jobs {
             let slot = match first_slot.take() {
@@ -162,7 +163,8 @@ impl<'a> Starter<'a> {
                 self.spawn_call(claimed, slot);
             } else {
                 self.unused.extend(claimed.claims);
-                self.queue.push_front(claimed.job);
+                self.queue.insert(returned, claimed.job);
+                returned += 1;
             }
         }
     }
