@@ -88,7 +88,7 @@ pub struct ServerInfo {
     pub version: String,
     /// True if the server rejects changes, as a replica does.
     pub is_read_only: bool,
-    /// True if that applies to the whole server, and not only to this session.
+    /// True if that applies to the whole server, and not only to one connection.
     pub may_be_replica: bool,
     /// Schemas in which statements and triggers find unqualified names, if the server has such a setting.
     pub search_path: Option<String>,

@@ -15,9 +15,9 @@ use crate::compare::values::Period;
 /// Number of times that the shop's cancel function has run.
 pub(super) enum Repetition<'a> {
     Once,
-    /// These tables have the changes of the single close twice.
+    /// Tables that have the changes of the single close twice.
     Twice(Vec<&'a TableName>),
-    /// These tables allow no conclusion.
+    /// Tables that allow no conclusion.
     Incomparable(Vec<&'a TableName>),
     /// The changes are equal, but would also be equal after two runs.
     Invisible,
