@@ -17,7 +17,7 @@ pub(crate) struct Application {
     pub(crate) closed_kinds: &'static [&'static str],
     /// Kinds of orders that the shop file leaves open.
     pub(crate) excluded_kinds: &'static [&'static str],
-    /// Those of `excluded_kinds` that the file with hooks closes.
+    /// Entries of `excluded_kinds` that the file with hooks closes.
     pub(crate) hook_only_kinds: &'static [&'static str],
     /// Table of orders, quoted if necessary.
     pub(crate) orders_table: &'static str,

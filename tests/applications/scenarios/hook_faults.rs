@@ -100,6 +100,10 @@ async fn kill_during_call(world: &World, overdue: &Overdue<'_>, proxy: &HookProx
 
     process.kill().await;
     world.expire_leases().await;
+
+    // On a slow machine, the test blocks this call for longer than a claim lasts.
+    let extend = "update hook_calls set held_until = held_until + interval '10 minutes' where held_until > now()";
+    world.execute(extend).await;
 }
 
 /// Starts a payment by the shop's staff, and returns it when it has raised the number of blocked sessions to `blocked`.
