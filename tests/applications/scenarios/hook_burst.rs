@@ -1,5 +1,5 @@
 //! Compares the speed of closes by hook with a plain loop over the same hook and orders. The ratio is only printed, and
-//! needs an idle machine, a release build and several hundred orders in `OVERDUE_BURST_ORDERS`.
+//! needs an idle machine, a release build and several hundred orders in `OVERDUE_TEST_BURST`.
 
 use std::time::{Duration, Instant};
 
@@ -18,7 +18,7 @@ const CALLS_IN_FLIGHT: usize = 8;
 const LEAD_MS: usize = 20;
 
 pub(crate) async fn a_burst_closes_by_hook(world: &World, application: &'static Application) {
-    let count = std::env::var("OVERDUE_BURST_ORDERS").map_or(3, |text| text.parse().expect("a number of orders"));
+    let count = std::env::var("OVERDUE_TEST_BURST").map_or(3, |text| text.parse().expect("a number of orders"));
     let gateway = simulator().await;
     let shop = Shop::open_with(world, application, Setup::Hooks).await;
 
