@@ -12,12 +12,10 @@ use order::OrderId;
 use store::{Actor, PaidWith, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
 
 use super::hooks::{HookSession, PaymentAttempts, hold_back};
-use super::reading::Reading;
+use super::reading::{Orders, Reading};
 use super::{TableBackend, store_error};
 use crate::ShopService;
 use crate::backend::{OrderBackend as _, ShopReply};
-
-type Orders = HashMap<OrderId, Lookup>;
 
 impl TableBackend {
     /// Returns the shop's view of each payment. If an order is still pending, Overdue first tries to record its payment

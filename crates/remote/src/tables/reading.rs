@@ -10,11 +10,14 @@ use time::OffsetDateTime;
 
 use super::errors::store_error;
 
+/// Rows of the shop's table, as a connector has loaded them.
+pub(super) type Orders = HashMap<OrderId, Lookup>;
+
 /// Orders of the shop's table, with Overdue's records from before they were read.
 pub(super) struct Reading {
     /// Time of the shop's database.
     pub(super) now: OffsetDateTime,
-    pub(super) orders: HashMap<OrderId, Lookup>,
+    pub(super) orders: Orders,
     pub(super) known: HashMap<OrderId, KnownOrder>,
 }
 

@@ -1,14 +1,13 @@
 //! The work for one order, or for orders that share their trades.
 
-use std::collections::HashMap;
 use std::time::Instant;
 
-use connector::{HookAction, Lookup, OrderError, Revision, ShopOrder, ShopStatus};
+use connector::{HookAction, OrderError, Revision, ShopOrder, ShopStatus};
 use order::{Deadline, OrderId};
 use store::HookClaim;
 use time::OffsetDateTime;
 
-pub(super) type Orders = HashMap<OrderId, Lookup>;
+use crate::tables::reading::Orders;
 
 /// Orders that get the same action. They are claimed together and called one after another, because the shop's function
 /// for one of them may change the others too.
@@ -31,7 +30,7 @@ pub(super) struct ClaimedJob {
     pub(super) before: Vec<ShopOrder>,
 }
 
-/// Result for one order.
+/// Result for one order. An order has none if the batch has ended before its turn.
 #[derive(Debug, Clone)]
 pub(super) enum Outcome {
     /// The order had the requested status at this time of the shop's database.
@@ -46,8 +45,6 @@ pub(super) enum Outcome {
     HookFailed(String),
     /// The call has failed again for this reason, although other orders have succeeded in between.
     OrderFailed(String),
-    /// The time of the batch has ended before the order's turn.
-    Skipped,
 }
 
 impl Job {

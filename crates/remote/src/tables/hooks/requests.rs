@@ -9,12 +9,13 @@ use store::{CloseRequest, HookCalls, Payment, StoreError};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::job::{Job, Orders, Outcome};
+use super::job::{Job, Outcome};
 use super::session::HookSession;
 use super::starter::Starter;
 use super::verifier::Verifier;
 use crate::backend::ShopReply;
 use crate::tables::errors::store_error;
+use crate::tables::reading::Orders;
 
 /// Age from which an unfinished call counts as stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(15);
@@ -97,7 +98,7 @@ impl<'a> HookSession<'a> {
         Ok(attempts)
     }
 
-    /// Runs jobs that have no order in common. Orders that a failing database has kept from their call have no outcome.
+    /// Runs jobs that have no order in common. Orders that have not had their turn have no outcome.
     async fn run(self, jobs: Vec<Job>) -> Result<HashMap<OrderId, Outcome>, StoreError> {
         let mut jobs = self.without_held(jobs).await?;
 
@@ -151,7 +152,7 @@ fn close_result(outcome: Option<Outcome>) -> CloseResult {
         Some(Outcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
         Some(Outcome::HookFailed(error)) => Err(OrderError::Later(error)),
         Some(Outcome::OrderFailed(error)) => Err(OrderError::Blocked(error)),
-        Some(Outcome::Skipped) | None => Err(OrderError::Skipped),
+        None => Err(OrderError::Skipped),
     }
 }
 
@@ -161,7 +162,7 @@ fn payment_result(outcome: Option<Outcome>) -> Result<ShopRecord, OrderError> {
         Some(Outcome::HookFailed(error) | Outcome::OrderFailed(error)) => Ok(ShopRecord::Failed(error)),
         Some(Outcome::Unfinished) => Err(OrderError::Unfinished),
         Some(Outcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
-        Some(Outcome::Changed | Outcome::Skipped) | None => Err(OrderError::Skipped),
+        Some(Outcome::Changed) | None => Err(OrderError::Skipped),
     }
 }
 

@@ -10,9 +10,10 @@ use store::{CallEnd, HookClaim, StoreError};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::job::{ClaimedJob, Job, Orders, Outcome, valid};
+use super::job::{ClaimedJob, Job, Outcome, valid};
 use super::session::{Call, HookSession};
 use crate::tables::errors::store_error;
+use crate::tables::reading::Orders;
 
 /// Time after which a batch starts no further call. It limits the delay of events and of a shutdown.
 const BATCH_TIME_MAX: Duration = Duration::from_secs(10);
@@ -47,7 +48,7 @@ impl<'a> Starter<'a> {
         }
     }
 
-    /// Starts one call per job. After an error, the remaining jobs have no outcome.
+    /// Starts one call per job. After an error or the time limit, the remaining jobs have no outcome.
     pub(super) async fn run(mut self) -> Result<(), StoreError> {
         while !self.queue.is_empty()
             && let Some(slot) = self.slot_before(self.session.started_at + BATCH_TIME_MAX).await
@@ -63,9 +64,6 @@ impl<'a> Starter<'a> {
             self.release_unused().await;
         }
 
-        for job in &self.queue {
-            self.session.set_outcome(&job.ids, &Outcome::Skipped);
-        }
         Ok(())
     }
 

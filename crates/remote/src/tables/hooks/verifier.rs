@@ -8,8 +8,9 @@ use store::{CallEnd, HookClaim};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::job::{Job, Orders, Outcome, status_of, valid};
+use super::job::{Job, Outcome, status_of, valid};
 use super::session::{Call, HookSession};
+use crate::tables::reading::Orders;
 
 /// Time after a call for which the batch waits for its order to change. A sync records later changes.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -121,7 +122,8 @@ impl<'a> Verifier<'a> {
                 Some(ShopStatus::Pending) if has_succeeded && may_run => (CallEnd::Unknown(None), Outcome::Unfinished),
                 Some(ShopStatus::Pending) if has_succeeded => {
                     next.push(id.clone());
-                    (CallEnd::NotSent, Outcome::Skipped)
+                    self.ends.push((claim, CallEnd::NotSent));
+                    continue;
                 }
                 _ => self.failure(&call, id, orders),
             };
