@@ -126,6 +126,36 @@ impl<'a> Fixture<'a> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn an_order_with_an_assigned_payment_is_not_reported_as_unpaid() {
+    let world = World::without_broker().await;
+    let fixture = Fixture::start(&world, &[]).await;
+    let id = fixture.order_due_in(600.0).await;
+    let other = fixture.order_due_in(600.0).await;
+
+    let unknown = "insert into unknown_payments
+                   values ('42', 'wechat', 'wechat', 'lost', current_date, now(), 1999, 'CNY', false, '{}')";
+    world.execute(unknown).await;
+    run_ok(&world, &["payments", "assign", "lost", &id, "--reason", "x"]).await;
+    fixture.check_until(&id, "200 pending not_credited").await;
+    fixture.check_until(&other, "200 pending unpaid").await;
+
+    // Once the entry is resolved, the customer can pay again, until the order ends.
+    let find = sqlx::query_scalar("select refund_no from refunds");
+    let entry: String = find.fetch_one(&world.pool).await.unwrap();
+    run_ok(&world, &["refunds", "resolve", &entry, "--note", "x"]).await;
+    fixture.check_until(&id, "200 pending unpaid").await;
+    world.set_deadline(&id.parse().unwrap(), -1.0).await;
+    fixture.check_until(&id, "200 closed not_credited").await;
+
+    // The entry of an earlier order with this ID does not count.
+    world.execute("update refunds set created_at = '2020-01-01'").await;
+    fixture.check_until(&id, "200 closed unpaid").await;
+
+    fixture.finish().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_check_reports_only_what_the_gateway_confirms() {
     let world = World::without_broker().await;
     let fixture = Fixture::start(&world, &[]).await;

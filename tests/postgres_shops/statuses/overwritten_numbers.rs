@@ -60,6 +60,7 @@ async fn a_payment_with_an_overwritten_number_is_refunded_only_when_an_operator_
         2
     );
 
+    expect(&stage, "order check 1", Ok("not_credited")).await;
     expect(&stage, "order accept-payment 2 --reason x", Ok("left to the shop")).await;
     expect(&stage, "order return-payment 1 --reason x", Ok("will be refunded")).await;
     stage

@@ -189,6 +189,23 @@ impl OrderChecks {
         Ok(name.and_then(|name| name.parse().ok()))
     }
 
+    /// Returns true if an entry has a payment of the order. Its trade may be one that no check queries, as after
+    /// `overdue payments assign`. A pending order can be paid again, so only its open entries count.
+    pub async fn has_payment_entry(&self, id: &OrderId, order: &LoadedOrder) -> Result<bool, StoreError> {
+        // Older entries belong to an earlier order with this ID.
+        let find = "select exists (select from refunds
+                                   where order_id = $1 and transaction_id is not null
+                                     and (state = 'needs_person' or not $2)
+                                     and created_at >= coalesce($3::timestamptz, '-infinity'))";
+
+        let is_pending = order.shop_status() == ShopStatus::Pending;
+        let created_at = order.creation.map(|creation| creation.at);
+        Ok(self
+            .client
+            .query_value(find, &[&id.as_str(), &is_pending, &created_at])
+            .await?)
+    }
+
     /// Deletes some of the old rows. Returns true if there may be more.
     pub async fn delete_old(&self) -> Result<bool, StoreError> {
         const ROWS_MAX: u32 = 10_000;

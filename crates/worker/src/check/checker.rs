@@ -107,7 +107,7 @@ impl OrderChecker {
             reading = self.read(id).await.unwrap_or(reading);
         }
 
-        let Finding { payment, problem } = finding.with_records(&reading.order);
+        let Finding { payment, problem } = self.with_records(finding, &reading).await?;
         Ok(CheckReport {
             id: id.clone(),
             status: reading.order.shop_status(),
@@ -118,6 +118,17 @@ impl OrderChecker {
             problem,
             read_only: reading.read_only,
         })
+    }
+
+    /// Corrects a finding by the order's records, and by its entries.
+    async fn with_records(&self, finding: Finding, reading: &Reading) -> Result<Finding, StoreError> {
+        let finding = finding.with_records(&reading.order);
+
+        let seems_unpaid = matches!(finding.payment, CheckedPayment::Unpaid | CheckedPayment::NoTrade);
+        if seems_unpaid && self.checks.has_payment_entry(&reading.id, &reading.order).await? {
+            return Ok(Finding::not_credited("see `overdue order show`"));
+        }
+        Ok(finding)
     }
 
     async fn read(&self, id: &OrderId) -> Result<Reading, CheckError> {

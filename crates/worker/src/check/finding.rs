@@ -26,7 +26,7 @@ impl Finding {
         }
     }
 
-    fn not_credited(problem: impl Into<String>) -> Self {
+    pub(super) fn not_credited(problem: impl Into<String>) -> Self {
         Self {
             payment: CheckedPayment::NotCredited,
             problem: Some(problem.into()),
