@@ -111,7 +111,7 @@ async fn a_damaged_bill_is_invalid() {
 
             let result = fixture.rows(&*account).await;
             assert!(
-                matches!(result, Err(StatementError::Invalid(_))),
+                matches!(&result, Err(StatementError::Invalid(text)) if !text.contains("spreadsheet")),
                 "{} {fault:?}: {result:?}",
                 account.name()
             );

@@ -54,7 +54,7 @@ impl Bills {
 
         let parts = statement::read_file(file, rows)
             .await
-            .map_err(|error| StatementError::Invalid(error.to_string()))?;
+            .map_err(|error| StatementError::Invalid(error.for_download()))?;
         if let Some(problem) = self.mismatch(day, &parts) {
             return Err(StatementError::Invalid(format!("the downloaded file {problem}")));
         }

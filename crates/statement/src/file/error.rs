@@ -5,6 +5,7 @@ use std::io;
 use super::limits::{ENTRIES_MAX, FILE_BYTES_MAX, LINE_BYTES_MAX, UNPACKED_BYTES_MAX};
 
 const USE_ORIGINAL: &str = "download the statement again, and use it without editing or saving it in a spreadsheet";
+const TRY_PORTAL: &str = "try again later, or give `overdue reconcile` the file from the merchant portal";
 
 /// Reason why a file is not a complete statement. The message names the cause and the fix, but not the file.
 #[derive(Debug, thiserror::Error)]
@@ -72,6 +73,14 @@ pub enum FileError {
         /// Cause.
         error: Box<FileError>,
     },
+}
+
+impl FileError {
+    /// Returns the message for a file that comes straight from the gateway, and so cannot have been edited.
+    #[must_use]
+    pub fn for_download(&self) -> String {
+        self.to_string().replace(USE_ORIGINAL, TRY_PORTAL)
+    }
 }
 
 impl From<io::Error> for FileError {
