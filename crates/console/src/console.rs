@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
+use helpdesk::Helpdesk;
 use order::Lanes;
 use remote::ShopService;
 use tokio_util::sync::CancellationToken;
@@ -41,6 +42,8 @@ pub struct Context {
     pub shop: Option<String>,
     /// Service of the shop, if it has the orders. It lists the pending ones.
     pub service: Option<Arc<ShopService>>,
+    /// Finds orders and explains their state.
+    pub helpdesk: Helpdesk,
     /// Lanes, from which an order's next steps are predicted.
     pub lanes: Lanes,
     /// Runs `doctor`, `audit` and `watch`.

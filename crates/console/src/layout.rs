@@ -6,6 +6,7 @@ use askama::Template;
 use axum::extract::rejection::ExtensionRejection;
 use axum::extract::{Extension, FromRequestParts};
 use axum::response::{Html, IntoResponse, Response};
+use helpdesk::Locale;
 use http::StatusCode;
 use http::request::Parts;
 use store::{ActionRow, Mode, OperatorActions};
@@ -158,6 +159,11 @@ impl Layout {
 
     pub(crate) fn language(&self) -> Language {
         self.request.language
+    }
+
+    /// Returns the language and the time zone of the page.
+    pub(crate) fn locale(&self) -> Locale {
+        Locale::of_machine(self.language(), self.now)
     }
 
     pub(crate) fn menu(&self) -> Vec<MenuEntry> {

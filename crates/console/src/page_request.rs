@@ -63,7 +63,7 @@ impl PageRequest {
     }
 
     pub(crate) fn texts(&self) -> &'static Texts {
-        self.language.texts()
+        Texts::of(self.language)
     }
 
     pub(crate) fn may_act(&self) -> bool {

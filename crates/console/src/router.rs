@@ -22,7 +22,7 @@ use crate::page::{
 };
 use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
-use crate::text::Language;
+use crate::text::{Language, Texts};
 
 /// Paths of all pages except that of a single parked message, with example parameters. Tests visit them.
 pub const PAGES: [&str; 15] = [
@@ -135,7 +135,7 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
         }
         Err(AccessError::Foreign(reason)) => no_access(StatusCode::FORBIDDEN, &reason),
         Err(AccessError::TooManyAttempts) => {
-            no_access(StatusCode::TOO_MANY_REQUESTS, language.texts().too_many_attempts)
+            no_access(StatusCode::TOO_MANY_REQUESTS, Texts::of(language).too_many_attempts)
         }
         Err(AccessError::LoginRequired { had_credentials }) => {
             if had_credentials && let Some(more) = console.warnings.lets_through("password") {
@@ -143,7 +143,7 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
             }
 
             let challenge = [(WWW_AUTHENTICATE, "Basic realm=\"Overdue\", charset=\"UTF-8\"")];
-            let page = no_access(StatusCode::UNAUTHORIZED, language.texts().login_required);
+            let page = no_access(StatusCode::UNAUTHORIZED, Texts::of(language).login_required);
             (challenge, page).into_response()
         }
     }

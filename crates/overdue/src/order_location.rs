@@ -5,6 +5,7 @@ use std::sync::Arc;
 use connector::{Connector, Hooks};
 use database::Client;
 use doctor::copied_database::register_services;
+use helpdesk::{Helpdesk, ShopAccess};
 use order::LatePayments;
 use reconcile::{OrderSource, ServiceOrders, ShopOrders, StoredOrders};
 use remote::{OrderBackend, RemoteStore, ShopHooks, ShopService, ShopServiceSettings, TableBackend};
@@ -71,6 +72,20 @@ impl OrderLocation {
             Self::Database => Arc::new(StoredOrders::new(client)),
             Self::ShopService(service) => Arc::new(ServiceOrders::new(service.clone(), client)),
             Self::ShopTables(database, ..) => Arc::new(ShopOrders::new(Arc::clone(database)).with_records(client)),
+        }
+    }
+
+    /// Returns read access for searching and explaining orders.
+    pub(crate) fn helpdesk(&self, client: &Client) -> Helpdesk {
+        let shop = match self {
+            Self::Database => ShopAccess::None,
+            Self::ShopService(service) => ShopAccess::Service(Arc::clone(service)),
+            Self::ShopTables(database, ..) => ShopAccess::Tables(Arc::clone(database)),
+        };
+
+        Helpdesk {
+            client: client.clone(),
+            shop,
         }
     }
 

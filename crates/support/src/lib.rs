@@ -4,6 +4,7 @@
 
 pub mod circuit;
 pub mod finding;
+pub mod plural;
 pub mod reloadable;
 pub mod retry;
 pub mod text;

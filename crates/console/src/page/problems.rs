@@ -68,7 +68,7 @@ const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
 pub(crate) fn problems(layout: &Layout) -> Vec<Problem> {
     let finder = ProblemFinder {
         layout,
-        marks: layout.language().flow_texts(),
+        marks: flow::Texts::of(layout.language()),
     };
 
     let mut found = Vec::new();

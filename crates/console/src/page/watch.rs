@@ -24,7 +24,7 @@ struct WatchPage {
 pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let layout = layout.without_refresh();
     let report = console.watch_report.get(console.context.checks.watch()).await;
-    let texts = layout.language().watch_texts();
+    let texts = text::watch::Texts::of(layout.language());
 
     render(&WatchPage { layout, texts, report })
 }

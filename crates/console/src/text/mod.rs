@@ -8,98 +8,12 @@ pub(crate) mod charts;
 pub(crate) mod flow;
 pub(crate) mod watch;
 
+pub(crate) use helpdesk::Language;
+
 pub(crate) use self::advice::{advice, check_rule, payment_advice};
-pub(crate) use self::texts::{EN, Texts, ZH};
-
-/// Language of the pages.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Language {
-    English,
-    Chinese,
-}
-
-impl Language {
-    pub(crate) const ALL: [Self; 2] = [Self::English, Self::Chinese];
-
-    /// Returns the tag for the attribute `lang` of HTML.
-    pub(crate) fn tag(self) -> &'static str {
-        match self {
-            Self::English => "en",
-            Self::Chinese => "zh-Hans",
-        }
-    }
-
-    /// Returns the code that links and the cookie contain.
-    pub(crate) fn code(self) -> &'static str {
-        match self {
-            Self::English => "en",
-            Self::Chinese => "zh",
-        }
-    }
-
-    /// Returns the name of the language in that language.
-    pub(crate) fn name(self) -> &'static str {
-        match self {
-            Self::English => "English",
-            Self::Chinese => "中文",
-        }
-    }
-
-    pub(crate) fn texts(self) -> &'static Texts {
-        match self {
-            Self::English => &EN,
-            Self::Chinese => &ZH,
-        }
-    }
-
-    pub(crate) fn chart_texts(self) -> &'static charts::Texts {
-        match self {
-            Self::English => &charts::EN,
-            Self::Chinese => &charts::ZH,
-        }
-    }
-
-    pub(crate) fn flow_texts(self) -> &'static flow::Texts {
-        match self {
-            Self::English => &flow::EN,
-            Self::Chinese => &flow::ZH,
-        }
-    }
-
-    pub(crate) fn watch_texts(self) -> &'static watch::Texts {
-        match self {
-            Self::English => &watch::EN,
-            Self::Chinese => &watch::ZH,
-        }
-    }
-
-    pub(crate) fn parse(code: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|language| language.code() == code)
-    }
-
-    /// Returns the language that a browser prefers, according to its header `Accept-Language`
-    /// (<https://www.rfc-editor.org/rfc/rfc9110#section-12.5.4>). English is the default.
-    pub(crate) fn preferred(accept: &str) -> Self {
-        let mut languages: Vec<(f64, Self)> = accept.split(',').filter_map(parse_language_range).collect();
-        // The sort is stable, so the first of two equal weights wins.
-        languages.sort_by(|(a, _), (b, _)| b.total_cmp(a));
-        languages.first().map_or(Self::English, |(_, language)| *language)
-    }
-}
-
-/// Parses one entry of `Accept-Language`, such as `zh-CN;q=0.9`, into weight and language. Returns `None` if the
-/// console lacks the language, or if the weight is invalid or 0, which means "not acceptable".
-fn parse_language_range(range: &str) -> Option<(f64, Language)> {
-    let (tag, parameters) = range.split_once(';').unwrap_or((range, ""));
-    let weight = match parameters.trim().strip_prefix("q=") {
-        Some(weight) => weight.trim().parse().ok()?,
-        None => 1.0,
-    };
-
-    let primary = tag.trim().split('-').next()?.to_ascii_lowercase();
-    let language = Language::parse(&primary)?;
-    (weight > 0.0).then_some((weight, language))
-}
+pub(crate) use self::texts::Texts;
+#[cfg(test)]
+pub(crate) use self::texts::{EN, ZH};
 
 impl Texts {
     /// Returns the name of an order's status, as the database writes it, in the user's language.
@@ -133,20 +47,6 @@ pub(crate) fn fill(text: &str, values: &[&dyn std::fmt::Display]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_language_follows_the_browsers_preferences() {
-        for (accept, language) in [
-            ("", Language::English),
-            ("zh-CN,zh;q=0.9,en;q=0.8", Language::Chinese),
-            ("en-GB, zh;q=0.5", Language::English),
-            ("fr, zh-Hant;q=0.3", Language::Chinese),
-            ("zh;q=0, en", Language::English),
-            ("de;q=1, en;q=0.1, zh;q=0.2", Language::Chinese),
-        ] {
-            assert_eq!(Language::preferred(accept), language, "{accept}");
-        }
-    }
 
     #[test]
     fn values_replace_placeholders_in_order() {

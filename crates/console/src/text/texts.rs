@@ -14,6 +14,13 @@ macro_rules! texts {
         /// Chinese texts.
         pub(crate) const ZH: Texts = Texts { $($name: $chinese,)* };
 
+        impl Texts {
+            /// Returns the texts in a language.
+            pub(crate) fn of(language: helpdesk::Language) -> &'static Self {
+                language.choose(&EN, &ZH)
+            }
+        }
+
         #[cfg(test)]
         impl Texts {
             pub(crate) fn all(&self) -> Vec<(&'static str, &'static str)> {

@@ -5,7 +5,7 @@ use super::axis::{Axis, Unit};
 use super::period::Period;
 use super::point::Point;
 use crate::layout::Layout;
-use crate::text::{Language, fill};
+use crate::text::{Language, charts, fill};
 
 /// Data for one line of a chart.
 pub(super) struct Series {
@@ -134,7 +134,7 @@ impl Labels {
             .filter_map(|point| Some((series.value_at(point)?, point.at)))
             .max_by(|(a, _), (b, _)| a.total_cmp(b))?;
 
-        let template = self.language.chart_texts().highest;
+        let template = charts::Texts::of(self.language).highest;
         let time = self.period.short_time(at);
         Some(fill(template, &[&series.name, &self.value(value), &time]))
     }

@@ -68,7 +68,7 @@ impl<'a> Charts<'a> {
 
     /// Draws the totals that were read at `read_at`.
     fn new(layout: &'a Layout, period: Period, totals: &[Totals], read_at: OffsetDateTime) -> Self {
-        let texts = layout.language().chart_texts();
+        let texts = charts::Texts::of(layout.language());
         let points = point::points(period, totals, read_at);
 
         let closed = Series::new(layout.texts.closed, |point| point.closed);

@@ -59,7 +59,7 @@ pub(crate) struct FlowFacts {
 pub(super) fn cards(layout: &Layout, problems: &[Problem], facts: &FlowFacts) -> [Card; 6] {
     let builder = CardBuilder {
         layout,
-        texts: layout.language().flow_texts(),
+        texts: flow::Texts::of(layout.language()),
         problems,
         facts,
     };

@@ -12,6 +12,7 @@ pub(crate) use self::card::FlowFacts;
 use self::drawing::Drawing;
 use crate::layout::Layout;
 use crate::page::problems::Problem;
+use crate::text::flow;
 
 /// `FlowDiagram` has two drawings of the same cards. The style sheet shows the one that fits the screen.
 #[derive(Template)]
@@ -27,7 +28,7 @@ impl FlowDiagram {
         let drawings = [drawing::wide(&cards), drawing::narrow(&cards)];
 
         Self {
-            title: layout.language().flow_texts().title,
+            title: flow::Texts::of(layout.language()).title,
             drawings,
         }
     }

@@ -47,9 +47,11 @@ pub(super) fn pages(
         .management()?
         .zip(broker.as_ref().map(|broker| broker.vhost().to_owned()));
     let scope = Scope::of(settings, context.lane_settings, &context.http.management);
+    let client = servers::client(&database, CONNECTIONS, Purpose::Shop)?;
 
     Ok(console::router(console::Context {
-        client: servers::client(&database, CONNECTIONS, Purpose::Shop)?,
+        helpdesk: context.orders.helpdesk(&client),
+        client,
         pool: servers::pool(&database, CONNECTIONS, Purpose::Clients)?,
         confirm_timeout: settings.broker.confirm_timeout(),
         broker,

@@ -1,0 +1,110 @@
+//! The languages of texts for operators.
+
+/// Formats the English or the Chinese string, as [`format!`] does. Both capture their arguments by name.
+#[macro_export]
+macro_rules! localized {
+    ($language:expr, $english:literal, $chinese:literal $(,)?) => {
+        match $language {
+            $crate::Language::English => format!($english),
+            $crate::Language::Chinese => format!($chinese),
+        }
+    };
+}
+
+/// Language of a reader.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Language {
+    /// English, which the commands always use.
+    English,
+    /// Simplified Chinese.
+    Chinese,
+}
+
+impl Language {
+    /// All languages.
+    pub const ALL: [Self; 2] = [Self::English, Self::Chinese];
+
+    /// Returns the argument for this language.
+    pub fn choose<T>(self, english: T, chinese: T) -> T {
+        match self {
+            Self::English => english,
+            Self::Chinese => chinese,
+        }
+    }
+
+    /// Returns the tag for the attribute `lang` of HTML.
+    #[must_use]
+    pub fn tag(self) -> &'static str {
+        match self {
+            Self::English => "en",
+            Self::Chinese => "zh-Hans",
+        }
+    }
+
+    /// Returns the code that links and the cookie contain.
+    #[must_use]
+    pub fn code(self) -> &'static str {
+        match self {
+            Self::English => "en",
+            Self::Chinese => "zh",
+        }
+    }
+
+    /// Returns the name of the language in that language.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::English => "English",
+            Self::Chinese => "中文",
+        }
+    }
+
+    /// Returns the language with this [`Self::code`].
+    #[must_use]
+    pub fn parse(code: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|language| language.code() == code)
+    }
+
+    /// Returns the language that a browser prefers, according to its header `Accept-Language`
+    /// (<https://www.rfc-editor.org/rfc/rfc9110#section-12.5.4>). English is the default.
+    #[must_use]
+    pub fn preferred(accept: &str) -> Self {
+        let mut languages: Vec<(f64, Self)> = accept.split(',').filter_map(parse_language_range).collect();
+        // The sort is stable, so the first of two equal weights wins.
+        languages.sort_by(|(a, _), (b, _)| b.total_cmp(a));
+        languages.first().map_or(Self::English, |(_, language)| *language)
+    }
+}
+
+/// Parses one entry of `Accept-Language`, such as `zh-CN;q=0.9`, into weight and language. Returns `None` if the
+/// console lacks the language, or if the weight is invalid or 0, which means "not acceptable".
+fn parse_language_range(range: &str) -> Option<(f64, Language)> {
+    let (tag, parameters) = range.split_once(';').unwrap_or((range, ""));
+    let weight = match parameters.trim().strip_prefix("q=") {
+        Some(weight) => weight.trim().parse().ok()?,
+        None => 1.0,
+    };
+
+    let primary = tag.trim().split('-').next()?.to_ascii_lowercase();
+    let language = Language::parse(&primary)?;
+    (weight > 0.0).then_some((weight, language))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_language_follows_the_browsers_preferences() {
+        for (accept, language) in [
+            ("", Language::English),
+            ("zh-CN,zh;q=0.9,en;q=0.8", Language::Chinese),
+            ("en-GB, zh;q=0.5", Language::English),
+            ("fr, zh-Hant;q=0.3", Language::Chinese),
+            ("zh;q=0, en", Language::English),
+            ("de;q=1, en;q=0.1, zh;q=0.2", Language::Chinese),
+        ] {
+            assert_eq!(Language::preferred(accept), language, "{accept}");
+        }
+    }
+}

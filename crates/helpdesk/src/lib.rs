@@ -1,0 +1,12 @@
+//! Answers the questions of a shop's support staff, for the console and the commands alike. A [`Helpdesk`] only reads,
+//! and returns typed facts. A [`Locale`] turns them into sentences in the reader's language and time zone.
+
+mod error;
+mod helpdesk;
+mod language;
+mod locale;
+
+pub use self::error::HelpdeskError;
+pub use self::helpdesk::{Helpdesk, ShopAccess};
+pub use self::language::Language;
+pub use self::locale::Locale;
