@@ -136,6 +136,8 @@ pub struct Profile {
     pub payment_hook: Option<String>,
     /// True if the shop backdates orders on purpose.
     pub backdates: bool,
+    /// `time_zone` of the shop file: an offset such as `+08:00`, or a name.
+    pub time_zone: Option<String>,
     /// Fingerprint of the settings that determine an order's time of creation. Deployments store this value.
     pub clock_settings: String,
 }
