@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::Context as _;
 use async_trait::async_trait;
 use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
-use helpdesk::Helpdesk;
+use helpdesk::{ActionError, Helpdesk};
 use order::Lanes;
 use remote::ShopService;
 use tokio_util::sync::CancellationToken;
@@ -136,7 +136,7 @@ impl Console {
     pub(crate) fn check_orders_are_local(&self) -> anyhow::Result<()> {
         match &self.context.shop {
             None => Ok(()),
-            Some(place) => bail!("orders are in {place}: change them there"),
+            Some(place) => Err(ActionError::OrdersInShop).context(format!("orders are in {place}: change them there")),
         }
     }
 }

@@ -9,11 +9,12 @@ use axum::response::{Html, IntoResponse, Response};
 use helpdesk::Locale;
 use http::StatusCode;
 use http::request::Parts;
-use store::{ActionRow, Mode, OperatorActions};
+use store::Mode;
 use time::OffsetDateTime;
 
 use crate::console::Console;
 use crate::format::{Moment, encode, plain};
+use crate::notice::Notice;
 use crate::page_request::{PageRequest, REFRESH_INTERVALS};
 use crate::snapshot::{LastResponse, Snapshot};
 use crate::text::{Language, Texts, fill};
@@ -30,19 +31,6 @@ pub(crate) struct Layout {
     pub(crate) notice: Option<Notice>,
     /// False for pages with forms to fill in: a refresh would empty them.
     pub(crate) refreshes: bool,
-}
-
-/// `Notice` reports an action that has just ended, or is still running.
-pub(crate) struct Notice {
-    /// CSS class for the colour: `good`, `bad` or `plain`.
-    pub(crate) tone: &'static str,
-    /// State of the action as a word in the user's language.
-    pub(crate) state: &'static str,
-    pub(crate) text: String,
-    /// Number of handled items, and the total.
-    pub(crate) progress: Option<(i64, i64)>,
-    /// ID of the action, if it can be undone.
-    pub(crate) undo: Option<i64>,
 }
 
 /// Link in the menu, or among the choices of a page.
@@ -96,7 +84,7 @@ impl Layout {
         if let Some(entry) = layout.menu().iter().find(|entry| entry.is_current) {
             layout.title = entry.text.to_owned();
         }
-        layout.notice = layout.load_notice(console).await;
+        layout.notice = Notice::load(console, &layout.request, &layout.locale()).await;
         layout
     }
 
@@ -115,46 +103,6 @@ impl Layout {
     /// Returns the refresh interval in seconds; 0 means never.
     pub(crate) fn refresh_s(&self) -> u32 {
         if self.refreshes { self.request.refresh_s } else { 0 }
-    }
-
-    /// Returns the notice for the action whose ID is in the query parameter `done`. The redirect after an action sets
-    /// that parameter (`actions/mod.rs`).
-    async fn load_notice(&self, console: &Console) -> Option<Notice> {
-        let id: i64 = self.request.query.optional("done")?.parse().ok()?;
-        let row = OperatorActions::new(console.client()).get(id).await.ok()??;
-
-        Some(self.notice(&row))
-    }
-
-    pub(crate) fn notice(&self, row: &ActionRow) -> Notice {
-        let (tone, state) = self.action_state(row);
-        let action = &row.action;
-        let after = row
-            .after
-            .as_deref()
-            .map(|after| format!(": {after}"))
-            .unwrap_or_default();
-        let has_stopped = row.state != "begun" || row.is_abandoned();
-        let can_be_undone = action.action == "parked.drop" && has_stopped && row.handled > 0;
-
-        Notice {
-            tone,
-            state,
-            text: plain(&format!("{} {}{after}", action.action, action.subject)),
-            progress: action.total.map(|total| (row.handled.min(total), total)),
-            undo: (can_be_undone && self.request.may_act()).then_some(row.id),
-        }
-    }
-
-    /// Returns the CSS class and the word for the state of an action.
-    pub(crate) fn action_state(&self, row: &ActionRow) -> (&'static str, &'static str) {
-        match row.state.as_str() {
-            "done" => ("good", self.texts.action_done),
-            "failed" => ("bad", self.texts.action_failed),
-            "refused" => ("bad", self.texts.action_refused),
-            _ if row.is_abandoned() => ("bad", self.texts.action_abandoned),
-            _ => ("plain", self.texts.action_running),
-        }
     }
 
     pub(crate) fn language(&self) -> Language {

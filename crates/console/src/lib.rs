@@ -22,6 +22,7 @@ mod asset;
 mod console;
 mod format;
 mod layout;
+mod notice;
 mod page;
 mod page_request;
 mod parameters;
@@ -32,6 +33,7 @@ mod router;
 #[cfg(test)]
 mod samples;
 mod snapshot;
+mod technical;
 mod template_helpers;
 mod text;
 mod totals_cache;
@@ -39,9 +41,9 @@ mod users;
 mod users_file;
 
 pub use access::{Access, TrustedProxy};
-pub use actions::Action;
 pub use console::{CheckRunner, Context};
 pub use format::{duration, number};
+pub use helpdesk::Action;
 pub use router::{PAGES, router};
 pub use users::{Users, hash_password};
 pub use users_file::{InvalidUsers, PASSWORD_CHARACTERS_MIN, Role};

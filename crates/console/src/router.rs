@@ -9,6 +9,7 @@ use axum::extract::{Extension, OriginalUri, Path, Request, State};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
+use helpdesk::{ActionError, ActionResult};
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode};
 use store::OperatorActions;
@@ -124,7 +125,7 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
 
     let path = request.uri().path().to_owned();
     let language = language(request.headers());
-    let no_access = |status, reason: &str| failure::no_access(&path, status, language, reason);
+    let no_access = |status, reason: &str| failure::no_access(&path, status, language, reason, None);
 
     let access = &console.context.access;
     match access.authenticate(request.version(), request.headers(), peer).await {
@@ -133,7 +134,10 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
             request.extensions_mut().insert(page_request);
             next.run(request).await
         }
-        Err(AccessError::Foreign(reason)) => no_access(StatusCode::FORBIDDEN, &reason),
+        Err(AccessError::Foreign(detail)) => {
+            let reason = Texts::of(language).only_local;
+            failure::no_access(&path, StatusCode::FORBIDDEN, language, reason, Some(&detail))
+        }
         Err(AccessError::TooManyAttempts) => {
             no_access(StatusCode::TOO_MANY_REQUESTS, Texts::of(language).too_many_attempts)
         }
@@ -158,18 +162,25 @@ async fn authorize(
     request: Request,
     next: Next,
 ) -> Response {
-    if let Some(reason) = foreign_origin(request.method(), request.headers()) {
-        return reject(&console, &page_request, request, &reason).await;
+    if let Some(detail) = foreign_origin(request.method(), request.headers()) {
+        return reject(&console, &page_request, request, ActionError::ForeignOrigin, &detail).await;
     }
     if !page_request.may_act() && !matches!(*request.method(), Method::GET | Method::HEAD) {
-        return reject(&console, &page_request, request, page_request.texts().why_disabled).await;
+        let reason = ActionError::RoleRequired;
+        return reject(&console, &page_request, request, reason.clone(), &reason.to_string()).await;
     }
 
     next.run(request).await
 }
 
 /// Records a rejected action and responds with the reason. The action is rejected even if it cannot be recorded.
-async fn reject(console: &Console, page_request: &PageRequest, request: Request, reason: &str) -> Response {
+async fn reject(
+    console: &Console,
+    page_request: &PageRequest,
+    request: Request,
+    reason: ActionError,
+    message: &str,
+) -> Response {
     let action = request
         .uri()
         .path()
@@ -188,13 +199,13 @@ async fn reject(console: &Console, page_request: &PageRequest, request: Request,
             );
         }
     } else if let Err(error) = OperatorActions::new(console.client())
-        .record_denied(&record, reason)
+        .record_denied(&record, message, &ActionResult::Failed(reason.clone()).to_json())
         .await
     {
         tracing::warn!(%error, "cannot record a rejected action");
     }
 
-    failure::denied(console, page_request.clone(), reason).await
+    failure::denied(console, page_request.clone(), &reason, message).await
 }
 
 async fn run_action(

@@ -2,11 +2,14 @@
 
 use std::fmt::Display;
 
+use helpdesk::{ActionState, park_reason_name};
+use store::ActionRow;
 use time::OffsetDateTime;
 
 use crate::asset;
 use crate::format::{Moment, duration_in, money, number, order_path, plain};
 use crate::layout::Layout;
+use crate::notice::action_tone;
 use crate::text::{advice, fill};
 
 impl Layout {
@@ -31,6 +34,17 @@ impl Layout {
     /// Returns the link to a parked message.
     pub(crate) fn message(&self, id: &i64) -> String {
         self.request.link(&format!("/console/parked/{id}"))
+    }
+
+    /// Returns the name of a reason for parking a message.
+    pub(crate) fn park_reason(&self, code: &str) -> String {
+        plain(park_reason_name(code, self.language()))
+    }
+
+    /// Returns the CSS class and the word for the state of an action.
+    pub(crate) fn action_state(&self, row: &ActionRow) -> (&'static str, &'static str) {
+        let state = ActionState::of(row);
+        (action_tone(state), state.label(self.language()))
     }
 
     /// Makes control characters and invisible characters of an untrusted string visible.

@@ -5,8 +5,12 @@ mod error;
 mod helpdesk;
 mod language;
 mod locale;
+mod operator_action;
+mod park_reason;
 
 pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
 pub use self::language::Language;
 pub use self::locale::Locale;
+pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState};
+pub use self::park_reason::park_reason_name;

@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Result;
+use helpdesk::{Action, ActionResult};
 use order::Operator;
 use store::{ActionEnd, ActionStart, NewAction, OperatorActions};
 use support::retry::Policy;
 use tokio::time::{interval, timeout};
 use worker::BulkProgress;
 
-use super::action::Action;
+use super::errors::reason_of;
 use super::subject::new_record;
 use crate::console::Console;
 use crate::page_request::PageRequest;
@@ -29,15 +30,15 @@ pub(super) type ActionId = i64;
 
 /// Outcome of an action, as it is stored in `operator_actions`.
 pub(super) struct Outcome {
-    /// Sentence that describes the new state, or the error.
-    pub(super) result: Result<String>,
+    /// New state, or the error.
+    pub(super) result: Result<ActionResult>,
     /// Number of items that the action handled.
     pub(super) count: i64,
 }
 
 impl Outcome {
     /// Returns the outcome of an action on a single item.
-    pub(super) fn single(result: Result<String>) -> Self {
+    pub(super) fn single(result: Result<ActionResult>) -> Self {
         let count = if result.is_ok() { 1 } else { 0 };
         Self { result, count }
     }
@@ -92,10 +93,10 @@ impl ActionRequest {
     pub(super) async fn execute(
         &self,
         record: NewAction,
-        work: impl Future<Output = Result<String>>,
+        work: impl Future<Output = Result<ActionResult>>,
     ) -> Result<ActionId> {
         let actions = OperatorActions::new(self.console.client());
-        let id = match actions.begin(&record).await? {
+        let id = match actions.begin(&record, &ActionResult::Unknown.to_json()).await? {
             ActionStart::Started(id) => id,
             ActionStart::AlreadyRunning(id) => return Ok(id),
         };
@@ -122,7 +123,7 @@ impl ActionRequest {
         work: impl FnOnce(ActionId, Arc<BulkProgress>) -> F,
     ) -> Result<ActionId> {
         let actions = OperatorActions::new(self.console.client());
-        let id = match actions.begin(&record).await? {
+        let id = match actions.begin(&record, &ActionResult::Unknown.to_json()).await? {
             ActionStart::Started(id) => id,
             ActionStart::AlreadyRunning(id) => return Ok(id),
         };
@@ -161,14 +162,18 @@ impl ActionRequest {
 /// Stores the result of an action in its row. If all attempts fail, the row stays `begun`, and the console later shows
 /// the action as abandoned.
 async fn record_end(actions: &OperatorActions, id: ActionId, outcome: Outcome) {
-    let (end, after) = match outcome.result {
-        Ok(after) => (ActionEnd::Done, after),
-        Err(error) => (ActionEnd::Failed, error.to_string()),
+    let (end, after, result) = match outcome.result {
+        Ok(result) => (ActionEnd::Done, result.stored_text(), result),
+        Err(error) => (
+            ActionEnd::Failed,
+            error.to_string(),
+            ActionResult::Failed(reason_of(&error)),
+        ),
     };
 
     let mut delays = Policy::RECONNECT.delays();
     for attempts_left in (0..END_ATTEMPTS).rev() {
-        match actions.end(id, end, &after, outcome.count).await {
+        match actions.end(id, end, &after, &result.to_json(), outcome.count).await {
             Ok(()) => return,
             Err(error) if attempts_left == 0 => {
                 tracing::warn!(%error, id, after, "cannot record the result of an operator action");

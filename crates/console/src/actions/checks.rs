@@ -4,11 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Error, Result};
+use helpdesk::{Action, ActionError, ActionResult};
 use store::{Checks, NewAction};
 use tokio::time::timeout;
-use worker::BulkError;
 
-use super::action::Action;
 use super::action_request::{ActionId, ActionRequest, Outcome};
 use crate::console::Console;
 
@@ -35,7 +34,7 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     request.execute_in_background(record, work).await
 }
 
-async fn check(console: &Console, name: &str, operator: &str) -> Result<String> {
+async fn check(console: &Console, name: &str, operator: &str) -> Result<ActionResult> {
     let runner = &console.context.checks;
     let started = Instant::now();
     let run = if name == "doctor" {
@@ -45,16 +44,15 @@ async fn check(console: &Console, name: &str, operator: &str) -> Result<String> 
     };
 
     let shutdown = &console.context.shutdown;
-    let timeout_s = CHECK_TIMEOUT.as_secs();
     let report = shutdown
         .run_until_cancelled(timeout(CHECK_TIMEOUT, run))
         .await
-        .ok_or(BulkError::Stopped)?
-        .with_context(|| format!("not finished within {timeout_s} s; run `overdue {name}` in a shell"))?
+        .ok_or(ActionError::ShuttingDown)?
+        .with_context(|| ActionError::CheckTimedOut(name.to_owned()))?
         .map_err(Error::msg)?;
 
     Checks::new(console.client())
         .save(name, operator, started.elapsed(), &report)
         .await?;
-    Ok("the report is below".to_owned())
+    Ok(ActionResult::ReportStored)
 }

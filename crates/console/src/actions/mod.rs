@@ -1,10 +1,10 @@
-//! Actions of operators: `action.rs` lists them, and each has its function in the file of its topic.
+//! Actions of operators: [`Action`] lists them, and each has its function in the file of its topic.
 //! `action_request.rs` writes every action into `operator_actions` before it runs and when it has ended.
 
-mod action;
 mod action_request;
 mod checks;
 mod circuits;
+mod errors;
 mod orders;
 mod parked;
 mod processes;
@@ -16,10 +16,11 @@ use std::pin::Pin;
 
 use anyhow::Result;
 use axum::response::{IntoResponse, Redirect, Response};
+use helpdesk::Action;
 
-pub use self::action::Action;
 use self::action_request::ActionId;
 pub(crate) use self::action_request::ActionRequest;
+use self::errors::reason_of;
 pub(crate) use self::subject::new_record;
 use self::subject::result_page;
 use crate::page::failure;
@@ -29,7 +30,16 @@ pub(crate) async fn run(request: ActionRequest) -> Response {
     let back = result_page(request.action, &request.form);
     let id = match dispatch(&request).await {
         Ok(id) => id,
-        Err(error) => return failure::failed(&request.console, request.page, &error.to_string(), &back).await,
+        Err(error) => {
+            return failure::failed(
+                &request.console,
+                request.page,
+                &reason_of(&error),
+                &error.to_string(),
+                &back,
+            )
+            .await;
+        }
     };
 
     // The snapshot is renewed first, so that the page shows the effect.

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use helpdesk::{ActionError, ActionResult};
 use order::{Deadline, OrderId};
 use shop::OrderView;
 use store::{Actor, NewAction};
 
 use super::action_request::{ActionId, ActionRequest};
+use super::errors::invalid_form;
 use crate::console::Console;
 
 /// Maximum time for which the response waits for a close. The close itself continues.
@@ -22,7 +24,7 @@ const REASON_CHARACTERS_MAX: usize = 500;
 /// Closes a pending order by making it due now. The usual rules then apply, so an order that was paid is not closed.
 pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
     let console = &request.console;
-    let id = OrderId::new(request.field("order"))?;
+    let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
     let order = load(console, &id).await?;
     let record = action_record(request, &order);
     let operator = request.operator();
@@ -30,7 +32,7 @@ pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
 
     let work = async {
         console.check_orders_are_local()?;
-        ensure!(order.status == "pending", "the order is {}", order.status);
+        ensure!(order.status == "pending", ActionError::NotPending(order.status.clone()));
 
         shop::make_due(&mut *console.context.pool.get().await?, &id, &reason, Some(&operator)).await?;
 
@@ -45,7 +47,7 @@ pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
             passive.settle_if_due(&id, Some(actor), CLOSE_WAIT_MAX).await;
         }
 
-        Ok(state_text(&load(console, &id).await?))
+        Ok(state(&load(console, &id).await?))
     };
 
     request.execute(record, work).await
@@ -53,7 +55,7 @@ pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
 
 pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
     let console = &request.console;
-    let id = OrderId::new(request.field("order"))?;
+    let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
     let order = load(console, &id).await?;
     let record = action_record(request, &order);
     let reason = reason(request, "extended from the console");
@@ -63,11 +65,11 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
         let minutes = request.form.get("minutes").parse().unwrap_or(0);
         ensure!(
             (1..=EXTENSION_MINUTES_MAX).contains(&minutes),
-            "extend by 1 to {EXTENSION_MINUTES_MAX} minutes"
+            ActionError::InvalidExtension(EXTENSION_MINUTES_MAX)
         );
 
         let deadline = order.payment_deadline.checked_add(time::Duration::minutes(minutes));
-        let deadline = Deadline::at(deadline.context("the new deadline is too far away")?);
+        let deadline = Deadline::at(deadline.context(ActionError::DeadlineTooFar)?);
         shop::extend(
             &mut *console.context.pool.get().await?,
             &id,
@@ -77,7 +79,7 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
         )
         .await?;
 
-        Ok(state_text(&load(console, &id).await?))
+        Ok(state(&load(console, &id).await?))
     };
 
     request.execute(record, work).await
@@ -85,7 +87,7 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
 
 /// Publishes a timeout message for an order, so that a worker checks it now. The order closes only if it is due.
 pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
-    let id = OrderId::new(request.field("order"))?;
+    let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
     let order = load(&request.console, &id).await?;
     let record = action_record(request, &order);
 
@@ -93,7 +95,7 @@ pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
         let mut connection = request.console.context.pool.get().await?;
         let now = database::read_clock(&mut connection).await?;
         outbox::arm(&mut connection, &id, Deadline::at(now)).await?;
-        Ok("a worker checks the order in a moment".to_owned())
+        Ok(ActionResult::CheckRequested)
     };
 
     request.execute(record, work).await
@@ -103,7 +105,7 @@ pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
 fn action_record(request: &ActionRequest, order: &OrderView) -> NewAction {
     let mut record = request.record();
     record.note = record.note.or_else(|| request.form.optional("why").map(str::to_owned));
-    record.before = Some(state_text(order));
+    record.before = Some(state(order).stored_text());
     record
 }
 
@@ -111,8 +113,11 @@ async fn load(console: &Console, id: &OrderId) -> Result<OrderView> {
     Ok(shop::show(&mut *console.context.pool.get().await?, id).await?)
 }
 
-fn state_text(order: &OrderView) -> String {
-    format!("{}, due at {}", order.status, Deadline::at(order.payment_deadline))
+fn state(order: &OrderView) -> ActionResult {
+    ActionResult::OrderChanged {
+        status: order.status.clone(),
+        deadline: order.payment_deadline,
+    }
 }
 
 /// Returns the reason for the order log: the operator's text from the form field `why`, or else `default`.

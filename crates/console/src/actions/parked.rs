@@ -3,23 +3,24 @@
 
 use std::sync::Arc;
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result};
 use broker::Publisher;
+use helpdesk::{Action, ActionError, ActionResult};
 use store::{NewAction, OperatorActions, ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
 use worker::{BulkProgress, ParkedSelection, RequeueResult, move_parked, requeue};
 
-use super::action::Action;
 use super::action_request::{ActionId, ActionRequest, Outcome, to_bigint};
+use super::errors::explained;
 use crate::page::parked::selection::selected_messages;
 
 /// Requeues, drops or restores the messages of a form.
 pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     let mut record = request.record();
     let selection = match request.form.optional("undo") {
-        None => selected_messages(&request.form).context(request.page.texts().nothing_chosen)?,
+        None => selected_messages(&request.form).context(ActionError::NothingSelected)?,
         // The button that undoes a drop sends no message IDs, but the ID of that drop action in the field `undo`.
         Some(id) => {
-            let id = id.parse().context("no such action")?;
+            let id = id.parse().context(ActionError::NothingToUndo)?;
             record.subject = format!("action {id}");
             dropped_by(request, id).await?
         }
@@ -41,10 +42,10 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
         return requeue_selected(request, record, table, selection).await;
     }
 
-    let (to, verb) = if is_restore {
-        (ParkedState::OnHold, "restored")
+    let (to, result): (_, fn(u64) -> ActionResult) = if is_restore {
+        (ParkedState::OnHold, ActionResult::Restored)
     } else {
-        (ParkedState::Dropped, "dropped")
+        (ParkedState::Dropped, ActionResult::Dropped)
     };
     let transition = ParkedTransition { from, to };
 
@@ -52,13 +53,14 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     let work = move |id, progress: Arc<BulkProgress>| async move {
         match move_parked(&table, &selection, transition, &changed_by(&operator, id), &progress).await {
             Ok(count) => Outcome {
-                result: Ok(format!("{count} {verb}")),
+                result: Ok(result(count)),
                 count: to_bigint(count),
             },
             Err(error) => {
                 let checked = progress.handled();
+                let message = format!("{checked} checked before this error: {error}");
                 Outcome {
-                    result: Err(anyhow!("{checked} checked before this error: {error}")),
+                    result: Err(explained(ActionError::PartlyChecked(checked), message)),
                     count: to_bigint(checked),
                 }
             }
@@ -73,7 +75,7 @@ async fn dropped_by(request: &ActionRequest, id: ActionId) -> Result<ParkedSelec
         .get(id)
         .await?
         .filter(|row| row.action.action == Action::ParkedDrop.name())
-        .context("no such action")?;
+        .context(ActionError::NothingToUndo)?;
 
     let filter = ParkedFilter {
         changed_by: Some(changed_by(&row.action.operator, id)),
@@ -92,7 +94,7 @@ async fn requeue_selected(
     selection: ParkedSelection,
 ) -> Result<ActionId> {
     let context = &request.console.context;
-    let broker = context.broker.clone().context(request.page.texts().why_no_broker)?;
+    let broker = context.broker.clone().context(ActionError::NoBroker)?;
     let confirm_timeout = context.confirm_timeout;
     let operator = record.operator.clone();
 
@@ -103,10 +105,11 @@ async fn requeue_selected(
             requeue(&table, &mut publisher, &selection, &actor, &progress).await;
         publisher.close().await;
 
+        let partly = |message: String| Err(explained(ActionError::PartlyRequeued(count), message));
         let result = match (status, unknown) {
-            (Err(error), _) => Err(anyhow!("{count} requeued before this error: {error}")),
-            (Ok(()), Some(kind)) => Err(anyhow!("{count} requeued; the others stay parked: {kind}")),
-            (Ok(()), None) => Ok(format!("{count} requeued")),
+            (Err(error), _) => partly(format!("{count} requeued before this error: {error}")),
+            (Ok(()), Some(kind)) => partly(format!("{count} requeued; the others stay parked: {kind}")),
+            (Ok(()), None) => Ok(ActionResult::Requeued(count)),
         };
         Outcome {
             result,

@@ -1,11 +1,11 @@
 //! Actions on refunds: resolve or retry a refund, and accept or return a payment that needs an operator.
 
 use anyhow::{Context, Result, ensure};
+use helpdesk::{Action, ActionError, ActionResult};
 use order::OrderId;
 use shop::PaymentDecision;
 use store::{NewAction, Refunds, registered_order_location};
 
-use super::action::Action;
 use super::action_request::{ActionId, ActionRequest};
 
 /// Marks an entry as resolved outside Overdue. The operator must explain how in a note.
@@ -19,9 +19,9 @@ pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
         require_same_reason(request, &refunds).await?;
         ensure!(
             refunds.entries().resolve(refund_no, &note).await?,
-            "no refund {refund_no} needs an operator"
+            ActionError::NoWaitingEntry(refund_no.to_owned())
         );
-        Ok("resolved".to_owned())
+        Ok(ActionResult::Resolved)
     };
 
     request.execute(record, work).await
@@ -36,9 +36,9 @@ pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
         require_same_reason(request, &refunds).await?;
         ensure!(
             refunds.retry(refund_no).await?.is_some(),
-            "no refund {refund_no} needs an operator and can be retried"
+            ActionError::NotRetryable(refund_no.to_owned())
         );
-        Ok("the refund is requested again".to_owned())
+        Ok(ActionResult::RefundRetried)
     };
 
     request.execute(record, work).await
@@ -63,26 +63,29 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
         let payment = refunds
             .get(refund_no)
             .await?
-            .with_context(|| format!("no payment {refund_no}"))?;
+            .with_context(|| ActionError::NoWaitingEntry(refund_no.to_owned()))?;
         let id = OrderId::new(&payment.order_id)?;
 
         let mut connection = request.console.context.pool.get().await?;
         if request.action == Action::PaymentAccept {
             // If the gateway has refunded a part of the payment, the operator enters the amount that is left.
-            let rest = request.form.optional("rest_minor").map(str::parse).transpose()?;
+            let rest = request
+                .form
+                .optional("rest_minor")
+                .map(str::parse::<i64>)
+                .transpose()
+                .context(ActionError::InvalidAmount)?;
             if !is_remote {
                 shop::accept_or_keep(&mut connection, &id, &decision, rest).await?;
-                return Ok(format!("order {id} is paid"));
+                return Ok(ActionResult::OrderPaid(id.to_string()));
             }
 
             shop::keep_payment(&mut connection, &id, &decision, rest).await?;
-            return Ok(
-                "the payment is accepted; if its order is open, the entry stays until the shop records it".to_owned(),
-            );
+            return Ok(ActionResult::PaymentKept);
         }
 
         shop::return_payment(&mut connection, &id, &decision).await?;
-        Ok("the payment will be refunded".to_owned())
+        Ok(ActionResult::RefundOrdered)
     };
 
     request.execute(record, work).await
@@ -94,19 +97,13 @@ async fn require_same_reason(request: &ActionRequest, refunds: &Refunds) -> Resu
     let reason = entry.and_then(|entry| entry.operator_reason());
 
     if let Some((shown, reason)) = request.form.optional("cause").zip(reason) {
-        ensure!(
-            shown == reason.code(),
-            "the entry has changed; read its new advice, and decide again"
-        );
+        ensure!(shown == reason.code(), ActionError::EntryChanged);
     }
     Ok(())
 }
 
 fn required_note(request: &ActionRequest) -> Result<&str> {
-    request
-        .form
-        .optional("note")
-        .context(request.page.texts().note_required)
+    request.form.optional("note").context(ActionError::NoteRequired)
 }
 
 /// Builds the row for `operator_actions`, with the refund's state before the action if it can be loaded.

@@ -1,9 +1,9 @@
 //! The subject of an action, which is the order, refund or other object that it concerns, and the page that shows its
 //! result.
 
+use helpdesk::Action;
 use store::NewAction;
 
-use super::action::Action;
 use crate::access::Visitor;
 use crate::format::{encode, order_path};
 use crate::page::parked::selection::back_path;

@@ -2,10 +2,10 @@
 
 use askama::Template;
 use axum::response::Response;
+use helpdesk::ActionError;
 use http::StatusCode;
 
 use crate::console::Console;
-use crate::format::plain;
 use crate::layout::{Layout, render_with_status};
 use crate::page_request::PageRequest;
 use crate::reference::to_root;
@@ -16,6 +16,7 @@ use crate::text::Language;
 struct FailurePage {
     layout: Layout,
     reason: String,
+    detail: Option<String>,
     back: Option<String>,
 }
 
@@ -28,35 +29,78 @@ struct NoAccessPage<'a> {
     root: String,
     status: StatusCode,
     reason: &'a str,
+    detail: Option<&'a str>,
 }
 
 /// Returns the page for a request whose user could not be authenticated. `path` is the requested path.
-pub(crate) fn no_access(path: &str, status: StatusCode, language: Language, reason: &str) -> Response {
+pub(crate) fn no_access(
+    path: &str,
+    status: StatusCode,
+    language: Language,
+    reason: &str,
+    detail: Option<&str>,
+) -> Response {
     let page = NoAccessPage {
         language,
         root: to_root(path),
         status,
         reason,
+        detail,
     };
     render_with_status(status, &page)
 }
 
 /// Returns the page for an action that the user may not run.
-pub(crate) async fn denied(console: &Console, request: PageRequest, reason: &str) -> Response {
+pub(crate) async fn denied(console: &Console, request: PageRequest, reason: &ActionError, message: &str) -> Response {
     let title = request.texts().denied_title;
-    page(StatusCode::FORBIDDEN, console, request, title, reason, None).await
+    let text = reason.text(request.language);
+    page(
+        StatusCode::FORBIDDEN,
+        console,
+        request,
+        title,
+        text,
+        reason.detail(message),
+        None,
+    )
+    .await
 }
 
 /// Returns the page for an action that failed. `back` is the path of the page with its button.
-pub(crate) async fn failed(console: &Console, request: PageRequest, reason: &str, back: &str) -> Response {
+pub(crate) async fn failed(
+    console: &Console,
+    request: PageRequest,
+    reason: &ActionError,
+    message: &str,
+    back: &str,
+) -> Response {
     let title = request.texts().failed_title;
-    page(StatusCode::CONFLICT, console, request, title, reason, Some(back)).await
+    let text = reason.text(request.language);
+    page(
+        StatusCode::CONFLICT,
+        console,
+        request,
+        title,
+        text,
+        reason.detail(message),
+        Some(back),
+    )
+    .await
 }
 
 pub(crate) async fn not_found(console: &Console, request: PageRequest) -> Response {
     let title = request.texts().not_found_title;
     let reason = request.texts().not_found;
-    page(StatusCode::NOT_FOUND, console, request, title, reason, None).await
+    page(
+        StatusCode::NOT_FOUND,
+        console,
+        request,
+        title,
+        reason.to_owned(),
+        None,
+        None,
+    )
+    .await
 }
 
 async fn page(
@@ -64,7 +108,8 @@ async fn page(
     console: &Console,
     request: PageRequest,
     title: &str,
-    reason: &str,
+    reason: String,
+    detail: Option<String>,
     back: Option<&str>,
 ) -> Response {
     // The frame has links to the current page, such as those that switch the language. The URL of an action accepts
@@ -78,7 +123,8 @@ async fn page(
         .without_refresh();
     let page = FailurePage {
         layout,
-        reason: plain(reason),
+        reason,
+        detail,
         back,
     };
     render_with_status(status, &page)

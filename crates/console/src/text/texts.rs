@@ -64,6 +64,11 @@ texts! {
     outage_shown: "This page shows data from", "当前显示的数据来自";
     outage_no_data: "No earlier data is available.", "没有更早的数据。";
     cannot_load: "Cannot load this data: {}", "加载失败：{}";
+    load_failed: "Cannot load this data.", "无法加载这些数据。";
+    technical_detail: "Technical details", "技术详情（英文）";
+    only_local:
+        "No users are configured, so this console is available only on the machine that runs it.",
+        "尚未配置用户，只能在运行本控制台的机器上访问。";
     not_found_title: "Page not found", "页面不存在";
     not_found: "No page has this address. Choose one from the menu.", "该地址没有对应的页面，请从菜单中选择。";
     denied_title: "Access denied", "拒绝访问";
@@ -85,7 +90,6 @@ texts! {
         "本进程未配置 RabbitMQ（OVERDUE_AMQP_URL）。";
     note: "Note", "备注";
     note_help: "The note is recorded with your name.", "备注将与用户名一起记录。";
-    note_required: "Enter a note.", "请填写处理说明。";
     reason: "Reason", "原因";
     state: "State", "状态";
     since: "since", "始于";
@@ -461,11 +465,6 @@ texts! {
     action: "Action", "操作";
     before: "Before", "操作前";
     after: "After", "操作后";
-    action_running: "running", "进行中";
-    action_abandoned: "result unknown", "结果未知";
-    action_done: "done", "已完成";
-    action_failed: "failed", "失败";
-    action_refused: "refused", "已拒绝";
     actions_help:
         "Actions that were started or refused in the console. They are kept for a year.",
         "通过控制台执行或被拒绝的操作，保留一年。";

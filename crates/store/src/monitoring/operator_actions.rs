@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use database::{Arguments, Client};
 use postgres_from_row::FromRow;
+use serde_json::Value;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
@@ -51,6 +52,8 @@ pub struct ActionRow {
     pub state: String,
     /// State of the subject after the action, or the reason for the failure.
     pub after: Option<String>,
+    /// Code and values of the result, from which it is shown in any language.
+    pub result: Option<Value>,
     /// Number of processed subjects, if the action has many.
     pub handled: i64,
     /// Time since the last update of this row.
@@ -89,7 +92,7 @@ const ABANDONED_SHOWN_FOR: Duration = Duration::from_hours(24);
 const RETENTION: &str = "1 year";
 
 const COLUMNS: &str = "id, at, operator, role, address, action, subject, note, before, total, state, after, handled,
-    extract(epoch from clock_timestamp() - changed_at)::float8 as silent_s";
+    result::text, extract(epoch from clock_timestamp() - changed_at)::float8 as silent_s";
 
 impl OperatorActions {
     /// Returns the recorded actions of this database.
@@ -99,13 +102,13 @@ impl OperatorActions {
     }
 
     /// Records that an action starts. The actions `doctor.run` and `audit.run` may each run only once at a time in the
-    /// whole deployment, so a second one does not start.
+    /// whole deployment, so a second one does not start. `result` stays in the row if no end is recorded.
     ///
     /// # Errors
     /// [`StoreError`] if the action cannot be recorded. It must not start then.
-    pub async fn begin(&self, action: &NewAction) -> Result<ActionStart, StoreError> {
+    pub async fn begin(&self, action: &NewAction, result: &Value) -> Result<ActionStart, StoreError> {
         loop {
-            if let Some(id) = self.insert(action, "begun", None).await? {
+            if let Some(id) = self.insert(action, "begun", None, result).await? {
                 return Ok(ActionStart::Started(id));
             }
 
@@ -120,12 +123,18 @@ impl OperatorActions {
     }
 
     /// Records that an action was denied.
-    pub async fn record_denied(&self, action: &NewAction, reason: &str) -> Result<(), StoreError> {
-        self.insert(action, "refused", Some(reason)).await.map(drop)
+    pub async fn record_denied(&self, action: &NewAction, reason: &str, result: &Value) -> Result<(), StoreError> {
+        self.insert(action, "refused", Some(reason), result).await.map(drop)
     }
 
     /// Inserts an action and returns its ID, or `None` if only one may run at a time and one is running.
-    async fn insert(&self, action: &NewAction, state: &str, after: Option<&str>) -> Result<Option<i64>, StoreError> {
+    async fn insert(
+        &self,
+        action: &NewAction,
+        state: &str,
+        after: Option<&str>,
+        result: &Value,
+    ) -> Result<Option<i64>, StoreError> {
         let NewAction {
             operator,
             role,
@@ -136,13 +145,15 @@ impl OperatorActions {
             before,
             total,
         } = action;
+        let result = result.to_string();
         let values: Arguments<'_> = &[
-            operator, role, address, action, subject, note, before, total, &state, &after,
+            operator, role, address, action, subject, note, before, total, &state, &after, &result,
         ];
 
         let insert = "
-            insert into operator_actions (operator, role, address, action, subject, note, before, total, state, after)
-            values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
+            insert into operator_actions
+                (operator, role, address, action, subject, note, before, total, state, after, result)
+            values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11::text::jsonb)
             on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
             returning id";
 
@@ -159,12 +170,22 @@ impl OperatorActions {
     }
 
     /// Records the result of an action, with the state of its subject or the reason for the failure.
-    pub async fn end(&self, id: i64, end: ActionEnd, after: &str, handled: i64) -> Result<(), StoreError> {
+    pub async fn end(
+        &self,
+        id: i64,
+        end: ActionEnd,
+        after: &str,
+        result: &Value,
+        handled: i64,
+    ) -> Result<(), StoreError> {
         let state = if end == ActionEnd::Done { "done" } else { "failed" };
 
-        let update = "update operator_actions set state = $2, after = $3, handled = $4, changed_at = clock_timestamp()
+        let update = "update operator_actions
+                      set state = $2, after = $3, handled = $4, result = $5::text::jsonb, changed_at = clock_timestamp()
                       where id = $1";
-        self.client.execute(update, &[&id, &state, &after, &handled]).await?;
+        self.client
+            .execute(update, &[&id, &state, &after, &handled, &result.to_string()])
+            .await?;
         Ok(())
     }
 
@@ -245,12 +266,15 @@ impl ActionRow {
 }
 
 fn action_row(row: &Row) -> Result<ActionRow, StoreError> {
+    let result: Option<&str> = row.try_get("result")?;
+
     Ok(ActionRow {
         id: row.try_get("id")?,
         at: row.try_get("at")?,
         action: NewAction::try_from_row(row)?,
         state: row.try_get("state")?,
         after: row.try_get("after")?,
+        result: result.and_then(|json| json.parse().ok()),
         handled: row.try_get("handled")?,
         silent_for: seconds(row.try_get("silent_s")?),
     })

@@ -6,7 +6,8 @@ use store::ParkedGroup;
 
 use crate::console::ConsoleState;
 use crate::format::{encode, messages};
-use crate::layout::{Layout, Notice, render};
+use crate::layout::{Layout, render};
+use crate::notice::Notice;
 
 #[derive(Template)]
 #[template(path = "parked.html")]
@@ -24,7 +25,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         .into_iter()
         .flat_map(|database| &database.under_way)
         .filter(|row| row.action.action.starts_with("parked."))
-        .map(|row| layout.notice(row))
+        .map(|row| Notice::of(row, &layout.request, &layout.locale()))
         .collect();
 
     render(&GroupsPage {

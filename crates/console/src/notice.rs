@@ -1,0 +1,57 @@
+//! Banner with the result or the progress of an action.
+
+use helpdesk::{Action, ActionDescription, ActionState, Locale};
+use store::{ActionRow, OperatorActions};
+
+use crate::console::Console;
+use crate::format::plain;
+use crate::page_request::PageRequest;
+
+/// `Notice` reports an action that has just ended, or is still running.
+pub(crate) struct Notice {
+    /// CSS class for the colour: `good`, `bad` or `plain`.
+    pub(crate) tone: &'static str,
+    /// State of the action as a word in the user's language.
+    pub(crate) state: &'static str,
+    pub(crate) text: String,
+    /// English text for engineers.
+    pub(crate) detail: Option<String>,
+    /// Number of handled items, and the total.
+    pub(crate) progress: Option<(i64, i64)>,
+    /// ID of the action, if it can be undone.
+    pub(crate) undo: Option<i64>,
+}
+
+impl Notice {
+    /// Returns the notice for the action whose ID is in the query parameter `done`. The redirect after an action sets
+    /// that parameter (`actions/mod.rs`).
+    pub(crate) async fn load(console: &Console, request: &PageRequest, locale: &Locale) -> Option<Self> {
+        let id: i64 = request.query.optional("done")?.parse().ok()?;
+        let row = OperatorActions::new(console.client()).get(id).await.ok()??;
+
+        Some(Self::of(&row, request, locale))
+    }
+
+    pub(crate) fn of(row: &ActionRow, request: &PageRequest, locale: &Locale) -> Self {
+        let description = ActionDescription::of(row, locale);
+        let can_be_undone = Action::of(row) == Some(Action::ParkedDrop) && !row.is_under_way() && row.handled > 0;
+
+        Self {
+            tone: action_tone(description.state),
+            state: description.state.label(locale.language),
+            text: plain(&description.summary()),
+            detail: description.detail,
+            progress: row.action.total.map(|total| (row.handled.min(total), total)),
+            undo: (can_be_undone && request.may_act()).then_some(row.id),
+        }
+    }
+}
+
+/// Returns the CSS class for the state of an action.
+pub(crate) fn action_tone(state: ActionState) -> &'static str {
+    match state {
+        ActionState::Done => "good",
+        ActionState::Running => "plain",
+        ActionState::Failed | ActionState::Refused | ActionState::Unknown => "bad",
+    }
+}

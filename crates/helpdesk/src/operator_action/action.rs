@@ -1,0 +1,100 @@
+//! Actions that operators can start, and their names.
+
+use store::ActionRow;
+use strum::{EnumString, IntoStaticStr, VariantArray};
+
+use crate::language::Language;
+
+/// Action that an operator can start. Its form is posted to `/console/act/` followed by [`Action::slug`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr, VariantArray)]
+#[strum(serialize_all = "kebab-case")]
+pub enum Action {
+    /// Close an order now.
+    OrderClose,
+    /// Extend the deadline of an order.
+    OrderExtend,
+    /// Publish a timeout for an order, so that a worker checks it now.
+    OrderLook,
+    /// Publish parked messages again.
+    ParkedRequeue,
+    /// Drop parked messages.
+    ParkedDrop,
+    /// Park dropped messages again.
+    ParkedRestore,
+    /// Mark a refund as resolved outside Overdue.
+    RefundResolve,
+    /// Request a refund from the gateway again.
+    RefundRetry,
+    /// Accept a payment that Overdue could not credit, as the payment of its order.
+    PaymentAccept,
+    /// Refund a payment that Overdue could not credit.
+    PaymentReturn,
+    /// Probe a gateway or an endpoint whose circuit breaker is open.
+    CircuitProbe,
+    /// Stop the deliveries to an endpoint.
+    EndpointStop,
+    /// Resume the deliveries to an endpoint.
+    EndpointResume,
+    /// Remove a process that stopped sending heartbeats.
+    ProcessForget,
+    /// Fire a timer now.
+    TimerFire,
+    /// Cancel a timer.
+    TimerCancel,
+    /// Run `overdue doctor`.
+    DoctorRun,
+    /// Run `overdue audit`.
+    AuditRun,
+}
+
+impl Action {
+    /// Every action.
+    pub const ALL: &[Self] = Self::VARIANTS;
+
+    /// Returns the action of a row, or `None` if this version does not have it.
+    #[must_use]
+    pub fn of(row: &ActionRow) -> Option<Self> {
+        Self::ALL
+            .iter()
+            .copied()
+            .find(|action| action.name() == row.action.action)
+    }
+
+    /// Returns the last segment of the path to which the action's form is posted, such as `order-close`.
+    #[must_use]
+    pub fn slug(self) -> &'static str {
+        self.into()
+    }
+
+    /// Returns the name under which the action is recorded, such as `order.close`.
+    #[must_use]
+    pub fn name(self) -> String {
+        self.slug().replace('-', ".")
+    }
+
+    /// Returns the name for readers. It is an imperative, so that it also fits an action that has failed.
+    #[must_use]
+    pub fn label(self, language: Language) -> &'static str {
+        let (english, chinese) = match self {
+            Self::OrderClose => ("Close order", "关闭订单"),
+            Self::OrderExtend => ("Extend deadline", "延长支付期限"),
+            Self::OrderLook => ("Check order", "检查订单"),
+            Self::ParkedRequeue => ("Requeue messages", "重新投递异常消息"),
+            Self::ParkedDrop => ("Drop messages", "丢弃异常消息"),
+            Self::ParkedRestore => ("Restore messages", "恢复异常消息"),
+            Self::RefundResolve => ("Mark as resolved", "标记为已处理"),
+            Self::RefundRetry => ("Retry refund", "重试退款"),
+            Self::PaymentAccept => ("Accept payment", "接受付款"),
+            Self::PaymentReturn => ("Return payment", "退还付款"),
+            Self::CircuitProbe => ("Probe connection", "探测连接"),
+            Self::EndpointStop => ("Stop endpoint", "停用端点"),
+            Self::EndpointResume => ("Resume endpoint", "恢复端点"),
+            Self::ProcessForget => ("Remove process", "移除进程"),
+            Self::TimerFire => ("Fire timer", "触发定时器"),
+            Self::TimerCancel => ("Cancel timer", "取消定时器"),
+            Self::DoctorRun => ("Run doctor", "运行诊断"),
+            Self::AuditRun => ("Run audit", "运行数据核查"),
+        };
+        language.choose(english, chinese)
+    }
+}

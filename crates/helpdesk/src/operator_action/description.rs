@@ -1,0 +1,135 @@
+//! Description of a recorded action in the language of its reader.
+
+use serde::Deserialize;
+use store::ActionRow;
+
+use super::action::Action;
+use super::result::ActionResult;
+use crate::language::Language;
+use crate::locale::Locale;
+use crate::park_reason::park_reason_name;
+
+/// Recorded action, in the language and time zone of a reader. The strings may contain untrusted text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ActionDescription {
+    /// Name of the action, such as "Return payment".
+    pub name: &'static str,
+    /// Order, refund or other object of the action. It is empty if the action has no single one.
+    pub subject: String,
+    /// Progress of the action.
+    pub state: ActionState,
+    /// Result, or the reason for the failure. It is empty if there is none in the reader's language.
+    pub result: String,
+    /// English text for engineers, if it has more than the result.
+    pub detail: Option<String>,
+    language: Language,
+}
+
+/// Progress of a recorded action.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ActionState {
+    /// The action is running.
+    Running,
+    /// The action was completed.
+    Done,
+    /// The action failed, at least in part.
+    Failed,
+    /// The user was not allowed to start the action.
+    Refused,
+    /// No end was recorded, so the action may have taken effect or not.
+    Unknown,
+}
+
+impl ActionDescription {
+    /// Describes a row of `operator_actions`.
+    #[must_use]
+    pub fn of(row: &ActionRow, locale: &Locale) -> Self {
+        let language = locale.language;
+        let action = Action::of(row);
+        let state = ActionState::of(row);
+
+        let (result, detail) = match stored_result(row) {
+            _ if state == ActionState::Running => (String::new(), None),
+            Some(ActionResult::Failed(error)) => {
+                let detail = row.after.as_deref().and_then(|after| error.detail(after));
+                (error.text(language), detail)
+            }
+            Some(result) => (result.text(locale), None),
+            None if language == Language::English => (row.after.clone().unwrap_or_default(), None),
+            None => (String::new(), row.after.clone()),
+        };
+
+        Self {
+            name: action.map_or(language.choose("Unknown action", "未知操作"), |action| {
+                action.label(language)
+            }),
+            subject: subject(action, &row.action.subject, language).to_owned(),
+            state,
+            result,
+            detail,
+            language,
+        }
+    }
+
+    /// Returns name, subject and result in one line.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let mut summary = self.name.to_owned();
+
+        for (separator, part) in [(" · ", &self.subject), (self.language.choose(": ", "："), &self.result)] {
+            if !part.is_empty() {
+                summary += separator;
+                summary += part;
+            }
+        }
+        summary
+    }
+}
+
+impl ActionState {
+    /// Returns the state of a row of `operator_actions`.
+    #[must_use]
+    pub fn of(row: &ActionRow) -> Self {
+        match row.state.as_str() {
+            "done" => Self::Done,
+            "refused" => Self::Refused,
+            // An abandoned action is eventually stored as failed, but keeps the result with which it began.
+            "failed" if stored_result(row) != Some(ActionResult::Unknown) => Self::Failed,
+            _ if row.is_under_way() => Self::Running,
+            _ => Self::Unknown,
+        }
+    }
+
+    /// Returns the state as a word.
+    #[must_use]
+    pub fn label(self, language: Language) -> &'static str {
+        match self {
+            Self::Running => language.choose("running", "进行中"),
+            Self::Done => language.choose("done", "已完成"),
+            Self::Failed => language.choose("failed", "失败"),
+            Self::Refused => language.choose("refused", "已拒绝"),
+            Self::Unknown => language.choose("result unknown", "结果未知"),
+        }
+    }
+}
+
+/// Returns `None` if another version has written the row, without a result or with one that this version lacks.
+fn stored_result(row: &ActionRow) -> Option<ActionResult> {
+    ActionResult::deserialize(row.result.as_ref()?).ok()
+}
+
+fn subject(action: Option<Action>, stored: &str, language: Language) -> &str {
+    match action {
+        _ if stored == "-" => "",
+        Some(Action::DoctorRun | Action::AuditRun) => "",
+        // Message IDs and reasons have no spaces. Other selections are stored as phrases, and the result has their size.
+        Some(Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore) => {
+            if stored.contains(' ') {
+                language.choose(stored, "")
+            } else {
+                park_reason_name(stored, language)
+            }
+        }
+        _ => stored,
+    }
+}

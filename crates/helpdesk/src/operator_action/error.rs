@@ -1,0 +1,240 @@
+//! Reasons why an action fails or is rejected.
+
+use serde::{Deserialize, Serialize};
+use shop::OrderError;
+
+use crate::language::Language;
+use crate::localized;
+
+/// Reason why an action failed or was rejected. It is stored, so the names of variants must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(tag = "code", content = "value", rename_all = "snake_case")]
+#[error("{}", self.text(Language::English))]
+pub enum ActionError {
+    /// The order has this status, but the action needs a pending one.
+    NotPending(String),
+    /// The user has the role `look`.
+    RoleRequired,
+    /// Another site's page has sent the form.
+    ForeignOrigin,
+    /// A field is missing or invalid.
+    InvalidForm,
+    /// The note is empty.
+    NoteRequired,
+    /// Only the shop can change its orders.
+    OrdersInShop,
+    /// Overdue's database has no order with this ID.
+    UnknownOrder(String),
+    /// The order is pending past its deadline.
+    PastDeadline,
+    /// The extension is not between 1 and this number of minutes.
+    InvalidExtension(i64),
+    /// The new deadline is beyond the limit.
+    DeadlineTooFar,
+    /// The deadline was extended in the meantime.
+    DeadlineNotLater,
+    /// A view has several rows for one key.
+    DuplicateRows,
+    /// The entry with this number does not wait for an operator.
+    NoWaitingEntry(String),
+    /// The entry with this number cannot be retried.
+    NotRetryable(String),
+    /// The payment does not wait for a decision.
+    NoWaitingPayment,
+    /// The entry has another reason than the page showed.
+    EntryChanged,
+    /// The entered amount is not a part of the payment.
+    InvalidAmount,
+    /// Overdue cannot request a refund of this payment.
+    NotRefundable,
+    /// The form selects no parked messages.
+    NothingSelected,
+    /// The form names no action that has dropped messages.
+    NothingToUndo,
+    /// The process has no connection to RabbitMQ.
+    NoBroker,
+    /// Only this number of messages was published again.
+    PartlyRequeued(u64),
+    /// A drop or restore failed after this number of messages.
+    PartlyChecked(u64),
+    /// The endpoint was stopped before.
+    AlreadyStopped,
+    /// The endpoint is running.
+    NotStopped,
+    /// The process is running or is not listed.
+    ProcessNotSilent,
+    /// The timer has ended or does not exist.
+    TimerNotArmed,
+    /// The check with this name took too long.
+    CheckTimedOut(String),
+    /// The process stopped during the action.
+    ShuttingDown,
+    /// A server has failed, or the error has no variant.
+    Unexpected,
+}
+
+impl ActionError {
+    /// Returns the reason for a reader. Commands are in backticks.
+    #[must_use]
+    pub fn text(&self, language: Language) -> String {
+        match self {
+            Self::NotPending(status) => {
+                let status = status_name(status, language);
+                localized!(
+                    language,
+                    "the order is {status}",
+                    "订单状态为“{status}”，无法执行此操作"
+                )
+            }
+            Self::RoleRequired => localized!(
+                language,
+                "This action requires the role act.",
+                "你的账号是只读的，此操作需要 act 角色"
+            ),
+            Self::ForeignOrigin => localized!(
+                language,
+                "the request does not come from a page of this console",
+                "该请求不是从本控制台的页面发出的"
+            ),
+            Self::InvalidForm => localized!(
+                language,
+                "the form is invalid; reload the page and try again",
+                "表单内容无效，请刷新页面后重试"
+            ),
+            Self::NoteRequired => localized!(language, "Enter a note.", "请填写处理说明"),
+            Self::OrdersInShop => localized!(
+                language,
+                "change this order in the shop's own system",
+                "请在商城后台修改此订单"
+            ),
+            Self::UnknownOrder(id) => localized!(
+                language,
+                "Overdue has no record of order {id}",
+                "Overdue 没有订单 {id} 的记录"
+            ),
+            Self::PastDeadline => localized!(language, "the order's deadline has passed", "订单已过支付截止时间"),
+            Self::InvalidExtension(max) => {
+                localized!(language, "extend by 1 to {max} minutes", "延长时长须为 1 至 {max} 分钟")
+            }
+            Self::DeadlineTooFar => {
+                localized!(language, "the new deadline is too far away", "新的支付截止时间过于遥远")
+            }
+            Self::DeadlineNotLater => localized!(
+                language,
+                "the deadline is already that late or later",
+                "支付截止时间已不早于所选时间"
+            ),
+            Self::DuplicateRows => localized!(
+                language,
+                "the order or its stock is listed twice, so nothing was changed; contact your administrator",
+                "订单或其库存有重复记录，未做任何更改，请联系管理员"
+            ),
+            Self::NoWaitingEntry(number) => localized!(
+                language,
+                "no refund {number} needs an operator",
+                "{number} 不存在或已无需人工处理"
+            ),
+            Self::NotRetryable(number) => localized!(
+                language,
+                "no refund {number} needs an operator and can be retried",
+                "{number} 不是可以重试的退款"
+            ),
+            Self::NoWaitingPayment => localized!(
+                language,
+                "this payment does not need a decision",
+                "这笔付款目前无需处理"
+            ),
+            Self::EntryChanged => localized!(
+                language,
+                "the entry has changed; read its new advice, and decide again",
+                "情况已有变化，请阅读新的处理建议后再决定"
+            ),
+            Self::InvalidAmount => localized!(
+                language,
+                "enter an amount above zero and not above that of the payment",
+                "请输入大于零且不超过付款金额的金额"
+            ),
+            Self::NotRefundable => localized!(
+                language,
+                "Overdue cannot refund this payment; refund it at the gateway, then mark it as resolved",
+                "Overdue 无法退还这笔付款，请在支付网关退款，然后标记为已处理"
+            ),
+            Self::NothingSelected => localized!(language, "No messages are selected.", "未选择异常消息"),
+            Self::NothingToUndo => localized!(language, "no such action", "找不到要撤销的操作"),
+            Self::NoBroker => localized!(
+                language,
+                "RabbitMQ is not configured for this process (OVERDUE_AMQP_URL).",
+                "本进程未配置 RabbitMQ（OVERDUE_AMQP_URL）"
+            ),
+            Self::PartlyRequeued(count) => localized!(
+                language,
+                "{count} requeued; the others stay parked",
+                "已重新投递 {count} 条，其余仍待处理"
+            ),
+            Self::PartlyChecked(count) => {
+                localized!(language, "{count} checked before an error", "处理 {count} 条后出错")
+            }
+            Self::AlreadyStopped => localized!(language, "the endpoint is already stopped", "该端点已处于停用状态"),
+            Self::NotStopped => localized!(language, "the endpoint is not stopped", "该端点并未停用"),
+            Self::ProcessNotSilent => localized!(
+                language,
+                "no such process, or it still sends heartbeats",
+                "该进程不存在，或仍在发送心跳"
+            ),
+            Self::TimerNotArmed => localized!(
+                language,
+                "no armed timer has this name",
+                "该定时器不存在、已触发或已取消"
+            ),
+            Self::CheckTimedOut(name) => localized!(
+                language,
+                "not finished in time; run `overdue {name}` in a shell",
+                "未能按时完成，请在命令行运行 `overdue {name}`"
+            ),
+            Self::ShuttingDown => localized!(language, "the process is shutting down", "进程正在退出"),
+            Self::Unexpected => localized!(
+                language,
+                "an error occurred; check if the action took effect before you repeat it",
+                "发生错误，请先核实操作是否已生效，再决定是否重试"
+            ),
+        }
+    }
+
+    /// Returns the message of the original error, unless it only repeats this reason.
+    #[must_use]
+    pub fn detail(&self, original: &str) -> Option<String> {
+        (original != self.to_string()).then(|| original.to_owned())
+    }
+}
+
+impl From<&OrderError> for ActionError {
+    fn from(error: &OrderError) -> Self {
+        match error {
+            OrderError::Unknown(id) | OrderError::Unseen(id) => Self::UnknownOrder(id.to_string()),
+            OrderError::NotPending { status, .. } => Self::NotPending(status.to_string()),
+            OrderError::OtherStatus { status, .. } => Self::NotPending(status.clone()),
+            OrderError::Overdue { .. } => Self::PastDeadline,
+            OrderError::BadTimeout => Self::DeadlineTooFar,
+            OrderError::NotLater { .. } => Self::DeadlineNotLater,
+            OrderError::DeadlineComputed => Self::OrdersInShop,
+            OrderError::DuplicateRows { .. } => Self::DuplicateRows,
+            OrderError::BadAmount => Self::InvalidAmount,
+            OrderError::NoWaitingPayment(_) => Self::NoWaitingPayment,
+            OrderError::IncompletePayment { .. } => Self::NotRefundable,
+            // The others are failures of the database, or concern operations that the console does not offer.
+            _ => Self::Unexpected,
+        }
+    }
+}
+
+/// Translates the status of an order. A status that only the shop uses stays as it is.
+pub(super) fn status_name(status: &str, language: Language) -> &str {
+    let chinese = match status {
+        "pending" => "待支付",
+        "paid" => "已支付",
+        "cancelled" => "已取消",
+        "closed" => "已关闭",
+        other => other,
+    };
+    language.choose(status, chinese)
+}

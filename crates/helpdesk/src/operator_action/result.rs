@@ -1,0 +1,129 @@
+//! Results of actions.
+
+use order::Deadline;
+use serde::{Deserialize, Serialize};
+use time::OffsetDateTime;
+use time::serde::rfc3339;
+
+use super::error::{ActionError, status_name};
+use crate::language::Language;
+use crate::locale::Locale;
+use crate::localized;
+
+/// Result of an action. The column `result` of `operator_actions` stores it, so the names of variants must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "code", content = "value", rename_all = "snake_case")]
+pub enum ActionResult {
+    /// The order was to be closed, or its deadline extended.
+    OrderChanged {
+        /// Status after the action.
+        status: String,
+        /// Deadline after the action.
+        #[serde(with = "rfc3339")]
+        deadline: OffsetDateTime,
+    },
+    /// A timeout message for the order is in the outbox.
+    CheckRequested,
+    /// This number of parked messages was published again.
+    Requeued(u64),
+    /// This number of parked messages was dropped.
+    Dropped(u64),
+    /// This number of dropped messages was parked again.
+    Restored(u64),
+    /// The entry was resolved outside Overdue.
+    Resolved,
+    /// The refund is due for another request.
+    RefundRetried,
+    /// The payment was credited to the order with this ID.
+    OrderPaid(String),
+    /// The payment was accepted for an order that only the shop can change.
+    PaymentKept,
+    /// A refund of the payment was recorded.
+    RefundOrdered,
+    /// The request for a probe was stored.
+    ProbeRequested,
+    /// The endpoint was stopped.
+    EndpointStopped,
+    /// The endpoint was resumed.
+    EndpointResumed,
+    /// The process was removed from the list.
+    ProcessRemoved,
+    /// The timer was made due.
+    TimerDue,
+    /// The timer was cancelled.
+    TimerCancelled,
+    /// The report of a check was stored.
+    ReportStored,
+    /// The action has started, and no end was recorded.
+    Unknown,
+    /// The action failed or was rejected.
+    Failed(ActionError),
+}
+
+impl ActionResult {
+    /// Returns the value for the column `result`.
+    #[must_use]
+    pub fn to_json(&self) -> serde_json::Value {
+        serde_json::to_value(self).unwrap_or_default()
+    }
+
+    /// Returns the text for the columns `before` and `after`, which depends on no reader.
+    #[must_use]
+    pub fn stored_text(&self) -> String {
+        match self {
+            Self::OrderChanged { status, deadline } => format!("{status}, due at {}", Deadline::at(*deadline)),
+            _ => self.text(&Locale::of_machine(Language::English, OffsetDateTime::UNIX_EPOCH)),
+        }
+    }
+
+    /// Returns the result as a clause that follows the name of the action.
+    pub(super) fn text(&self, locale: &Locale) -> String {
+        let language = locale.language;
+
+        match self {
+            Self::OrderChanged { status, deadline } => {
+                let status = status_name(status, language);
+                let deadline = locale.time(*deadline);
+                localized!(
+                    language,
+                    "{status}, deadline {deadline}",
+                    "订单{status}，支付截止时间为 {deadline}"
+                )
+            }
+            Self::CheckRequested => localized!(language, "a worker checks the order in a moment", "已安排检查该订单"),
+            Self::Requeued(count) => localized!(language, "{count} requeued", "已重新投递 {count} 条"),
+            Self::Dropped(count) => localized!(language, "{count} dropped", "已丢弃 {count} 条"),
+            Self::Restored(count) => localized!(language, "{count} restored", "已恢复 {count} 条"),
+            Self::Resolved => localized!(language, "resolved", "已处理"),
+            Self::RefundRetried => localized!(language, "the refund is requested again", "已安排再次申请退款"),
+            Self::OrderPaid(id) => localized!(language, "order {id} is paid", "订单 {id} 已支付"),
+            Self::PaymentKept => localized!(
+                language,
+                "the payment is accepted; if its order is open, the entry stays until the shop records it",
+                "已接受付款；如果订单仍待支付，此事项会保留到商城记录这笔付款为止"
+            ),
+            Self::RefundOrdered => localized!(language, "the payment will be refunded", "已安排退还这笔付款"),
+            Self::ProbeRequested => localized!(
+                language,
+                "every process probes it with its next call",
+                "各进程将在下一次调用时探测"
+            ),
+            Self::EndpointStopped => localized!(
+                language,
+                "stopped; deliveries end within two seconds",
+                "已停用，投递在两秒内停止"
+            ),
+            Self::EndpointResumed => localized!(language, "deliveries resume", "已恢复投递"),
+            Self::ProcessRemoved => localized!(language, "removed", "已移除"),
+            Self::TimerDue => localized!(language, "the timer fires in a moment", "已安排立即触发"),
+            Self::TimerCancelled => localized!(language, "cancelled", "已取消"),
+            Self::ReportStored => localized!(language, "the report is ready", "报告已生成"),
+            Self::Unknown => localized!(
+                language,
+                "the process died, or could not record the result; check if the action took effect",
+                "进程已退出或未能记录结果，请核实操作是否已生效"
+            ),
+            Self::Failed(error) => error.text(language),
+        }
+    }
+}
