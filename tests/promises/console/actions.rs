@@ -180,7 +180,7 @@ async fn order_actions_take_effect_and_record_the_operator() {
     let page = console
         .perform("order-close", &[("order", id), ("why", "the customer called")])
         .await;
-    assert!(page.contains("order.close"), "{page}");
+    assert!(page.contains("Close order"), "{page}");
     world.wait_for_status(&order.id, "closed").await;
     let log = format!(
         "select count(*) from order_log

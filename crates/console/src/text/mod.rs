@@ -2,6 +2,7 @@
 //! on parked messages and the audit's rules, `watch.rs` those of the dry run report, and `texts.rs` all others.
 
 mod advice;
+mod findings;
 #[macro_use]
 mod texts;
 pub(crate) mod charts;
@@ -11,6 +12,7 @@ pub(crate) mod watch;
 pub(crate) use helpdesk::Language;
 
 pub(crate) use self::advice::{advice, check_rule, payment_advice};
+pub(crate) use self::findings::chinese_finding;
 pub(crate) use self::texts::Texts;
 #[cfg(test)]
 pub(crate) use self::texts::{EN, ZH};

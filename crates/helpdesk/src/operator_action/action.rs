@@ -93,7 +93,7 @@ impl Action {
             Self::TimerFire => ("Fire timer", "触发定时器"),
             Self::TimerCancel => ("Cancel timer", "取消定时器"),
             Self::DoctorRun => ("Run doctor", "运行诊断"),
-            Self::AuditRun => ("Run audit", "运行数据核查"),
+            Self::AuditRun => ("Run audit", "运行数据校验"),
         };
         language.choose(english, chinese)
     }
