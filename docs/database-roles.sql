@@ -130,12 +130,13 @@ grant insert on outbox to overdue_operator;
 grant select, insert, update, delete on processes to overdue_relay, overdue_worker, overdue_webhooks;
 grant select, insert, update on process_minutes, minute_totals to overdue_relay, overdue_worker, overdue_webhooks;
 grant delete on process_minutes, minute_totals to overdue_worker;
-grant select, insert, update, delete on recovery_totals to overdue_worker;
+grant select, insert, update, delete on recovery_totals, close_totals to overdue_worker;
 -- Processes record the steps of each order.
 grant insert on order_trail to overdue_relay, overdue_worker, overdue_webhooks;
 grant select (at), delete on order_trail to overdue_worker;
 grant select on probes to overdue_relay, overdue_worker, overdue_webhooks;
-grant select on processes, process_minutes, minute_totals, recovery_totals, probes, order_trail, operator_actions, checks to overdue_operator;
+grant select on processes, process_minutes, minute_totals, recovery_totals, close_totals, probes, order_trail, operator_actions, checks
+    to overdue_operator;
 -- Operator actions are kept for a year.
 grant select (id, at, action, state, changed_at), update (state, after, changed_at), delete on operator_actions to overdue_worker;
 

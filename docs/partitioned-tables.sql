@@ -39,6 +39,7 @@ begin
     alter table order_log add constraint order_log_pkey primary key (order_id, id);
     create index orders_pending_by_deadline on orders (payment_deadline, id) where status = 'pending';
     create index orders_ended_by_deadline on orders (status, payment_deadline, id) where (status = 'pending') is false;
+    create index orders_by_transaction on orders (transaction_id) where octet_length(transaction_id::text) <= 255;
     alter table order_items add constraint order_items_order_id_fkey foreign key (order_id) references orders (id) on delete cascade;
     alter table order_items add constraint order_items_sku_id_fkey foreign key (sku_id) references inventory (sku_id);
 

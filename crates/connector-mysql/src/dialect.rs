@@ -109,6 +109,16 @@ impl Dialect for MySqlDialect {
         "/*M!100300 set statement join_cache_level = 6 for */ "
     }
 
+    fn with_time_limit(&self, mut query: Query, limit_s: u32) -> Vec<Query> {
+        let select = format!(
+            "/*M!100300 set statement max_statement_time = {limit_s} for */ \
+             select /*+ max_execution_time({limit_s}000) */ * from ("
+        );
+
+        query.prepend(&select).text(") limited");
+        vec![query]
+    }
+
     fn create_index(&self, table: &TableName, column: &Column) -> String {
         let name: String = format!("{}_{}", table.table, column.name)
             .chars()

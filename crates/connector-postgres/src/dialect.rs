@@ -5,6 +5,7 @@ use shop_file::{Column, Query, Syntax, TableName, TableUse, Value};
 use time::OffsetDateTime;
 
 use crate::catalog::with_shop_tables;
+use crate::settings::set_local;
 
 pub(crate) struct PostgresDialect;
 
@@ -98,6 +99,14 @@ impl Dialect for PostgresDialect {
 
     fn hash_join_prefix(&self) -> &'static str {
         ""
+    }
+
+    /// Also prefers indexes, as the search for full reads does.
+    fn with_time_limit(&self, query: Query, limit_s: u32) -> Vec<Query> {
+        let limit = set_local("statement_timeout", &format!("{limit_s}s"));
+        let indexes = set_local("enable_seqscan", "off");
+
+        vec![Query::new(&format!("select {limit}, {indexes}")), query]
     }
 
     fn create_index(&self, table: &TableName, column: &Column) -> String {

@@ -4,6 +4,9 @@ use shop_file::{Catalog, Statement, TableUse};
 
 use crate::driver::{Dialect, FullRead};
 
+/// Size from which a table is too large to be read in full for each batch or search.
+pub(crate) const LARGE_TABLE_ROWS: i64 = 10_000;
+
 /// Returns the `create index` that avoids a full read. It may be for another table: if no index leads into a join, the
 /// server can start with any of its tables.
 pub(crate) fn missing_index(

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{
     CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, CreationRange, FoundOrders,
-    HookTestReport, HookTestRequest, Listing, Lookup, MissedPayment, OrderFeed, Profile, Recording, Report, Revision,
-    Sample, SampleDetail, TablePart, Trade,
+    HookTestReport, HookTestRequest, KeyMatches, Listing, Lookup, MissedPayment, OrderFeed, Profile, Recording, Report,
+    Revision, Sample, SampleDetail, TablePart, Trade,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
@@ -16,7 +16,9 @@ use time::{Duration, OffsetDateTime};
 
 use crate::database::Database;
 use crate::driver::Driver;
-use crate::orders::{GroupState, excluded_with_siblings, ids_meeting, newest_ids, paid_with, read, sample, trades};
+use crate::orders::{
+    GroupState, excluded_with_siblings, ids_meeting, newest_ids, paid_with, read, sample, trades, values_of,
+};
 use crate::search::NewOrders;
 use crate::settle::{Closer, record_payment};
 
@@ -51,6 +53,7 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
         own_timeout: file.own_timeout.clone(),
         defines_cancelled: orders.cancelled.is_some(),
         shop_returns_stock: file.shop_returns_stock,
+        has_numbers: orders.number.is_some(),
         has_trades: orders.trades.is_some(),
         unqueried_gateways: orders.unqueried_gateways.clone(),
         records_payments: file.payment.statements().is_some(),
@@ -104,6 +107,22 @@ impl Connector for SqlConnector {
             .database
             .read_at_primary(async |connection, schema| paid_with(connection, schema, ids).await)
             .await?)
+    }
+
+    async fn numbers(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError> {
+        let number = self.database.file.orders.number.as_ref();
+        if ids.is_empty() || number.is_none() {
+            return Ok(HashMap::new());
+        }
+
+        Ok(self
+            .database
+            .read_at_primary(async |connection, schema| values_of(connection, schema, number, ids).await)
+            .await?)
+    }
+
+    async fn find(&self, values: &[String], orders_max: usize) -> Result<KeyMatches, ConnectorError> {
+        Ok(self.database.find(values, orders_max).await?)
     }
 
     fn group(&self, revision: &Revision) -> Vec<OrderId> {

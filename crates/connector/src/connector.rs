@@ -10,6 +10,7 @@ use time::{Duration, OffsetDateTime};
 use crate::comparison::{CompareRequest, Comparison};
 use crate::error::ConnectorError;
 use crate::hook_test::{HookTestReport, HookTestRequest};
+use crate::key_search::KeyMatches;
 use crate::listing::{CreationRange, Listing};
 use crate::payments::{MissedPayment, Recording, Trade};
 use crate::report::Report;
@@ -35,6 +36,12 @@ pub trait Connector: Send + Sync + 'static {
 
     /// Returns the trade number or transaction ID that the shop has recorded, for each order that has one.
     async fn paid_with(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError>;
+
+    /// Returns the number that customers see, for each order that has one.
+    async fn numbers(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, String>, ConnectorError>;
+
+    /// Finds the orders that have one of these values as a key, up to `orders_max` per key and value.
+    async fn find(&self, values: &[String], orders_max: usize) -> Result<KeyMatches, ConnectorError>;
 
     /// Returns the orders that must close together with an order of this revision, including itself.
     fn group(&self, revision: &Revision) -> Vec<OrderId>;
@@ -122,6 +129,8 @@ pub struct Profile {
     pub defines_cancelled: bool,
     /// True if the shop returns the stock whenever it ends an order itself.
     pub shop_returns_stock: bool,
+    /// True if the shop file has `number`.
+    pub has_numbers: bool,
     /// True if orders can have trades at gateways.
     pub has_trades: bool,
     /// Gateways whose payments only the shop's tables decide.

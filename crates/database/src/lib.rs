@@ -46,7 +46,7 @@ pub use external::ExternalDatabase;
 pub use hidden_rows::HiddenRows;
 pub use pool::{PoolSettings, PoolState, STATEMENT_TIMEOUT, SqlxConnection, SqlxPool, response_timeout};
 pub use row_security::is_rejected_by_row_security;
-pub use schema::{SchemaError, build_list_index, check, migrate};
+pub use schema::{LARGE_INDEXES, LargeIndex, SchemaError, build_large_indexes, check, migrate};
 pub use session::Purpose;
 pub use session_comparison::{Difference, SessionProperties, differences, session_properties};
 pub use sqlstate::means_busy;

@@ -2,9 +2,10 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 45] = [
+pub const TABLES: [&str; 46] = [
     "api_requests",
     "checks",
+    "close_totals",
     "freed_stock",
     "gateways",
     "hook_calls",

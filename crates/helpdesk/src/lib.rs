@@ -5,6 +5,7 @@ mod error;
 mod helpdesk;
 mod language;
 mod locale;
+mod numbers;
 mod operator_action;
 mod park_reason;
 

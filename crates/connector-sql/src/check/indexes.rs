@@ -1,16 +1,17 @@
 //! Part of `overdue shop check` that runs `explain` for the queries of the shop file, and reports those that read a
 //! whole table.
 
-use connector::ErrorKind;
+use connector::{ErrorKind, OrderKey};
 use order::OrderId;
 use shop_file::{Orders, Query, Statement, Value};
 use support::finding::{Code, Finding};
+use uuid::Uuid;
 
 use super::examination::Check;
 use crate::driver::{Fetch as _, FullRead, SqlError};
-use crate::full_reads::{describe, missing_index, table_of};
+use crate::full_reads::{LARGE_TABLE_ROWS, describe, missing_index, table_of};
 use crate::orders::Columns;
-use crate::search::is_created_indexed;
+use crate::search::{KeyQuery, is_created_indexed};
 
 impl Check<'_> {
     /// Reports the queries that read whole tables. For the query that locks orders, that is an error, because it may
@@ -73,6 +74,41 @@ impl Check<'_> {
         };
 
         self.report.note(Code::FullScan, Some(statement.line), problem, advice);
+    }
+
+    /// Notes a missing index on `number`.
+    pub(super) async fn examine_number(&mut self) -> Result<(), SqlError> {
+        let Some(number) = KeyQuery::new(self.file, OrderKey::Number) else {
+            return Ok(());
+        };
+
+        // Text and numeric columns accept the first value, and UUIDs the second.
+        let mut query = number.matching(self.connection, "1").await?;
+        if query.is_none() {
+            query = number.matching(self.connection, &Uuid::nil().to_string()).await?;
+        }
+        let Some(query) = query else { return Ok(()) };
+
+        let problem = match self.connection.full_reads(&query).await {
+            Ok(reads) if reads.is_empty() => return Ok(()),
+            Ok(_) => format!("no index serves `number`, so it is searched only below {LARGE_TABLE_ROWS} rows"),
+            Err(error) if error.kind == ErrorKind::Unreachable => return Err(error),
+            Err(error) => {
+                let problem = format!("`number` cannot be searched: {error}");
+                let advice = "use a string or an integer, in a table whose queries the user may explain";
+                self.report
+                    .note(Code::FullScan, Some(number.source.line), problem, advice);
+                return Ok(());
+            }
+        };
+        let advice = match number.create_index(&self.catalog, self.connection.dialect()) {
+            Some(index) => format!("closes do not need it, but the search for orders does:\n     {index}"),
+            None => "use a plain column with an index".to_owned(),
+        };
+
+        self.report
+            .note(Code::FullScan, Some(number.source.line), problem, advice);
+        Ok(())
     }
 
     /// Notes a missing index on `created`, if some of the newest rows lack that time and so may become orders later.

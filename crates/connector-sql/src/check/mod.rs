@@ -83,6 +83,7 @@ impl Check<'_> {
             self.examine_queries(columns, id).await?;
         }
 
+        self.examine_number().await?;
         self.examine_carts(columns).await?;
         self.describe_batching().await?;
 

@@ -63,7 +63,8 @@ impl Check<'_> {
         ];
         let cancelled = orders.cancelled.iter().map(|expression| ("cancelled", expression));
         let paid_with = orders.paid_with.iter().map(|expression| ("paid_with", expression));
-        for (key, expression) in expressions.into_iter().chain(cancelled).chain(paid_with) {
+        let number = orders.number.iter().map(|expression| ("number", expression));
+        for (key, expression) in expressions.into_iter().chain(number).chain(cancelled).chain(paid_with) {
             self.examine_expression(key, expression).await?;
         }
 

@@ -56,6 +56,9 @@ pub trait Dialect: Sync {
     /// Returns the SQL before a query that allows hash joins on columns without an index.
     fn hash_join_prefix(&self) -> &'static str;
 
+    /// Returns the queries of a transaction that runs this one with a time limit. The last one returns its rows.
+    fn with_time_limit(&self, query: Query, limit_s: u32) -> Vec<Query>;
+
     /// Returns the statement that indexes a column.
     fn create_index(&self, table: &TableName, column: &Column) -> String;
 }

@@ -144,20 +144,25 @@ impl Columns {
 
     /// Like [`Self::id`], for a value of the column that need not be a valid order ID.
     pub(crate) fn parse_id(self, id: &str) -> Option<Value> {
-        if self.id == ColumnKind::Uuid && !Uuid::try_parse(id).is_ok_and(|uuid| uuid.to_string() == id) {
-            return None;
-        }
-        if !self.has_numeric_ids() {
-            return Some(Value::Text(id.to_owned()));
-        }
-
-        let number = match id.parse() {
-            Ok(number) => Value::Int(number),
-            Err(_) => Value::Unsigned(id.parse().ok()?),
-        };
-
-        (number.to_string() == id).then_some(number)
+        key_value(self.id, id)
     }
+}
+
+/// Returns a text as a value for a column of this kind, or `None` if no row can have it.
+pub(crate) fn key_value(kind: ColumnKind, text: &str) -> Option<Value> {
+    if kind == ColumnKind::Uuid && !Uuid::try_parse(text).is_ok_and(|uuid| uuid.to_string() == text) {
+        return None;
+    }
+    if kind != ColumnKind::Integer {
+        return Some(Value::Text(text.to_owned()));
+    }
+
+    let number = match text.parse() {
+        Ok(number) => Value::Int(number),
+        Err(_) => Value::Unsigned(text.parse().ok()?),
+    };
+
+    (number.to_string() == text).then_some(number)
 }
 
 /// Repeats the last value until the length of the list is a power of two. Each length of `in (…)` needs its own

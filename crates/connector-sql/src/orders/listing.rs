@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connector::{Listing, ShopStatus, Trade};
+use connector::{Listing, ShopOrder, ShopStatus, Trade};
 use order::OrderId;
 use shop_file::{Row, ShopFile, Value};
 
@@ -58,6 +58,26 @@ pub(crate) async fn add_to_listing(
     }
 
     Ok(trades_by_order.into_keys().collect())
+}
+
+/// Reads only the rows of these orders, and leaves out invalid ones.
+pub(crate) async fn without_trades(
+    connection: &mut Connection,
+    schema: Schema<'_>,
+    ids: &[OrderId],
+) -> Result<Vec<ShopOrder>, SqlError> {
+    let values = schema.columns.padded_ids(ids);
+    if values.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let parse = |row: &Row| {
+        let order = OrderRow::parse(row, schema.file).ok()?;
+        Some(order.to_order(&row.order_id()?, BTreeSet::new()))
+    };
+
+    let rows = order_rows(connection, schema, &values).await?;
+    Ok(rows.iter().filter_map(parse).collect())
 }
 
 /// Runs the query `trades` once for all these orders.

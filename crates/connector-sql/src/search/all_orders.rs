@@ -11,7 +11,7 @@ use super::projection::is_row_error;
 use super::table::{IDS_MAX, Part};
 use crate::database::Database;
 use crate::driver::{Fetch as _, SqlError};
-use crate::full_reads::{describe, missing_index};
+use crate::full_reads::{LARGE_TABLE_ROWS, describe, missing_index};
 use crate::orders::{Schema, add_to_listing};
 
 /// Maximum number of orders per page.
@@ -19,9 +19,6 @@ const PAGE_ORDERS: usize = 8 * IDS_MAX;
 
 /// Replaces [`PAGE_ORDERS`] if each run of the query `trades` reads a large table.
 const LARGE_PAGE_ORDERS: usize = 32 * IDS_MAX;
-
-/// Size from which a table is too large to be read in full for each batch.
-const LARGE_TABLE_ROWS: i64 = 10_000;
 
 /// Time from which a value of `created` means something else, such as infinity or the number 20261222100000.
 const UNDATED_FROM: OffsetDateTime = OffsetDateTime::UNIX_EPOCH.saturating_add(Duration::seconds(10_000_000_000));

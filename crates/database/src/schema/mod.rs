@@ -1,6 +1,6 @@
 //! Schema of the database. [`migrate()`] applies the numbered files of `migrations/` once each (`migrations`), and then
 //! the SQL functions if their files have changed (`functions`). [`check()`] decides whether this program can use the
-//! result. [`build_list_index`] adds an index that is too slow for a migration.
+//! result. [`build_large_indexes`] adds the indexes that are too slow for a migration.
 
 /// Embeds the SQL files of a folder of the repository, as pairs of name and content. sqlx's own macro would cost half
 /// a minute of compile time.
@@ -13,13 +13,13 @@ macro_rules! sql_files {
 mod check;
 mod error;
 mod functions;
-mod list_index;
+mod large_indexes;
 mod migrate;
 mod migrations;
 
 pub use self::check::check;
 pub use self::error::SchemaError;
-pub use self::list_index::build_list_index;
+pub use self::large_indexes::{LARGE_INDEXES, LargeIndex, build_large_indexes};
 pub use self::migrate::migrate;
 
 /// Returns the names of the SQL files in a folder of the repository, in order.

@@ -28,8 +28,8 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     }
     connection.discard();
 
-    if database::build_list_index(&mut *servers::database(&args.database).await?).await? {
-        print("the index of ended orders is built");
+    for index in database::build_large_indexes(&mut *servers::database(&args.database).await?).await? {
+        print(format!("the index {index} is built"));
     }
     Ok(())
 }

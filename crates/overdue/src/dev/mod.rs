@@ -137,7 +137,7 @@ async fn prepare_servers(run: &run::Args) -> Result<(), Failure> {
     let mut connection = servers::database(database).await?;
     database::migrate(&mut connection).await?;
     connection.discard();
-    database::build_list_index(&mut *servers::database(database).await?).await?;
+    database::build_large_indexes(&mut *servers::database(database).await?).await?;
 
     let topology = run.roles.webhooks.topology(&run.lanes.lanes())?;
     let broker = servers::broker(&run.roles.broker, "dev").await?;

@@ -40,6 +40,7 @@ pub(super) struct CompareTable {
 pub(super) struct OrdersTable {
     pub(super) table: Spanned<String>,
     pub(super) id: Spanned<String>,
+    pub(super) number: Option<Spanned<String>>,
     pub(super) waiting: Spanned<String>,
     pub(super) paid: Spanned<String>,
     pub(super) cancelled: Option<Spanned<String>>,

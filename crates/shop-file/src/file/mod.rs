@@ -223,6 +223,7 @@ fn read_orders(source: &Source<'_>, section: OrdersTable) -> Result<Orders, BadS
     Ok(Orders {
         table: expression("table", &with_quoted_name(section.table, source.syntax))?,
         id: expression("id", &section.id)?,
+        number: section.number.map(|sql| expression("number", &sql)).transpose()?,
         waiting: expression("waiting", &section.waiting)?,
         paid: expression("paid", &section.paid)?,
         cancelled: section.cancelled.map(|sql| expression("cancelled", &sql)).transpose()?,

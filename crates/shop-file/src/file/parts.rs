@@ -10,6 +10,8 @@ pub struct Orders {
     pub table: Statement,
     /// Column with the order ID.
     pub id: Statement,
+    /// Order number that customers see. It is only shown and searched.
+    pub number: Option<Statement>,
     /// Condition of orders that wait for their payment.
     pub waiting: Statement,
     /// Condition of orders that were paid, also after they were shipped or refunded.

@@ -224,6 +224,32 @@ impl Statement {
         self.query(Parameters { orders, row: None })
     }
 
+    /// Returns the SQL with a subquery in the place of `:orders`.
+    pub fn for_orders_of(&self, subquery: &str) -> String {
+        let mut sql = self.text.clone();
+        for token in self
+            .tokens
+            .iter()
+            .rev()
+            .filter(|token| token.parameter() == Some(ORDERS))
+        {
+            sql.replace_range(token.bytes.clone(), subquery);
+        }
+
+        sql
+    }
+
+    /// Returns the name in lower case if the expression is a plain column, with or without its table.
+    pub fn column_name(&self) -> Option<String> {
+        let column = match &self.tokens[..] {
+            [column] => column,
+            [_, period, column] if period.kind == Kind::Period => column,
+            _ => return None,
+        };
+
+        column.name().map(str::to_lowercase)
+    }
+
     /// Appends these bytes of the statement to a query, and a line break that ends any comment.
     fn append(&self, bytes: Range<usize>, parameters: Parameters<'_>, query: &mut Query) -> Result<(), String> {
         let mut position = bytes.start;

@@ -11,14 +11,10 @@ use crate::sql::with_overdue_orders;
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
 /// the same columns.
-const INDEXES: [(&str, &str); 28] = [
+const INDEXES: [(&str, &str); 27] = [
     (
         "orders_pending_by_deadline",
         "the sweep and the metrics read all orders",
-    ),
-    (
-        "orders_ended_by_deadline",
-        "the console lists no ended orders of a large table",
     ),
     ("outbox_timeouts", "the timeouts of new orders wait behind events"),
     ("outbox_events", "queries for events also scan all timeouts"),
@@ -129,18 +125,18 @@ pub async fn missing_indexes(client: &Client) -> Result<Vec<Finding>, StoreError
     let query = "select coalesce((select relkind = 'r' from pg_class where oid = to_regclass('orders')), false)";
     let is_plain: bool = client.query_value(query, &[]).await?;
 
+    let create = "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid";
+    let ordinary = INDEXES.map(|(index, consequence)| (index.to_owned(), consequence, create));
+    let large = database::LARGE_INDEXES.map(|index| (index.name(), index.consequence, "run `overdue migrate`"));
+
     let mut findings = Vec::new();
-    for (index, consequence) in INDEXES {
+    for (index, consequence, advice) in ordinary.into_iter().chain(large) {
         let is_expected = is_plain || !index.starts_with("orders");
-        if !is_expected || usable.iter().any(|name| name == index) {
+        if !is_expected || usable.contains(&index) {
             continue;
         }
 
         let problem = format!("is missing or invalid: {consequence}");
-        let advice = match index {
-            "orders_ended_by_deadline" => "run `overdue migrate`",
-            _ => "create it as migrations/ does (`create index concurrently`), or `reindex` it if it is invalid",
-        };
         findings.push(Finding::new(
             Code::IndexMissing,
             format!("index {index}"),

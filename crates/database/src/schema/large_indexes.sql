@@ -1,11 +1,14 @@
--- Returns the tables that lack a valid index of ended orders: first the partitions of `orders`, then `orders` itself.
--- All names are quoted.
+-- Returns the tables that lack a valid index: first the partitions of a table, then the table itself. All names are
+-- quoted.
+--
+-- $1: name of the table.
+-- $2: end of the name of the index.
 with tables as (
-    select c.oid, c.relnamespace, c.relkind, c.relowner, c.oid = 'orders'::regclass as is_root, named.index,
+    select c.oid, c.relnamespace, c.relkind, c.relowner, c.oid = $1::text::regclass as is_root, named.index,
            exists (select from pg_index i join pg_class x on x.oid = i.indexrelid
                    where i.indrelid = c.oid and i.indisvalid and x.relname = named.index) as has_index
-    from pg_class c, lateral (select (c.relname || '_ended_by_deadline')::name as index) named
-    where c.oid = 'orders'::regclass or c.oid in (select relid from pg_partition_tree('orders') where isleaf)
+    from pg_class c, lateral (select (c.relname || '_' || $2::text)::name as index) named
+    where c.oid = $1::text::regclass or c.oid in (select relid from pg_partition_tree($1::text::regclass) where isleaf)
 )
 
 select oid::regclass::text as table_name,

@@ -1,6 +1,6 @@
-//! `list_index.sql`: building the index of ended orders after a migration.
+//! `large_indexes.sql`: building indexes after a migration.
 
-use database::build_list_index;
+use database::{LARGE_INDEXES, build_large_indexes};
 use sqlx::{Connection, PgConnection};
 use tests::World;
 
@@ -8,6 +8,10 @@ use crate::rows::{insert_orders, query_strings};
 
 async fn connect(world: &World) -> PgConnection {
     PgConnection::connect(&world.database_url).await.unwrap()
+}
+
+async fn builds(connection: &mut PgConnection) -> bool {
+    !build_large_indexes(connection).await.unwrap().is_empty()
 }
 
 /// Returns the names of the valid indexes of ended orders.
@@ -19,21 +23,35 @@ async fn valid_indexes(world: &World) -> Vec<String> {
 }
 
 #[tokio::test]
+async fn built_indexes_equal_those_of_the_migrations() {
+    let world = World::without_broker().await;
+    let definitions = "select indexdef from pg_indexes where schemaname = current_schema";
+    let migrated = query_strings(&world, definitions).await;
+
+    let names = LARGE_INDEXES.map(|index| index.name());
+    world.execute(&format!("drop index {}", names.join(", "))).await;
+
+    assert_eq!(build_large_indexes(&mut connect(&world).await).await.unwrap(), names);
+    assert_eq!(query_strings(&world, definitions).await, migrated);
+    world.close().await;
+}
+
+#[tokio::test]
 async fn the_index_is_built_if_it_is_missing_or_its_build_has_failed() {
     let world = World::without_broker().await;
     let mut connection = connect(&world).await;
 
-    assert!(!build_list_index(&mut connection).await.unwrap(), "the index exists");
+    assert!(!builds(&mut connection).await, "the index exists");
 
     world.execute("drop index orders_ended_by_deadline").await;
-    assert!(build_list_index(&mut connection).await.unwrap(), "the index is missing");
+    assert!(builds(&mut connection).await, "the index is missing");
 
     // A concurrent build that fails leaves an invalid index behind.
     world.execute("drop index orders_ended_by_deadline").await;
     insert_orders(&world, "first second", "closed", "-1 minute").await;
     let failing = sqlx::raw_sql("create unique index concurrently orders_ended_by_deadline on orders (status)");
     failing.execute(&mut connection).await.unwrap_err();
-    assert!(build_list_index(&mut connection).await.unwrap(), "the index is invalid");
+    assert!(builds(&mut connection).await, "the index is invalid");
     assert_eq!(valid_indexes(&world).await, ["orders_ended_by_deadline"]);
     world.close().await;
 }
@@ -49,7 +67,7 @@ async fn table_of_another_owner_gets_no_index() {
         .await
         .unwrap();
 
-    assert!(!build_list_index(&mut connection).await.unwrap());
+    assert!(!builds(&mut connection).await);
     assert!(valid_indexes(&world).await.is_empty());
     world.close().await;
 }
@@ -64,7 +82,7 @@ async fn view_gets_no_index() {
         .execute("alter table orders rename to shop_orders; create view orders as select * from shop_orders")
         .await;
 
-    assert!(!build_list_index(&mut connection).await.unwrap());
+    assert!(!builds(&mut connection).await);
     assert!(valid_indexes(&world).await.is_empty());
     world.close().await;
 }
@@ -76,11 +94,12 @@ async fn a_partition_that_inherits_the_index_gets_no_second_one() {
 
     let statements = "
         drop table orders cascade;
-        create table orders (id text, status text, payment_deadline timestamptz) partition by hash (id);
+        create table orders (id text, status text, payment_deadline timestamptz, transaction_id text)
+            partition by hash (id);
         create table early partition of orders for values with (modulus 2, remainder 0)";
     world.execute(statements).await;
 
-    assert!(build_list_index(&mut connection).await.unwrap());
+    assert!(builds(&mut connection).await);
     assert_eq!(
         valid_indexes(&world).await,
         ["early_ended_by_deadline", "orders_ended_by_deadline"]
@@ -89,7 +108,7 @@ async fn a_partition_that_inherits_the_index_gets_no_second_one() {
     world
         .execute("create table late partition of orders for values with (modulus 2, remainder 1)")
         .await;
-    assert!(!build_list_index(&mut connection).await.unwrap());
+    assert!(!builds(&mut connection).await);
     assert_eq!(valid_indexes(&world).await.len(), 3);
     world.close().await;
 }

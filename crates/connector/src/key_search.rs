@@ -1,0 +1,38 @@
+//! Search for the orders that have a number.
+
+use order::OrderId;
+
+use crate::shop_order::ShopOrder;
+
+/// Kind of number by which a shop's tables can be searched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum OrderKey {
+    /// `id` of the shop file.
+    Id,
+    /// `number` of the shop file.
+    Number,
+    /// Trade number that the query `trades` returns.
+    Trade,
+    /// `paid_with` of the shop file.
+    PaidWith,
+}
+
+/// Result of searching by all keys that the shop file has.
+#[derive(Debug, Clone, Default)]
+pub struct KeyMatches {
+    /// Found orders, once per key that matches.
+    pub matches: Vec<(OrderId, OrderKey)>,
+    /// Those of the found orders whose rows are valid, without their trades.
+    pub orders: Vec<ShopOrder>,
+    /// Keys that were not searched.
+    pub skipped: Vec<(OrderKey, SkipReason)>,
+}
+
+/// Reason why a key was not searched.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SkipReason {
+    /// The search would read a large table in full. Contains the `create index`, if the column is known.
+    NoIndex(Option<String>),
+    /// The query has failed with this error.
+    Failed(String),
+}
