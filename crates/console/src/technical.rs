@@ -5,6 +5,7 @@ use std::fmt::Display;
 
 use crate::format::plain;
 use crate::layout::Layout;
+use crate::text::Language;
 
 impl Layout {
     /// Returns English text for engineers, folded away.
@@ -13,6 +14,32 @@ impl Layout {
         let text = escape(&text.to_string());
 
         format!("<details><summary>{label}</summary><pre class=\"technical\" lang=\"en\">{text}</pre></details>")
+    }
+
+    /// Returns English text that only an English page shows unfolded.
+    pub(crate) fn untranslated(&self, text: &str) -> String {
+        match self.language() {
+            Language::English => format!("<span class=\"detail\">{}</span>", with_code(text)),
+            Language::Chinese => self.technical(text),
+        }
+    }
+
+    /// Returns a list of English statements. A Chinese page shows their number, and folds them away.
+    pub(crate) fn statements(&self, statements: &[String]) -> String {
+        match self.language() {
+            Language::English => {
+                let items: Vec<_> = statements
+                    .iter()
+                    .map(|text| format!("<li>{}</li>", with_code(text)))
+                    .collect();
+                format!("<ul>{}</ul>", items.concat())
+            }
+            Language::Chinese => format!(
+                "<p>共 {} 项。</p>{}",
+                statements.len(),
+                self.technical(statements.join("\n"))
+            ),
+        }
     }
 
     /// Returns the banner for data that a page could not load.

@@ -64,7 +64,7 @@ async fn viewer_cannot_change_anything_and_attempts_are_recorded() {
     assert_eq!(world.query_i64("select count(*) from checks").await, 0);
 
     let page = console.page("/console/actions").await;
-    assert!(page.contains("order.close"), "{page}");
+    assert!(page.contains("Close order"), "{page}");
     assert!(page.contains("refused"), "{page}");
     assert!(page.contains("bob (look)"), "{page}");
 

@@ -289,7 +289,7 @@ async fn stop_and_resume_endpoint(world: &World, console: &TestConsole) {
     let form = [("name", "shop"), ("note", "it floods us")];
     console.perform("endpoint-stop", &form).await;
     let page = console.page("/console/gateways").await;
-    assert!(page.contains("stopped by alice: it floods us"));
+    assert!(page.contains("stopped by alice") && page.contains("it floods us"));
 
     console.perform("endpoint-resume", &[("name", "shop")]).await;
     assert_eq!(world.query_i64("select count(*) from webhook_endpoints").await, 0);
@@ -363,6 +363,7 @@ async fn only_one_audit_runs_at_a_time_and_shutdown_aborts_it() {
     assert!(console.perform("audit-run", &[]).await.contains("All rules hold"));
     let abandoned = "select count(*) from operator_actions where after like 'the result is unknown%'";
     assert_eq!(world.query_i64(abandoned).await, 1);
+    assert!(console.page("/console/actions").await.contains(">result unknown<"));
 
     console.stop().await;
     world.close().await;

@@ -4,6 +4,7 @@ mod access;
 mod actions;
 mod below_a_path;
 mod charts;
+pub(crate) mod chinese;
 mod extra;
 mod order_list;
 mod order_page;

@@ -13,6 +13,7 @@ use super::{
     SWEEPING, arm_now, assert_blocker, assert_group, close_by_job, insert_order, report, start_watching,
     start_watching_with_gateways, wait_for_count, wait_for_watched_orders,
 };
+use crate::console::chinese::assert_pages_are_chinese;
 use crate::console::stage::TestConsole;
 
 /// Returns the exit code and the text of `overdue watch`.
@@ -200,6 +201,7 @@ async fn assert_console_report(world: &World, transaction: &str) {
         assert!(page.contains(part), "{part}: {page}");
     }
     assert!(!stage.page("/console").await.contains("past their deadline"));
+    assert_pages_are_chinese(&stage).await;
 
     stage.stop().await;
 }

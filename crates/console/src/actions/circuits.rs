@@ -18,14 +18,8 @@ pub(super) async fn probe(request: &ActionRequest) -> Result<ActionResult> {
         _ => return Err(invalid_form("the kind must be gateway or endpoint")),
     };
 
-    let name = request.field("name");
-    ensure!(
-        (1..=NAME_BYTES_MAX).contains(&name.len()),
-        invalid_form(format!("the name must have 1 to {NAME_BYTES_MAX} bytes"))
-    );
-
     Processes::new(request.console.client())
-        .request_probe(target, name, &request.page.visitor.name)
+        .request_probe(target, name(request)?, &request.page.visitor.name)
         .await?;
     Ok(ActionResult::ProbeRequested)
 }
@@ -34,7 +28,7 @@ pub(super) async fn stop(request: &ActionRequest) -> Result<ActionResult> {
     let endpoints = StoppedEndpoints::new(request.console.client());
     let reason = request.form.optional("note").unwrap_or("stopped from the console");
     let was_running = endpoints
-        .stop(request.field("name"), reason, &request.page.visitor.name)
+        .stop(name(request)?, reason, &request.page.visitor.name)
         .await?;
 
     ensure!(was_running, ActionError::AlreadyStopped);
@@ -43,8 +37,18 @@ pub(super) async fn stop(request: &ActionRequest) -> Result<ActionResult> {
 
 pub(super) async fn resume(request: &ActionRequest) -> Result<ActionResult> {
     let was_stopped = StoppedEndpoints::new(request.console.client())
-        .resume(request.field("name"))
+        .resume(name(request)?)
         .await?;
     ensure!(was_stopped, ActionError::NotStopped);
     Ok(ActionResult::EndpointResumed)
+}
+
+fn name(request: &ActionRequest) -> Result<&str> {
+    let name = request.field("name");
+    ensure!(
+        (1..=NAME_BYTES_MAX).contains(&name.len()),
+        invalid_form(format!("the name must have 1 to {NAME_BYTES_MAX} bytes"))
+    );
+
+    Ok(name)
 }

@@ -11,7 +11,7 @@ use worker::{BulkProgress, ParkedSelection, RequeueResult, move_parked, requeue}
 
 use super::action_request::{ActionId, ActionRequest, Outcome, to_bigint};
 use super::errors::explained;
-use crate::page::parked::selection::selected_messages;
+use crate::page::parked::selection::{changed_by, selected_messages};
 
 /// Requeues, drops or restores the messages of a form.
 pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
@@ -118,10 +118,4 @@ async fn requeue_selected(
     };
 
     request.execute_in_background(record, work).await
-}
-
-/// Returns the text that an action stores in the column `changed_by` of the messages that it changes. The text includes
-/// the action's ID, so that `dropped_by` can find these messages for an undo.
-fn changed_by(operator: &str, action: ActionId) -> String {
-    format!("{operator} (action {action})")
 }

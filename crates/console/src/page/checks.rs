@@ -8,7 +8,7 @@ use support::finding::Diagnosis;
 use time::OffsetDateTime;
 
 use crate::console::{Console, ConsoleState};
-use crate::format::{duration, plain};
+use crate::format::{duration_in, encode, order_path, plain};
 use crate::layout::{Layout, render};
 use crate::text::check_rule;
 
@@ -55,7 +55,7 @@ struct Rule {
 }
 
 pub(crate) async fn doctor(console: ConsoleState, layout: Layout) -> Response {
-    let (last, report) = load_last_run(&console, "doctor").await;
+    let (last, report) = load_last_run(&console, "doctor", &layout).await;
     let is_running = is_running(&layout, "doctor.run");
 
     render(&DoctorPage {
@@ -67,7 +67,7 @@ pub(crate) async fn doctor(console: ConsoleState, layout: Layout) -> Response {
 }
 
 pub(crate) async fn audit(console: ConsoleState, layout: Layout) -> Response {
-    let (last, mut report) = load_last_run::<AuditReport>(&console, "audit").await;
+    let (last, mut report) = load_last_run::<AuditReport>(&console, "audit", &layout).await;
     let is_running = is_running(&layout, "audit.run");
 
     if let Some(report) = &mut report {
@@ -84,11 +84,28 @@ pub(crate) async fn audit(console: ConsoleState, layout: Layout) -> Response {
     })
 }
 
+impl AuditPage {
+    /// Returns the link to an example of a violation, if it has a page. The kind of example depends on the rule.
+    fn example_link(&self, rule: &Rule, example: &str) -> Option<String> {
+        let path = match rule.name.as_str() {
+            "reserved_stock" => return None,
+            "parked_for_a_reason" => format!("/console/parked/{}", encode(example)),
+            "overdue_timers" | "timers_on_time" => {
+                format!("/console/timers?subject={}", encode(example.split_once(':')?.1))
+            }
+            "refunds_arrive" | "refunds_move" | "payments_balance" => format!("/console/orders?id={}", encode(example)),
+            _ => order_path(example),
+        };
+        Some(self.layout.link(&path))
+    }
+}
+
 /// Returns the last run of the check `name`, and its report. The run is `Ok(None)` if the check has never run. The
 /// report is `None` if there is no run, or if its JSON cannot be parsed.
 async fn load_last_run<T: for<'a> Deserialize<'a>>(
     console: &Console,
     name: &str,
+    layout: &Layout,
 ) -> (Result<Option<LastRun>, String>, Option<T>) {
     match Checks::new(console.client()).last(name).await {
         Ok(None) => (Ok(None), None),
@@ -96,7 +113,7 @@ async fn load_last_run<T: for<'a> Deserialize<'a>>(
             let run = LastRun {
                 at: row.ran_at,
                 by: plain(&row.ran_by),
-                took: duration(row.took),
+                took: duration_in(row.took, layout.language()),
             };
             (Ok(Some(run)), serde_json::from_str(&row.report).ok())
         }

@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::response::Response;
-use store::{CircuitState, CircuitTarget};
+use store::{CircuitState, CircuitTarget, StoppedEndpoint};
 use time::OffsetDateTime;
 
 use crate::format::{number, plain};
 use crate::layout::{Layout, render};
 use crate::snapshot::DatabaseState;
-use crate::text::fill;
 
 #[derive(Template)]
 #[template(path = "gateways.html")]
@@ -27,6 +26,8 @@ struct Row {
     /// Kind of call, because a gateway has a circuit breaker for each. Empty for an endpoint.
     call: String,
     is_default: bool,
+    /// False if no running process reports this circuit breaker.
+    is_reported: bool,
     open_since: Option<OffsetDateTime>,
     /// Text such as `1 / 3`: the circuit breaker is open in one of the three processes that have it.
     open_in: String,
@@ -34,14 +35,14 @@ struct Row {
     last_error: Option<String>,
     last_error_at: Option<OffsetDateTime>,
     in_flight: String,
-    /// Text with operator and reason, and the time of the stop, if the endpoint is stopped.
-    stopped: Option<(String, OffsetDateTime)>,
+    /// Operator, reason and time of the stop, if the endpoint is stopped.
+    stopped: Option<StoppedEndpoint>,
 }
 
 pub(crate) async fn show(layout: Layout) -> Response {
     let database = layout.snapshot.database.value();
     let gateways = database.map_or_else(Vec::new, gateways);
-    let endpoints = database.map_or_else(Vec::new, |database| endpoints(database, &layout));
+    let endpoints = database.map_or_else(Vec::new, endpoints);
 
     render(&GatewaysPage {
         gateways,
@@ -88,7 +89,7 @@ fn gateways(database: &DatabaseState) -> Vec<Row> {
         .collect()
 }
 
-fn endpoints(database: &DatabaseState, layout: &Layout) -> Vec<Row> {
+fn endpoints(database: &DatabaseState) -> Vec<Row> {
     let mut circuits = circuits(database, CircuitTarget::Endpoint);
     for stopped in &database.stopped {
         circuits.entry((&stopped.name, "")).or_default();
@@ -97,10 +98,7 @@ fn endpoints(database: &DatabaseState, layout: &Layout) -> Vec<Row> {
     let mut rows = Vec::new();
     for ((name, call), states) in circuits {
         let mut row = merge_states(name, call, &states);
-        if let Some(stopped) = database.stopped.iter().find(|stopped| stopped.name == name) {
-            let text = fill(layout.texts.endpoint_stopped, &[&stopped.stopped_by, &stopped.reason]);
-            row.stopped = Some((plain(&text), stopped.stopped_at));
-        }
+        row.stopped = database.stopped.iter().find(|stopped| stopped.name == name).cloned();
         rows.push(row);
     }
     rows
@@ -119,6 +117,7 @@ fn merge_states(name: &str, call: &str, states: &[&CircuitState]) -> Row {
         name: name.to_owned(),
         call: call.to_owned(),
         is_default: false,
+        is_reported: !states.is_empty(),
         open_since: open.iter().filter_map(|state| state.open_since).min(),
         open_in: format!("{} / {}", open.len(), states.len()),
         next_probe: open.iter().filter_map(|state| state.next_probe).min(),

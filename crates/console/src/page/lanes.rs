@@ -7,9 +7,10 @@ use std::time::Duration;
 use askama::Template;
 use axum::response::Response;
 use broker::QueueState;
+use helpdesk::Language;
 
 use crate::console::ConsoleState;
-use crate::format::{duration, number};
+use crate::format::{duration_in, number};
 use crate::layout::{Layout, render};
 use crate::page::problems::{DUE_QUEUES, attended_endpoints, needs_consumer};
 
@@ -90,7 +91,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         if (is_own_lane || is_foreign_lane) && queue.messages.unwrap_or(0) == 0 {
             group.empty.push(queue.name.clone());
         } else {
-            group.rows.push(row(queue, &attended, by_management));
+            group.rows.push(row(queue, &attended, by_management, layout.language()));
         }
     }
 
@@ -112,7 +113,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 
 /// Returns the row of a queue. `attended` is the result of `attended_endpoints`. `by_management` is true if the figures
 /// come from the management API; AMQP does not report unacknowledged and stuck messages.
-fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> Row {
+fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool, language: Language) -> Row {
     let unknown = || "–".to_owned();
     let ttl_ms = queue.ttl_ms().or_else(|| ttl_by_name(&queue.name));
     let has_no_consumer = queue.consumers == 0 && queue.messages > Some(0) && needs_consumer(&queue.name, attended);
@@ -121,7 +122,7 @@ fn row(queue: &QueueState, attended: &BTreeSet<String>, by_management: bool) -> 
 
     Row {
         name: queue.name.clone(),
-        ttl: ttl_ms.map_or_else(unknown, |ms| duration(Duration::from_millis(ms))),
+        ttl: ttl_ms.map_or_else(unknown, |ms| duration_in(Duration::from_millis(ms), language)),
         ready: number(queue.messages_ready),
         unacked: if by_management {
             number(queue.messages_unacknowledged)

@@ -8,6 +8,7 @@ mod flow;
 pub(crate) mod gateways;
 pub(crate) mod lanes;
 pub(crate) mod order;
+mod order_numbers;
 pub(crate) mod orders;
 pub(crate) mod overview;
 pub(crate) mod parked;

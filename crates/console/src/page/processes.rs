@@ -6,8 +6,9 @@ use store::{ProcessRow, Processes, StoreError};
 use time::OffsetDateTime;
 
 use crate::console::ConsoleState;
-use crate::format::{duration, number};
+use crate::format::{duration_in, number};
 use crate::layout::{Layout, render};
+use crate::text::names;
 
 #[derive(Template)]
 #[template(path = "processes.html")]
@@ -34,7 +35,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 
 impl ProcessesPage {
     fn uptime(&self, process: &ProcessRow) -> String {
-        duration(process.up_for)
+        duration_in(process.up_for, self.layout.language())
     }
 
     /// Returns the counters of a process that are above zero.
@@ -44,7 +45,7 @@ impl ProcessesPage {
             .counters
             .iter()
             .filter(|(_, count)| **count > 0)
-            .map(|(name, count)| format!("{name} {}", number(*count)))
+            .map(|(name, count)| format!("{} {}", names::counter(name, self.layout.language()), number(*count)))
             .collect();
 
         if counters.is_empty() {

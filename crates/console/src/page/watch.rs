@@ -10,6 +10,7 @@ use watch::{PendingOrders, Report, StockSample};
 use crate::console::ConsoleState;
 use crate::format::{duration_in, number, plain};
 use crate::layout::{Layout, render};
+use crate::page::order_numbers::OrderNumbers;
 use crate::report_cache::LastReport;
 use crate::text::{self, fill};
 
@@ -17,6 +18,7 @@ use crate::text::{self, fill};
 #[template(path = "watch.html")]
 struct WatchPage {
     layout: Layout,
+    numbers: OrderNumbers,
     texts: &'static text::watch::Texts,
     report: LastReport,
 }
@@ -26,10 +28,44 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let report = console.watch_report.get(console.context.checks.watch()).await;
     let texts = text::watch::Texts::of(layout.language());
 
-    render(&WatchPage { layout, texts, report })
+    let mut page = WatchPage {
+        layout,
+        numbers: OrderNumbers::default(),
+        texts,
+        report,
+    };
+    page.numbers = OrderNumbers::load(&console, &page.order_ids()).await;
+    render(&page)
 }
 
 impl WatchPage {
+    /// Returns the IDs of the orders that the page lists.
+    fn order_ids(&self) -> Vec<&str> {
+        let Ok(Some(report)) = &self.report else {
+            return Vec::new();
+        };
+
+        let groups = self.differences(report).into_iter().chain(self.unsettled(report));
+        let mut ids: Vec<&str> = groups
+            .flat_map(|(_, group)| &group.orders)
+            .map(|order| order.id.as_str())
+            .collect();
+
+        if let Some(StockSample::Changes(changes)) = &report.stock {
+            ids.extend(changes.iter().map(|change| change.order.as_str()));
+        }
+        ids
+    }
+
+    /// Returns the name of an order's status in the shop.
+    fn status<'a>(&self, status: &'a str) -> &'a str {
+        match status {
+            "deleted" => self.texts.deleted,
+            "unknown" => self.layout.texts.not_known,
+            _ => self.layout.texts.order_status(status),
+        }
+    }
+
     /// Inserts a formatted number into a label.
     fn count(&self, text: &str, count: &i64) -> String {
         fill(text, &[&number(*count)])
@@ -37,7 +73,9 @@ impl WatchPage {
 
     fn pending(&self, pending: &PendingOrders) -> String {
         let seen = number(pending.seen);
-        let in_shop = pending.in_shop.map_or_else(|| "?".to_owned(), number);
+        let in_shop = pending
+            .in_shop
+            .map_or_else(|| self.layout.texts.not_known.to_lowercase(), number);
         let with_timeout = number(pending.with_timeout);
 
         fill(self.texts.pending, &[&seen, &in_shop, &with_timeout])
@@ -135,21 +173,18 @@ impl WatchPage {
         groups.into_iter().filter(|(_, group)| group.count > 0).collect()
     }
 
-    /// Returns the payment of an order and its problem, without the time of the payment.
+    /// Returns the payment of an order, without its time.
     fn details(&self, order: &WatchedOrder) -> String {
         let late = order
             .paid_late_by()
             .map(|late| fill(self.texts.late_by, &[&duration_in(late, self.layout.language())]));
         let amount = order.amount().map(|amount| amount.in_main_unit(number));
+        let gateway = order
+            .gateway
+            .as_ref()
+            .map(|name| self.layout.locale().gateway(name).to_owned());
 
-        let parts = [
-            &late,
-            &amount,
-            &order.gateway,
-            &order.trade_no,
-            &order.transaction_id,
-            &order.problem,
-        ];
+        let parts = [&late, &amount, &gateway, &order.trade_no, &order.transaction_id];
         let known: Vec<&str> = parts.into_iter().filter_map(Option::as_deref).collect();
         plain(&known.join(" · "))
     }

@@ -7,6 +7,7 @@ mod findings;
 mod texts;
 pub(crate) mod charts;
 pub(crate) mod flow;
+pub(crate) mod names;
 pub(crate) mod watch;
 
 pub(crate) use helpdesk::Language;

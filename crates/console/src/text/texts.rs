@@ -59,7 +59,7 @@ texts! {
     outage_broker: "No response from RabbitMQ", "RabbitMQ 无响应";
     outage_shop:
         "The shop's database is failing; no orders close until it recovers",
-        "商店数据库出现故障，恢复之前不会关闭任何订单";
+        "商城数据库出现故障，恢复之前不会关闭任何订单";
     outage_since: "since", "始于";
     outage_shown: "This page shows data from", "当前显示的数据来自";
     outage_no_data: "No earlier data is available.", "没有更早的数据。";
@@ -146,7 +146,7 @@ texts! {
 
     // Queues.
     queue: "Queue", "队列";
-    ttl: "TTL", "TTL";
+    ttl: "TTL", "延迟时长";
     ready: "Ready", "就绪";
     unacked: "Unacked", "未确认";
     stuck: "Stuck", "滞留";
@@ -334,7 +334,7 @@ texts! {
     chosen_requeue: "Requeue selected", "重新投递所选";
     chosen_drop: "Drop selected", "丢弃所选";
     chosen_restore: "Restore selected", "恢复所选";
-    filter_order: "Order or timer", "订单或定时器";
+    filter_order: "Order ID or timer", "订单 ID 或定时器";
     routing_key: "Routing key", "路由键";
     attempts: "Attempts", "尝试次数";
     headers: "Headers", "消息头";
@@ -356,7 +356,7 @@ texts! {
     confirm_cutoff:
         "Only messages up to number {} are included, not those that arrive now.",
         "仅包含编号不大于 {} 的异常消息，不含此后新增的消息。";
-    nothing_chosen: "No messages are selected.", "未选择异常消息。";
+    nothing_chosen: "No messages are selected, or they were handled already.", "未选择异常消息，或所选消息已被处理。";
     progress: "{} of {}", "{} / {} 条";
     message_parked: "parked", "待处理";
     message_requeued: "requeued by {}", "由 {} 重新投递";
@@ -387,10 +387,11 @@ texts! {
     call: "Call", "调用";
     circuit: "Circuit breaker", "熔断器";
     circuit_closed: "closed", "正常";
+    circuit_unreported: "not reported by any process", "没有进程报告";
     circuit_open: "open", "已熔断";
     endpoint_closed: "delivering", "正常投递";
     endpoint_open: "circuit breaker open", "已熔断";
-    endpoint_stopped: "stopped by {}: {}", "已被 {} 停用：{}";
+    endpoint_stopped: "stopped by {}", "已被 {} 停用";
     last_error: "Last error", "最近错误";
     next_probe: "Next probe", "下次探测";
     in_flight: "In flight", "进行中";
@@ -446,25 +447,24 @@ texts! {
     ran: "Last run: {}, by {}, took {}.", "上次运行：{}，由 {} 启动，耗时 {}。";
     never_ran: "Not yet run from the console.", "尚未从控制台运行。";
     doctor_help:
-        "Finds problems of this deployment and recommends actions, like the command overdue doctor.",
-        "检查本次部署的问题并给出处理建议，与命令 overdue doctor 相同。";
+        "Finds problems of this deployment and recommends actions, like the command `overdue doctor`.",
+        "检查当前部署的问题并给出处理建议，与命令 `overdue doctor` 相同。";
     audit_help:
-        "Checks orders, stock and payments against each other, like the command overdue audit. It reads whole \
+        "Checks orders, stock and payments against each other, like the command `overdue audit`. It reads whole \
          tables.",
-        "核对订单、库存与支付，与命令 overdue audit 相同。会读取整表。";
+        "核对订单、库存与支付，与命令 `overdue audit` 相同。会读取整表。";
     nothing_wrong: "No problems found", "未发现问题";
     verified: "Verified", "已验证";
     unchecked: "Not verified", "未验证";
     rule: "Rule", "规则";
     broken_by: "Violations", "违反数";
     examples: "Examples", "示例";
-    audit_clean: "All rules hold for {} orders", "{} 个订单全部对账无误";
-    audit_violated: "Some rules are violated", "对账发现异常";
+    audit_clean: "All rules hold. Orders checked: {}", "校验全部通过，共 {} 个订单";
+    audit_violated: "Some rules are violated", "校验发现异常";
 
     // Operator actions.
     action: "Action", "操作";
-    before: "Before", "操作前";
-    after: "After", "操作后";
+    action_result: "Result", "结果";
     actions_help:
         "Actions that were started or refused in the console. They are kept for a year.",
         "通过控制台执行或被拒绝的操作，保留一年。";

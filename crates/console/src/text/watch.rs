@@ -4,21 +4,21 @@ texts! {
     help:
         "What Overdue would have done, compared with what your shop did. `overdue watch --limit 1000` lists more \
          orders.",
-        "Overdue 将会执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
+        "Overdue 本应执行的操作与商城实际操作的对比。`overdue watch --limit 1000` 可列出更多订单。";
     never:
-        "This deployment has had no dry run. Run `overdue watch start`.",
-        "此部署尚未试运行过。请运行 `overdue watch start`。";
+        "This deployment has had no dry run. `overdue watch start` begins one, and stops the closing of orders.",
+        "此部署尚未试运行过。`overdue watch start` 可开始试运行，期间 Overdue 不再关闭订单。";
     started: "Start of the dry run:", "试运行开始：";
-    ended: "Switch to closing:", "切换为关闭订单：";
+    ended: "Switch to closing:", "正式启用：";
 
     finds: "Does it find all orders?", "能否找到所有订单？";
     pending:
-        "{} pending orders seen, {} in the table. {} have had a row in the outbox or a message.",
-        "已发现 {} 个待支付订单，表中共 {} 个。其中 {} 个有过发件箱记录或消息。";
+        "Pending orders seen: {}. In the shop: {}. With a timeout in the outbox or a message: {}.",
+        "已发现的待支付订单：{}。商城中的总数：{}。有过超时消息的：{}。";
     seen: "Orders seen in all: {}.", "累计发现订单：{} 个。";
 
     closes: "What would it close, and when?", "会关闭哪些订单，何时关闭？";
-    would_close: "Overdue would have closed: {}.", "Overdue 将会关闭：{} 个。";
+    would_close: "Overdue would have closed: {}.", "Overdue 本应关闭：{} 个。";
     also_closed: "Of these, your own job closed: {}.", "其中商城自己的任务关闭了：{} 个。";
     closed_first:
         "Closed by your job before Overdue had decided: {}.",
@@ -35,13 +35,14 @@ texts! {
         "Ended by their deadline, usually cancelled by the customer, and with a payment: {}",
         "到期前已结束（通常由顾客取消）且有付款：{} 个";
     paid_around_close: "Closed and paid in an unknown sequence: {}", "已关闭且有付款、先后不明：{} 个";
-    paid_afterwards: "Paid after Overdue would have closed them: {}", "在 Overdue 将会关闭之后才支付：{} 个";
-    missed_payments: "Paid at the gateway and still pending in your shop: {}", "网关已收款但商城仍待支付：{} 个";
+    paid_afterwards: "Paid after Overdue would have closed them: {}", "在 Overdue 本应关闭之后才支付：{} 个";
+    missed_payments: "Paid at the gateway and still pending in your shop: {}", "支付网关已收款但商城仍待支付：{} 个";
     without_timeout: "Due without a message: {}", "到期时没有消息：{} 个";
-    would_park: "Would be parked, or need an operator: {}", "将被搁置或需要人工处理：{} 个";
-    unanswered: "Without a usable response from the gateway: {}", "网关没有可用的答复：{} 个";
+    would_park: "Would be parked, or need an operator: {}", "将转为异常消息或需要人工处理：{} 个";
+    unanswered: "Without a usable response from the gateway: {}", "支付网关没有有效响应：{} 个";
     undecided: "Without a decision: {}", "尚无决定：{} 个";
     in_shop: "In your shop", "商城中的状态";
+    deleted: "deleted", "已删除";
     details: "Payment or problem", "支付或问题";
     late_by: "{} after the deadline", "截止后 {}";
 
@@ -64,23 +65,23 @@ texts! {
     no_sample: "No sampled order would close.", "没有将被关闭的抽样订单。";
     stock_in_service:
         "Your service changes the stock. Test it with `overdue shop verify`.",
-        "库存由你的服务更改，请用 `overdue shop verify` 测试。";
+        "库存由商城服务更改，请用 `overdue shop verify` 测试。";
     stock_in_hook:
         "Your hook changes the stock. Test it with `overdue shop test-hook`.",
-        "库存由你的钩子更改，请用 `overdue shop test-hook` 测试。";
+        "库存由商城钩子更改，请用 `overdue shop test-hook` 测试。";
     sample_failed: "No close could be tried. The findings below give the reason.", "无法试关订单，原因见下方。";
 
-    switch: "Overdue orders at the switch", "切换时的逾期订单";
+    switch: "Overdue orders at the switch", "正式启用时的超时订单";
     switch_now:
         "Due in the last hour, would close immediately: {}. Older, would wait for your decision: {}.",
         "最近一小时内到期、将立即关闭：{} 个。更早到期、将等待人工决定：{} 个。";
-    no_refunds: "No payment from before the switch is refunded automatically.", "切换之前的付款不会自动退款。";
+    no_refunds: "No payment from before the switch is refunded automatically.", "正式启用之前的付款不会自动退款。";
     switched:
         "Due in the hour before, closed immediately: {}. Older, waited for your decision: {}.",
-        "切换前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
-    own_timeout: "To turn off your own timeout: {}", "关闭商城自带超时的方法：{}";
+        "正式启用前一小时内到期、已立即关闭：{} 个。更早到期、等待人工决定：{} 个。";
+    own_timeout: "To turn off your own timeout:", "停用商城自带超时任务的方法：";
 
     stops: "What would stop it?", "有哪些障碍？";
-    no_blockers: "Ready to go live: no blockers found.", "可以切换，没有发现障碍。";
-    blockers: "Fix these blockers before going live.", "以下问题不利于切换。";
+    no_blockers: "Ready to go live: no blockers found.", "可以正式启用，没有发现障碍。";
+    blockers: "Fix these blockers before going live.", "正式启用前，请先解决以下问题。";
 }

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::response::Response;
-use store::{ParkedState, ParkedTable};
+use store::{ParkedState, ParkedTable, StoreError};
 
 use super::selection::{back_path, selected_messages};
 use crate::console::ConsoleState;
@@ -17,8 +17,8 @@ struct ConfirmPage {
     layout: Layout,
     /// Address to which the form is posted.
     target: String,
-    /// Question with the number of messages, or the reason why there is nothing to confirm.
-    question: Result<String, String>,
+    /// Question with the number of messages. `None` means that the action would change none.
+    question: Result<Option<String>, StoreError>,
     /// Label of the button that confirms.
     button_label: &'static str,
     ids: Vec<i64>,
@@ -81,16 +81,13 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     };
 
     let disabled_reason = match count {
-        Ok(0) | Err(_) => Some(texts.nothing_chosen),
+        Ok(0) => Some(texts.nothing_chosen),
+        Err(_) => Some(texts.load_failed),
         _ if !layout.may_act() => Some(texts.why_disabled),
         _ if prompt.slug == "parked-requeue" && console.context.broker.is_none() => Some(texts.why_no_broker),
         _ => None,
     };
-    let question = match count {
-        Ok(0) => Err(texts.nothing_chosen.to_owned()),
-        Ok(count) => Ok(fill(prompt.question, &[&messages(count, texts)])),
-        Err(reason) => Err(fill(texts.cannot_load, &[&reason])),
-    };
+    let question = count.map(|count| (count > 0).then(|| fill(prompt.question, &[&messages(count, texts)])));
 
     render(&ConfirmPage {
         target: layout.link(&format!("/console/act/{}", prompt.slug)),

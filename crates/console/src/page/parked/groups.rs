@@ -4,6 +4,7 @@ use askama::Template;
 use axum::response::Response;
 use store::ParkedGroup;
 
+use super::selection::can_requeue;
 use crate::console::ConsoleState;
 use crate::format::{encode, messages};
 use crate::layout::{Layout, render};

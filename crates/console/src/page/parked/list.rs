@@ -4,14 +4,17 @@ use askama::Template;
 use axum::response::Response;
 use store::{IdRange, ParkedEntry, ParkedFilter, ParkedState, ParkedTable, StoreError};
 
+use super::selection::operator_of;
 use crate::console::ConsoleState;
 use crate::layout::{Layout, render};
+use crate::page::order_numbers::OrderNumbers;
 use crate::page::{ROWS, last_of_full_page};
 
 #[derive(Template)]
 #[template(path = "parked_list.html")]
 struct ListPage {
     layout: Layout,
+    numbers: OrderNumbers,
     reason: String,
     order: String,
     is_dropped: bool,
@@ -58,7 +61,15 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         _ => None,
     };
 
+    let shown = rows
+        .iter()
+        .flatten()
+        .flat_map(|row| row.orders.iter().take(ORDERS_SHOWN_MAX));
+    let ids: Vec<&str> = shown.map(String::as_str).collect();
+    let numbers = OrderNumbers::load(&console, &ids).await;
+
     render(&ListPage {
+        numbers,
         reason,
         order,
         is_dropped,

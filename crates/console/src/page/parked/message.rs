@@ -6,15 +6,18 @@ use axum::response::Response;
 use serde_json::Value;
 use store::{ParkedRow, ParkedTable, StoreError};
 
+use super::selection::{can_requeue, operator_of};
 use crate::console::ConsoleState;
 use crate::format::{hex_dump, number, plain};
 use crate::layout::{Layout, render};
+use crate::page::order_numbers::OrderNumbers;
 use crate::text::fill;
 
 #[derive(Template)]
 #[template(path = "parked_message.html")]
 struct MessagePage {
     layout: Layout,
+    numbers: OrderNumbers,
     message: Result<Option<ParkedRow>, StoreError>,
     id: String,
     has_broker: bool,
@@ -35,7 +38,12 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout, Path(id): Path<S
         Err(_) => Ok(None),
     };
 
+    let orders = message.iter().flatten().flat_map(|row| &row.record.orders);
+    let ids: Vec<&str> = orders.take(ORDERS_SHOWN_MAX).map(String::as_str).collect();
+    let numbers = OrderNumbers::load(&console, &ids).await;
+
     render(&MessagePage {
+        numbers,
         message,
         id,
         has_broker: console.context.broker.is_some(),
@@ -53,7 +61,7 @@ struct BodyPreview {
 
 impl MessagePage {
     fn state(&self, row: &ParkedRow) -> String {
-        let operator = row.changed_by.as_deref().unwrap_or_default();
+        let operator = operator_of(row.changed_by.as_deref().unwrap_or_default());
         match row.state.as_str() {
             "requeued" => self.layout.fill_one(self.layout.texts.message_requeued, operator),
             "dropped" => self.layout.fill_one(self.layout.texts.message_dropped, operator),

@@ -1,5 +1,6 @@
 //! Selection of parked messages, as the confirmation page and the actions read it from their parameters.
 
+use order::ParkReason;
 use store::ParkedFilter;
 use worker::ParkedSelection;
 
@@ -35,6 +36,35 @@ pub(crate) fn back_path(parameters: &Parameters) -> String {
         [id] => format!("/console/parked/{id}"),
         _ => "/console/parked".to_owned(),
     }
+}
+
+/// Returns the text that an action stores in the column `changed_by` of the messages that it changes. The text includes
+/// the action's ID, so that an undo can select these messages.
+pub(crate) fn changed_by(operator: &str, action: i64) -> String {
+    format!("{operator} (action {action})")
+}
+
+/// Returns the operator's name from the column `changed_by`.
+pub(crate) fn operator_of(changed_by: &str) -> &str {
+    changed_by
+        .rsplit_once(" (action ")
+        .map_or(changed_by, |(operator, _)| operator)
+}
+
+/// Returns false if the fault is in the bytes of the message, so that it would only be parked again.
+pub(super) fn can_requeue(reason: &str) -> bool {
+    !matches!(
+        reason.parse(),
+        Ok(ParkReason::TooLarge
+            | ParkReason::NotUtf8
+            | ParkReason::NotCompressed
+            | ParkReason::JavaSerialized
+            | ParkReason::NotJson
+            | ParkReason::TooManyOrders
+            | ParkReason::IllegalTimerId
+            | ParkReason::IllegalCommand
+            | ParkReason::EventTooLarge)
+    )
 }
 
 #[cfg(test)]
