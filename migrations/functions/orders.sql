@@ -82,6 +82,11 @@ begin
                 || 'Z', id_of_order, before)
             on conflict (key) do nothing;
         end if;
+    elsif current_setting('overdue.keeps_attempt', true) = 'on' and exists (select from order_book where is_elsewhere) then
+        -- Overdue has updated its copy of a remote order, whose row or shop file has changed.
+        insert into order_log (order_id, from_status, to_status, reason, actor)
+        values (id_of_order, 'pending', 'pending',
+                format('deadline updated from the shop''s data: was %s, now %s', old.payment_deadline, new.payment_deadline), 'shop');
     else
         insert into order_log (order_id, from_status, to_status, reason, actor)
         values (id_of_order, 'pending', 'pending',

@@ -24,7 +24,7 @@ async fn old_orders_of_a_service_wait_for_a_decision_at_the_first_start() {
     shop.add_order("old", -YEAR_S);
 
     let process = world.start_command(with_service(world.command(&RUN), &server));
-    process.wait_for_log("1 were overdue before Overdue first ran").await;
+    process.wait_for_log("1 was overdue before Overdue first ran").await;
     process.stop().await;
 
     // An order that becomes due during a later outage needs no decision.
@@ -39,7 +39,7 @@ async fn old_orders_of_a_service_wait_for_a_decision_at_the_first_start() {
 
     let output = world.run_cli(&["order", "close-old"]).await;
     assert!(
-        String::from_utf8_lossy(&output.stdout).contains("close 1 orders"),
+        String::from_utf8_lossy(&output.stdout).contains("close 1 order in the background"),
         "{output:?}"
     );
     eventually("the old order closes", async || shop.status("old") == "closed").await;

@@ -401,7 +401,7 @@ async fn refunds_are_retried_on_insufficient_funds_but_need_an_operator_if_rejec
     let output = world.run_cli(&["refunds", "retry", "--all"]).await;
     assert_eq!(
         String::from_utf8_lossy(&output.stdout),
-        "1 refunds will be requested again\n",
+        "1 refund will be requested again\n",
         "{output:?}"
     );
     assert_eq!(count_refunds_in_state(&world, &rejected, "requested").await, 1);

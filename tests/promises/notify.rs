@@ -75,7 +75,7 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
 
     let message = notifier.message(&[], &[]).await.unwrap();
     assert!(
-        message.contains("refunds: 1 need an operator") && message.contains("audit: the rule"),
+        message.contains("refunds: 1 needs an operator") && message.contains("audit: the rule"),
         "{message}"
     );
     assert_eq!(notifier.message(&[], &[]).await, None);
@@ -86,7 +86,7 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
     assert!(notifier.message(&[], &[]).await.unwrap().contains("refund second"));
 
     notifier.world.execute("delete from refunds").await;
-    assert!(!notifier.message(&[], &[]).await.unwrap().contains("need an operator"));
+    assert!(!notifier.message(&[], &[]).await.unwrap().contains("an operator"));
     notifier.world.close().await;
 }
 

@@ -398,6 +398,7 @@ async fn a_stale_retry_does_not_take_a_refund_back_from_an_operator() {
         step: RefundStep::Request,
         attempts: 1,
         problem: None,
+        rejection: None,
         wait: Duration::ZERO,
     };
     assert!(!refunds.record("overdue-1", &stale_retry).await.unwrap());

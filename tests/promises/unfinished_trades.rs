@@ -259,7 +259,7 @@ async fn doctor_reports_gateways_that_block_overdue_orders() {
     process.wait_for_log("running").await;
 
     for finding in [
-        "alipay: 1 orders past their deadline wait for it, but no worker has its settings",
+        "alipay: 1 order past its deadline waits for it, but no worker has its settings",
         "ACCOUNT_ERROR",
     ] {
         eventually(&format!("the doctor reports {finding}"), async || {

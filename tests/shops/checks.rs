@@ -219,7 +219,10 @@ async fn assert_reports_invalid_skus(fixture: &Fixture) {
 
     set_sku(104, "999").await;
     fixture
-        .assert_fails(&["matched no row, with the values 1, 999, 1", "may_change"])
+        .assert_fails(&[
+            "matched no row of the table pms_sku_stock for sku = 999, quantity = 1",
+            "may_change",
+        ])
         .await;
 
     set_sku(104, "null").await;

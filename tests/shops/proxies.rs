@@ -139,7 +139,7 @@ async fn a_packet_with_too_few_results_fails_the_close() {
 
     let error = try_close(&connector, &[id("104")]).await.unwrap_err();
 
-    assert!(error.text.contains("1 results for 2 statements"), "{error}");
+    assert!(error.text.contains("1 result for 2 statements"), "{error}");
 
     // The update is not sent again. `concat` keeps this query from matching itself in the log.
     let sent = "select 1 from mysql.general_log where argument like concat('%update ', 'pms_sku_stock%')";

@@ -63,7 +63,7 @@ async fn orders_of_a_shop_that_writes_utc_keep_their_time_and_the_right_zone_is_
     assert_contains_all(&check, &["Not verified:\n- `time_zone`", r#"time_zone = "+00:00""#]);
     let process = start_overdue(&shop, &world, &[("OVERDUE_LISTEN", "127.0.0.1:0")]).await;
     process
-        .wait_for_log("until new orders have confirmed `time_zone`")
+        .wait_for_log("do not close them yet: if `time_zone` in the shop file is wrong")
         .await;
 
     // New orders prove the offset, which the log, `doctor` and the metrics report.

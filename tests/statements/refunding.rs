@@ -190,6 +190,7 @@ async fn refund_that_needs_an_operator_can_only_succeed_and_success_is_final() {
         step: RefundStep::Query,
         attempts: 1,
         problem: None,
+        rejection: None,
         wait: HOUR,
     };
     let needs_operator = RefundProgress::Failed("gone".to_owned());

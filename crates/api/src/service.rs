@@ -77,8 +77,8 @@ impl OrderService {
         };
 
         let detail = format!(
-            "orders are in {shop_name}: create and change them there; to query an order's payment, or to close it if \
-             it is due, use POST /orders/{{id}}/check"
+            "only the shop can create or change orders, because they are in {shop_name}: use its admin pages or \
+             its API. To query an order's payment, or to close it if it is due, use POST /orders/{{id}}/check"
         );
         Err(Problem::new(ProblemKind::OrdersRemote, detail))
     }

@@ -57,6 +57,7 @@ fn cause(code: u16) -> Cause {
         codes::TABLE_ACCESS_DENIED | codes::COLUMN_ACCESS_DENIED => Cause::TablePrivilege,
         codes::SPECIFIC_ACCESS_DENIED | codes::ROUTINE_ACCESS_DENIED => Cause::OtherPrivilege,
         codes::MARIADB_STATEMENT_TIMEOUT | codes::MYSQL_STATEMENT_TIMEOUT => Cause::Timeout,
+        codes::UNKNOWN_COLUMN => Cause::UnknownColumn,
         _ => Cause::Server,
     }
 }

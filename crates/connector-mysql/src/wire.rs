@@ -5,6 +5,7 @@ use futures_util::StreamExt as _;
 use shop_file::{Query, Row};
 use sqlx::AssertSqlSafe;
 use sqlx::mysql::{MySqlArguments, MySqlConnection};
+use support::plural::counted;
 
 use crate::error::sql_error;
 use crate::values::{bind, literal, read_row};
@@ -98,10 +99,9 @@ async fn send_packet(statements: &[String], connection: &mut MySqlConnection) ->
     // The transaction must fail, because the results do not show which statements have run.
     if results.len() != statements.len() {
         let text = format!(
-            "the server returned {} results for {} statements: enable multi-statement queries in the database proxy, \
-             or connect directly",
-            results.len(),
-            statements.len()
+            "the server returned {} for {}: enable multi-statement queries in the database proxy, or connect directly",
+            counted(results.len(), "result"),
+            counted(statements.len(), "statement")
         );
 
         return vec![Err(SqlError::misconfigured(text))];

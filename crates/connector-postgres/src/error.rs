@@ -5,9 +5,11 @@ use connector_sql::{Cause, SqlError};
 use database::{DatabaseError, means_busy};
 use sqlx::postgres::PgDatabaseError;
 
+const IDLE_IN_TRANSACTION: &str = "25P03";
 const SERIALIZATION_FAILURE: &str = "40001";
 const DEADLOCK_DETECTED: &str = "40P01";
 const INSUFFICIENT_PRIVILEGE: &str = "42501";
+const UNDEFINED_COLUMN: &str = "42703";
 const AMBIGUOUS_FUNCTION: &str = "42725";
 const DATATYPE_MISMATCH: &str = "42804";
 const UNDEFINED_FUNCTION: &str = "42883";
@@ -48,6 +50,11 @@ fn message(error: &PgDatabaseError) -> String {
         Some("Overdue must see all rows, so its user needs BYPASSRLS")
     } else if error.code() == UNDEFINED_TABLE && error.hint().is_none() {
         Some("check the name and its case, the URL's search_path, and the user's privilege USAGE on the schema")
+    } else if error.code() == IDLE_IN_TRANSACTION {
+        Some(
+            "Overdue took too long between two statements, so the database undid the transaction; check whether a \
+             query of the shop file returns far too many rows, or Overdue's machine is overloaded",
+        )
     } else {
         error.hint()
     };
@@ -80,6 +87,7 @@ fn cause(error: &PgDatabaseError) -> Cause {
         INSUFFICIENT_PRIVILEGE => Cause::TablePrivilege,
         AMBIGUOUS_FUNCTION | DATATYPE_MISMATCH | UNDEFINED_FUNCTION | INDETERMINATE_DATATYPE => Cause::AmbiguousType,
         QUERY_CANCELED => Cause::Timeout,
+        UNDEFINED_COLUMN => Cause::UnknownColumn,
         _ => Cause::Server,
     }
 }

@@ -1,6 +1,7 @@
 //! Describes the tables that a statement of the file reads in full.
 
 use shop_file::{Catalog, Statement, TableUse};
+use support::plural::counted;
 
 use crate::driver::{Dialect, FullRead};
 
@@ -29,7 +30,7 @@ pub(crate) fn missing_index(
 /// Returns the name and size of a table that is read in full.
 pub(crate) fn describe(read: &FullRead, statement: &Statement) -> String {
     let name = table_of(read, statement).map_or(&read.alias, |table| &table.name.table);
-    format!("{name} (about {} rows)", read.rows)
+    format!("{name} (about {})", counted(read.rows, "row"))
 }
 
 /// Returns `None` if the statement does not name the table, as with a table behind a view.

@@ -42,10 +42,14 @@ impl ShopRecord {
     pub fn detail(&self) -> Option<&str> {
         match self {
             Self::Other(Some(detail)) | Self::Internal(detail) | Self::Failed(detail) => Some(detail),
-            Self::Unsupported => Some("the shop has not recorded it, and the shop file has no `[payment]`"),
-            Self::Excluded => {
-                Some("the shop has not recorded it, and `only` in `[payment]` excludes an order that it pays")
-            }
+            Self::Unsupported => Some(
+                "the shop has not recorded it, and Overdue is not set up to mark orders as paid (the shop file \
+                 has no `[payment]`)",
+            ),
+            Self::Excluded => Some(
+                "the shop has not recorded it, and Overdue is not set up to mark this kind of order as paid \
+                 (`only` in `[payment]` excludes an order that it pays)",
+            ),
             _ => None,
         }
     }

@@ -10,7 +10,7 @@ use crate::asset;
 use crate::format::{Moment, duration_in, money, number, order_path, plain};
 use crate::layout::Layout;
 use crate::notice::action_tone;
-use crate::text::{advice, fill};
+use crate::text::fill;
 
 impl Layout {
     pub(crate) fn may_act(&self) -> bool {
@@ -65,11 +65,6 @@ impl Layout {
     /// As [`Self::plain`], for the first characters of a string.
     pub(crate) fn truncate(&self, text: &str, characters_max: usize) -> String {
         plain(&text.chars().take(characters_max).collect::<String>())
-    }
-
-    /// Returns the advice for a message that was parked for this reason.
-    pub(crate) fn advice(&self, reason: &str) -> &'static str {
-        advice(reason, self.language())
     }
 
     /// Returns the CSS class for the status of an order.

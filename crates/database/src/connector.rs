@@ -186,6 +186,7 @@ impl Connector {
         attempts: Arc<Vec<Attempt>>,
     ) -> Result<D::Connection, DatabaseError> {
         let start = self.start_index(attempts.len());
+        let has_several_hosts = attempts.iter().filter(|attempt| !attempt.is_fallback).count() > 1;
         let mut failures: Vec<AttemptFailure> = Vec::new();
 
         for index in (start..attempts.len()).chain(0..start) {
@@ -208,8 +209,14 @@ impl Connector {
                 return Err(DatabaseError::HiddenRows(hidden));
             }
 
-            if attempts.len() > 1 {
+            if has_several_hosts {
                 failure.reason = format!("{}: {}", attempt.address, failure.reason);
+            }
+
+            // If the fallback got as far as a rejected login, the choice of TLS was not the problem.
+            let is_login_rejected = attempt.is_fallback && failure.is_permanent && !failure.allows_fallback;
+            if is_login_rejected && let Some(first_choice) = failures.last_mut() {
+                first_choice.reason.clone_from(&failure.reason);
             }
             failures.push(failure);
         }

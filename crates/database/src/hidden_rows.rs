@@ -2,6 +2,7 @@
 //! `row_security.rs` finds these tables.
 
 use support::finding::{Code, Finding};
+use support::plural::counted;
 
 /// Tables that hide rows from a user.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,7 +56,7 @@ impl HiddenRows {
         let named = self.tables[..self.tables.len().min(NAMED_MAX)].join(", ");
         let others = match self.tables.len().saturating_sub(NAMED_MAX) {
             0 => String::new(),
-            count => format!(" and {count} other tables"),
+            count => format!(" and {}", counted(count, "other table")),
         };
 
         format!("row security hides rows of {named}{others} from the user {}", self.user)

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use secrecy::SecretString;
+use support::plural::counted;
 
 const DEFAULT_PORT: u16 = 5432;
 
@@ -40,7 +41,11 @@ pub(crate) fn hosts(names: &[String], ports: Option<&str>) -> Result<Vec<Host>, 
 
     let ports: Vec<&str> = ports.map_or(Vec::new(), |ports| ports.split(',').collect());
     if ports.len() > 1 && ports.len() != names.len() {
-        return Err(format!("there are {} hosts and {} ports", names.len(), ports.len()));
+        return Err(format!(
+            "it names {} and {}",
+            counted(names.len(), "host"),
+            counted(ports.len(), "port")
+        ));
     }
 
     let mut hosts = Vec::new();

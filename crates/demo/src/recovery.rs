@@ -5,6 +5,7 @@ use std::time::Duration;
 use database::Client;
 use gateway_sim::{State, TradeEntry};
 use store::RecoveredPayment;
+use support::plural::{counted, counted_as};
 
 use crate::error::DemoError;
 use crate::gateway::DemoGateway;
@@ -56,13 +57,19 @@ impl Recoveries {
     pub(crate) fn problem(&self, lost: i64) -> Option<String> {
         if self.unconfirmed > 0 {
             return Some(format!(
-                "the gateways do not confirm {} recovered payments",
-                self.unconfirmed
+                "the gateways do not confirm {}",
+                counted(self.unconfirmed, "recovered payment")
             ));
         }
 
         let count = self.count();
-        (count != lost).then(|| format!("{lost} notifications were lost, and {count} payments count as recovered"))
+        (count != lost).then(|| {
+            format!(
+                "{} lost, and {} as recovered",
+                counted_as(lost, "notification was", "notifications were"),
+                counted_as(count, "payment counts", "payments count")
+            )
+        })
     }
 
     fn count(&self) -> i64 {

@@ -1,6 +1,7 @@
 //! The report at the end of the demo, and the helpers with which both simulated shops write theirs.
 
 use store::{Audit, Check};
+use support::plural::{counted, counted_as};
 
 /// Report at the end of the demo.
 pub struct Report {
@@ -38,7 +39,8 @@ pub(crate) fn exceptions(pending: i64, too_late: u32) -> Vec<String> {
     }
     if too_late > 0 {
         lines.push(format!(
-            "{too_late} customers were too late to pay or cancel, because the machine was busy"
+            "{} too late to pay or cancel, because the machine was busy",
+            counted_as(too_late, "customer was", "customers were")
         ));
     }
 
@@ -53,7 +55,7 @@ pub(crate) fn audit_lines(audit: &Audit) -> Vec<String> {
     }
 
     let mut lines = vec![format!(
-        "Audit: {} of {} rules are broken; `overdue audit` prints all",
+        "Audit: {} of {} rules failed; `overdue audit` prints all",
         broken.len(),
         audit.checks.len()
     )];
@@ -73,7 +75,10 @@ pub(crate) fn audit_problem(audit: &Audit) -> Option<String> {
     if audit.clean {
         return None;
     }
-    Some(format!("the audit has found {} broken rules", broken(audit).count()))
+    Some(format!(
+        "the audit has found {}",
+        counted(broken(audit).count(), "broken rule")
+    ))
 }
 
 fn broken(audit: &Audit) -> impl Iterator<Item = &Check> {

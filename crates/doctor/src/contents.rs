@@ -10,6 +10,7 @@ use store::{
     StoppedEndpoint, StoppedEndpoints, StoreError, TimeoutRecords, WebhooksRole,
 };
 use support::finding::{Code, Finding};
+use support::plural::{counted, counted_as, plural};
 use support::text::escape;
 
 use crate::deployment::Deployment;
@@ -86,7 +87,12 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
     findings.extend(unescaped.into_iter().map(escaped));
 
     for (gateway, orders) in store::unserved_gateways(client, &processes).await? {
-        let problem = format!("{orders} orders past their deadline wait for it, but no worker has its settings");
+        let orders = counted_as(
+            orders,
+            "order past its deadline waits",
+            "orders past their deadline wait",
+        );
+        let problem = format!("{orders} for it, but no worker has its settings");
         let advice = "set them for the workers again";
         findings.push(Finding::new(
             Code::GatewayUnserved,
@@ -109,9 +115,9 @@ async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Findin
     }
 
     let problem = format!(
-        "holds {} timeouts and {} events, the oldest for {}",
-        backlog.timeouts,
-        backlog.events,
+        "holds {} and {}, the oldest for {}",
+        counted(backlog.timeouts, "timeout"),
+        counted(backlog.events, "event"),
         rounded(age)
     );
     let advice = "start a relay; if one runs, its log has the cause";
@@ -145,16 +151,22 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let count = store::overdue_counts(client, store::REPORTING_GRACE)
         .await?
         .without_trade;
-    let problem = "are pending although their deadline passed at least a minute ago";
+    let problem = plural(
+        count,
+        "is pending although its deadline passed at least a minute ago",
+        "are pending although their deadline passed at least a minute ago",
+    );
     let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
-    findings.extend(counted(Code::OrdersOverdue, "orders", count, problem, advice));
+    findings.extend(if_any(Code::OrdersOverdue, "orders", count, problem, advice));
 
     let count = store::overdue_counts(client, GATEWAY_GRACE).await?.at_gateway;
-    let problem =
-        "are pending ten minutes after their deadline, because their gateway has not reported the state of the payment";
-    let advice =
-        "`overdue parked list` shows the orders that were parked; the worker's log has the reason why the others wait";
-    findings.extend(counted(
+    let problem = plural(
+        count,
+        "is pending ten minutes after its deadline",
+        "are pending ten minutes after their deadline",
+    );
+    let advice = "`overdue attention` lists those that need an operator; `overdue order show ID` explains any other";
+    findings.extend(if_any(
         Code::OrdersOverdueAtGateway,
         "orders at a gateway",
         count,
@@ -163,9 +175,13 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     ));
 
     let count = store::timers_past_due(client).await?;
-    let problem = "are armed although they were due at least a minute ago";
+    let problem = plural(
+        count,
+        "is armed although it was due at least a minute ago",
+        "are armed although they were due at least a minute ago",
+    );
     let advice = "start worker and sweep; if they run, their logs name the timers that they cannot fire";
-    findings.extend(counted(Code::TimersOverdue, "timers", count, problem, advice));
+    findings.extend(if_any(Code::TimersOverdue, "timers", count, problem, advice));
 
     Ok(findings)
 }
@@ -174,17 +190,21 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
 
     let count = store::refunds_waiting(client).await?;
-    let problem = "have waited for an hour or more for their gateway to accept them";
+    let problem = plural(
+        count,
+        "has waited for an hour or more for its gateway to accept it",
+        "have waited for an hour or more for their gateway to accept them",
+    );
     let advice = "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator";
-    findings.extend(counted(Code::RefundsWaiting, "refunds", count, problem, advice));
+    findings.extend(if_any(Code::RefundsWaiting, "refunds", count, problem, advice));
 
     let count = store::refunds_needing_operator(client).await?;
     let advice = "`overdue refunds list --state needs_person` shows these payments and refunds, with advice";
-    findings.extend(counted(
+    findings.extend(if_any(
         Code::RefundsNeedOperator,
         "refunds",
         count,
-        "need an operator",
+        plural(count, "needs an operator", "need an operator"),
         advice,
     ));
 
@@ -192,7 +212,7 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 }
 
 /// Returns a finding if the count is above zero.
-fn counted(code: Code, object: &str, count: i64, problem: &str, advice: &str) -> Option<Finding> {
+fn if_any(code: Code, object: &str, count: i64, problem: &str, advice: &str) -> Option<Finding> {
     (count > 0).then(|| Finding::new(code, object, format!("{count} {problem}"), advice))
 }
 
@@ -256,7 +276,11 @@ async fn parked_messages(client: &Client) -> Result<Vec<Finding>, DoctorError> {
             ..
         } = group;
         let detail = detail.map_or_else(String::new, |detail| format!(" ({})", escape(&detail)));
-        let problem = format!("{messages} messages need an operator: {}{detail}", escape(&reason));
+        let problem = format!(
+            "{} an operator: {}{detail}",
+            counted_as(messages, "message needs", "messages need"),
+            escape(&reason)
+        );
         let advice = "`overdue parked groups` prints advice for each reason";
         findings.push(Finding::new(Code::MessagesParked, "parked messages", problem, advice).with_part(reason));
     }
@@ -280,8 +304,12 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
     }
 
     for (gateway, orders) in store::unknown_gateways(client).await? {
-        let problem =
-            format!("{orders} orders past their deadline wait for it, but no process has ever had its settings");
+        let orders = counted_as(
+            orders,
+            "order past its deadline waits",
+            "orders past their deadline wait",
+        );
+        let problem = format!("{orders} for it, but no process has ever had its settings");
         let advice = "add its settings to the workers, or correct the name of the gateway in the orders' payments";
         findings.push(Finding::new(
             Code::GatewayUnknown,

@@ -8,6 +8,7 @@ mod locale;
 mod numbers;
 mod operator_action;
 mod park_reason;
+mod parked_advice;
 
 pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
@@ -15,3 +16,4 @@ pub use self::language::Language;
 pub use self::locale::Locale;
 pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState};
 pub use self::park_reason::park_reason_name;
+pub use self::parked_advice::ParkedAdvice;

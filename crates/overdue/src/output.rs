@@ -72,11 +72,6 @@ pub(crate) fn timestamp(time: OffsetDateTime) -> String {
     time.format(&Rfc3339).unwrap_or_default()
 }
 
-/// Returns a number with a noun whose plural ends in "s", such as `1 order`.
-pub(crate) fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 /// Prints a line to standard error.
 pub(crate) fn print_to_stderr(line: impl Display) {
     if JSON_LINES.load(Ordering::Relaxed) {

@@ -5,6 +5,7 @@
 pub mod circuit;
 pub mod finding;
 pub mod plural;
+pub mod rejection;
 pub mod reloadable;
 pub mod retry;
 pub mod text;

@@ -4,6 +4,7 @@ use std::time::Duration;
 use broker::{Broker, Command, CommandAction, CommandMessage, CommandQueue, OutgoingMessage, Publisher};
 use order::{ParkReason, RetryReason};
 use store::{ItemReply, TimerCommand};
+use support::plural::counted;
 use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -210,7 +211,7 @@ impl FollowUps {
         let attempts = message.attempts().plus(OffsetDateTime::now_utc(), &RetryReason::Locked);
 
         if attempts.made >= ATTEMPTS_MAX {
-            let detail = format!("{} attempts; the last: {detail}", attempts.made);
+            let detail = format!("{}; the last: {detail}", counted(attempts.made, "attempt"));
             self.park(message, command, ParkReason::StaysLocked, &detail);
         } else {
             self.requeued.push(message.requeued_command(command, &attempts));

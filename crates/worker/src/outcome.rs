@@ -7,6 +7,7 @@ use std::time::Duration;
 use order::{Attempts, Deadline, OrderId, ParkReason, RetryReason, TimeoutId};
 use store::{Blocker, BlockerKind, ItemReply, ServerTime};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray};
+use support::plural::counted;
 use support::retry::Policy;
 use time::OffsetDateTime;
 
@@ -178,7 +179,7 @@ impl Outcome {
     pub(crate) fn reload_when_unlocked(attempts: &Attempts, why: String, now: OffsetDateTime) -> Self {
         let attempts = attempts.clone().plus(now, &RetryReason::Locked);
         if attempts.made >= LOCKED_ATTEMPTS_MAX {
-            let detail = format!("{} attempts; the last: {why}", attempts.made);
+            let detail = format!("{}; the last: {why}", counted(attempts.made, "attempt"));
             return Self::Parked {
                 reason: ParkReason::StaysLocked,
                 detail,

@@ -71,9 +71,9 @@ async fn database_problems_are_reported() {
         ("index orders_pending_by_deadline", "missing or invalid"),
         ("index outbox_timeouts", "missing or invalid"),
         ("trigger order_ended", "disabled"),
-        ("outbox", "1 timeouts and 0 events, the oldest for 60 min"),
-        ("orders", "1 are pending"),
-        ("refunds", "1 need an operator"),
+        ("outbox", "1 timeout and 0 events, the oldest for 60 min"),
+        ("orders", "1 is pending"),
+        ("refunds", "1 needs an operator"),
     ] {
         assert_finding(&found, object, problem);
     }
@@ -136,13 +136,13 @@ async fn missing_consumers_and_parked_messages_are_reported() {
     wait_for_finding(
         &world,
         "queue overdue.v1.parked",
-        "1 messages wait to be stored in the table",
+        "1 message waits to be stored in the table",
     )
     .await;
 
     // Listing moves parked messages from the queue to the table.
     assert!(world.run_cli(&["parked", "list"]).await.status.success());
-    wait_for_finding(&world, "parked messages", "1 messages need an operator: unroutable").await;
+    wait_for_finding(&world, "parked messages", "1 message needs an operator: unroutable").await;
 
     world.close().await;
 }
@@ -186,7 +186,7 @@ async fn a_damaged_topology_is_reported() {
         .unwrap();
     amqp.publish("overdue.delay", "1s.payment", b"o-0", BasicProperties::default())
         .await;
-    wait_for_finding(&world, "queue overdue.v2.foreign.1s", "holds 1 expired messages").await;
+    wait_for_finding(&world, "queue overdue.v2.foreign.1s", "holds 1 expired message that").await;
 
     world.close().await;
 }

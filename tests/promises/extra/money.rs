@@ -161,7 +161,7 @@ async fn the_doctor_reports_stalled_refunds() {
         )
         .await;
 
-    crate::doctor::wait_for_finding(&world, "refunds", "have waited for an hour or more").await;
+    crate::doctor::wait_for_finding(&world, "refunds", "1 has waited for an hour or more").await;
     world.close().await;
 }
 

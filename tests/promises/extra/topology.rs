@@ -258,7 +258,7 @@ async fn verify_prints_delete_commands_only_for_unused_queues() {
     eventually("only the empty lanes may be deleted", async || {
         let (exit_code, report) = verify_without_45m_lane(&world).await;
         exit_code == Some(1)
-            && report.contains("1 messages wait in it: stop the relays")
+            && report.contains("1 message waits in it: stop the relays")
             && !report.contains(&delete_command(lane))
             && obsolete_advice.iter().all(|advice| report.contains(advice))
     })

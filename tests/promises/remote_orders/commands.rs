@@ -50,10 +50,7 @@ async fn a_process_with_a_different_order_store_does_not_start() {
     // The registration can be removed only together with its pending orders.
     world.create_order("tea", Duration::from_secs(3600)).await;
     let stderr = assert_exit_code(world.command(&["book", "forget"]), 1).await;
-    assert!(
-        stderr.contains("1 orders of the shop's service are pending"),
-        "{stderr}"
-    );
+    assert!(stderr.contains("1 order of the shop's service is pending"), "{stderr}");
     assert_exit_code(world.command(&forget_and_cancel), 0).await;
     let cancelled = "select count(*) from orders where status = 'cancelled'";
     assert_eq!(world.query_i64(cancelled).await, 1);
@@ -66,7 +63,7 @@ async fn a_process_with_a_different_order_store_does_not_start() {
     // A process registers the database as the order store.
     drop(Server::start(&world, &[]).await);
     let stderr = assert_exit_code(world.command(&forget_and_cancel), 1).await;
-    assert!(stderr.contains("1 orders in this database are pending"), "{stderr}");
+    assert!(stderr.contains("1 order in this database is pending"), "{stderr}");
     let stderr = assert_exit_code(remote_command(&world, &sweep), 2).await;
     assert!(stderr.contains("unset it"), "{stderr}");
     world.close().await;
@@ -101,6 +98,7 @@ async fn remote_orders_cannot_be_created_or_changed_through_overdue() {
         command.args(arguments);
         let stderr = assert_exit_code(command, 2).await;
         assert!(stderr.contains("in the shop's service at 127.0.0.1"), "{stderr}");
+        assert!(stderr.contains("use its admin pages"), "{stderr}");
     }
 
     let stderr = assert_exit_code(world.command(&["stock", "add", "tea", "1"]), 2).await;

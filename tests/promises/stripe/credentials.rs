@@ -41,7 +41,7 @@ async fn a_key_of_the_other_mode_closes_nothing_and_can_be_corrected() {
         &["doctor"],
         STRIPE_LIVE_KEY,
         1,
-        "belongs to another account or mode",
+        "may belong to another account or mode",
     )
     .await;
     process.stop().await;

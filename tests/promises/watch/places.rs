@@ -127,7 +127,7 @@ async fn shop_service_is_only_read_until_the_switch() {
     // After the switch, recent orders are settled and the old one is put on hold.
     let process = start("--watch=false");
     process
-        .wait_for_log("1 orders were due in the last hour and close immediately; 1 are older")
+        .wait_for_log("1 order was due in the last hour and closes immediately; 1 is older")
         .await;
     eventually("the recent orders are settled", async || {
         shop.status("unpaid-1") == "closed" && shop.status("missed-1") == "paid"
@@ -199,7 +199,7 @@ async fn assert_operator_can_close_the_old_order(world: &World, shop: &ShopServi
 
     let output = world.run_cli(&["order", "close-old"]).await;
     assert!(
-        String::from_utf8_lossy(&output.stdout).contains("close 1 orders"),
+        String::from_utf8_lossy(&output.stdout).contains("close 1 order in"),
         "{output:?}"
     );
     eventually("the old one closes", async || shop.status("old-order") == "closed").await;

@@ -104,7 +104,7 @@ async fn switch_closes_recently_due_orders_and_puts_older_ones_on_hold() {
     insert_order(&world, "soon", "5 seconds").await;
     let process = start_overdue(&world, &NOT_SWEEPING).await;
     process
-        .wait_for_log("1 orders were due in the last hour and close immediately; 2 are older")
+        .wait_for_log("1 order was due in the last hour and closes immediately; 2 are older")
         .await;
     let closed = "
         select count(*)

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use support::finding::{Code, Finding};
+use support::plural::{counted, counted_as};
 use time::OffsetDateTime;
 
 use super::management_state::Node;
@@ -45,8 +46,8 @@ pub(crate) async fn alarms(
         let object = format!("queue {}", queue.name);
         if stuck.contains(&queue.name) {
             let problem = format!(
-                "holds {} expired messages that no queue accepts",
-                queue.awaiting_dead_lettering()
+                "holds {} that no queue accepts",
+                counted(queue.awaiting_dead_lettering(), "expired message")
             );
             findings.push(Finding::new(
                 Code::ExpiredMessagesStuck,
@@ -60,8 +61,8 @@ pub(crate) async fn alarms(
         // is reported here, because `overdue topology verify` reports the policy.
         if queue.messages_delayed > 0 && queue.effective("delayed-retry-type").is_null() {
             let problem = format!(
-                "delays {} messages until their own delivery time: their orders close late",
-                queue.messages_delayed
+                "delays {} own delivery time, so orders close late",
+                counted_as(queue.messages_delayed, "message until its", "messages until their")
             );
             findings.push(Finding::new(Code::MessagesDelayed, &object, problem, DELAYED_ADVICE));
         }

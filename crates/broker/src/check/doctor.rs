@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use lapin::Channel;
 use lapin::options::{BasicGetOptions, BasicNackOptions};
 use support::finding::{Code, Finding};
+use support::plural::{counted, counted_as};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
@@ -134,22 +135,34 @@ async fn check_consuming(
 fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> {
     let (problem, advice) = match queue {
         UNREADABLE_QUEUE if messages > 0 => (
-            format!("{messages} messages could not be stored in the table of parked messages"),
+            format!(
+                "{} could not be stored in the table of parked messages",
+                counted(messages, "message")
+            ),
             "read them in the management UI, correct their publisher, and delete them",
         ),
         UNREADABLE_QUEUE => return None,
         PARKED_QUEUE if messages > 0 && consumers == 0 => (
-            format!("{messages} messages wait to be stored in the table of parked messages"),
+            format!(
+                "{} to be stored in the table of parked messages",
+                counted_as(messages, "message waits", "messages wait")
+            ),
             "start a worker, or run `overdue parked list`",
         ),
         PARKED_QUEUE => return None,
         _ if consumers == 0 && endpoint_of_queue(queue).is_some() => (
-            format!("has no consumer; {messages} events wait"),
+            format!(
+                "has no consumer; {}",
+                counted_as(messages, "event waits", "events wait")
+            ),
             "start a process with the role webhooks; if one runs, its endpoint is stopped (`overdue webhook \
              list`) or paused after failures (the log has the reason)",
         ),
         _ if consumers == 0 => (
-            format!("has no consumer; {messages} messages wait"),
+            format!(
+                "has no consumer; {}",
+                counted_as(messages, "message waits", "messages wait")
+            ),
             "start a worker, and read the log of those that run",
         ),
         _ => return None,

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use support::finding::{Code, Finding};
+use support::plural::{counted, counted_as, plural};
 
 use super::inspection::{Inspection, find_queue, inspect};
 use super::management_state::BindingState;
@@ -176,7 +177,7 @@ impl BoundQueue<'_> {
         if let Some(limit) = self.state.effective("max-length").as_u64()
             && messages >= limit
         {
-            return Some(format!("{messages} of {limit} messages"));
+            return Some(format!("{messages} of {}", counted(limit, "message")));
         }
 
         let bytes = self.state.message_bytes_ready;
@@ -249,7 +250,7 @@ fn findings(bound: &[BoundQueue<'_>], rejected: &RejectedEvents, unresponsive: &
         explained.extend(queue.rejected(rejected).map(|(event_type, _)| event_type));
 
         if events > 0 {
-            finding.problem += &format!("; {events} events wait in the outbox");
+            finding.problem += &format!("; {} in the outbox", counted_as(events, "event waits", "events wait"));
         }
         findings.push(finding);
     }
@@ -280,7 +281,11 @@ fn unknown_queue_finding(event_type: &str, events: i64, queues: &[&str], advice:
         format!(" ({})", queues.join(" or "))
     };
 
-    let problem = format!("{events} events wait in the outbox, because a queue did not accept them{queues}");
+    let problem = format!(
+        "{} in the outbox, because a queue did not accept {}{queues}",
+        counted_as(events, "event waits", "events wait"),
+        plural(events, "it", "them")
+    );
     Finding::new(Code::EventsRejected, format!("events {event_type}"), problem, advice)
 }
 

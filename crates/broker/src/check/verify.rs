@@ -8,6 +8,7 @@
 
 use lapin::Channel;
 use support::finding::{Code, Finding};
+use support::plural::{counted_as, plural};
 
 use super::broker_state::BrokerState;
 use super::declare::{declare_exchange, declare_queue};
@@ -215,8 +216,8 @@ fn replace_queue_advice(messages: Option<u64>) -> String {
     match messages {
         Some(0) => format!("stop all processes, delete the queue, which is empty, and run `{DECLARE}`"),
         Some(messages) => format!(
-            "{messages} messages wait in it: stop the relays, so that new ones wait in the outbox, and \
-             verify again when it is empty"
+            "{} in it: stop the relays, so that new ones wait in the outbox, and verify again when it is empty",
+            counted_as(messages, "message waits", "messages wait")
         ),
         None => format!(
             "stop all processes, delete the queue once the management API shows that it is empty, and \
@@ -266,11 +267,15 @@ fn left_over_finding(broker: &Broker, queue: &QueueState) -> Finding {
             delete_command(broker, &queue.name)
         ),
         Some(messages) if is_due_queue(&queue.name) => format!(
-            "{messages} messages wait in it: run a worker with the earlier settings until it is empty, then \
-             verify again"
+            "{} in it: run a worker with the earlier settings until it is empty, then verify again",
+            counted_as(messages, "message waits", "messages wait")
         ),
         Some(messages) => {
-            format!("{messages} messages wait in it and leave when they expire: verify again later")
+            format!(
+                "{} in it and {}: verify again later",
+                counted_as(messages, "message waits", "messages wait"),
+                plural(messages, "leaves when it expires", "leave when they expire")
+            )
         }
         None => "RabbitMQ has not counted its messages yet: verify again in a minute".to_owned(),
     };

@@ -1,6 +1,7 @@
 //! Size limits of received messages, and the reasons why a body cannot be read, each with its reason for parking.
 
 use order::{BadTimeoutId, ParkReason, UnknownKind};
+use support::plural::counted;
 
 /// Maximum number of orders, or timers, that one message may name.
 pub const ORDERS_MAX: usize = 256;
@@ -50,7 +51,7 @@ pub enum DecodeError {
     #[error("the message names no orders")]
     NoOrders,
     /// The message names more than [`ORDERS_MAX`] orders.
-    #[error("the message names {0} orders, at most {ORDERS_MAX} are allowed")]
+    #[error("the message names {}, at most {ORDERS_MAX} are allowed", counted(.0, "order"))]
     TooManyOrders(usize),
     /// The entry is neither an object with an `id` nor an ID.
     #[error("the entry is not of the form {{\"id\":\"…\",\"due\":\"…\"}}, and not an ID as a text or a whole number")]

@@ -14,6 +14,7 @@ use std::borrow::Cow;
 use order::{Deadline, TimeoutId, TimeoutKind};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use support::plural::counted;
 
 use super::compression::decompressed;
 pub use super::decode_error::{BODY_BYTES_MAX, DecodeError, ORDERS_MAX};
@@ -66,8 +67,8 @@ struct Entry<'a> {
 pub fn encode(ids: &[(TimeoutId, Deadline)]) -> Vec<u8> {
     assert!(
         (1..=ORDERS_MAX).contains(&ids.len()),
-        "{} orders in one message",
-        ids.len()
+        "{} in one message",
+        counted(ids.len(), "order")
     );
 
     let entries = ids.iter().map(|(id, due)| Entry {

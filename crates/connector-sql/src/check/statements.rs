@@ -238,7 +238,8 @@ impl Check<'_> {
                     .error(Code::RowsHidden, None, error, format!("alter role {user} bypassrls;"));
                 return Ok(None);
             }
-            _ => "correct the statement",
+            Cause::UnknownColumn => "look up the column's name in the shop's database, and correct it in the shop file",
+            _ => "the shop's database rejects this SQL: correct it in the shop file",
         };
 
         self.report.error(

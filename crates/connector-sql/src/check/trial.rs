@@ -307,11 +307,13 @@ pub(crate) fn advice(error: &SqlError) -> &'static str {
         (ErrorKind::Slow | ErrorKind::Busy, _) => {
             "another transaction has locked the row, perhaps that of a customer: run the check again"
         }
-        (_, Cause::NoMatch) => "correct it; or, if that can be right, as for unlimited stock, use `may_change`",
+        (_, Cause::NoMatch) => {
+            "correct that row or the statement; if no row needs to match, as for unlimited stock, use `may_change`"
+        }
         (_, Cause::FullRead) => "return the primary keys of these rows in `rows`, and change the rows by primary key",
         (_, Cause::TablePrivilege | Cause::OtherPrivilege | Cause::RowSecurity) => {
             "grant this privilege, which a trigger or default may need"
         }
-        _ => "correct the statement",
+        _ => "correct the statement in the shop file, or the data of this order",
     }
 }

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use connector::{Agreement, CompareSubject, Comparison};
 use shop_file::{PaymentRecord, ShopFile, TableName};
 use support::finding::{Code, Evidence, Finding};
+use support::plural::counted;
 
 use super::delta::{Changes, changed_rows};
 use super::matching::{Matcher, Pair, pairs};
@@ -79,9 +80,10 @@ impl Observation {
             comparison.result = Agreement::Different;
         } else if evidence.not_verified.is_empty() && agreed > 0 {
             comparison.result = Agreement::Same;
-            evidence
-                .verified
-                .push(format!("nothing else differs in {} tables", self.scope.tables.len()));
+            evidence.verified.push(format!(
+                "nothing else differs in {}",
+                counted(self.scope.tables.len(), "table")
+            ));
         }
 
         evidence

@@ -38,6 +38,8 @@ pub enum Cause {
     RowSecurity,
     /// The server cannot reconcile or infer the types in an expression.
     AmbiguousType,
+    /// The statement names a column that does not exist.
+    UnknownColumn,
     /// The statement exceeded its time limit.
     Timeout,
     /// Any other error of the server.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, HashMap};
 use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{Change, KeyedUpdate, Operation, Parameters, Query, Row, Value};
+use support::plural::counted;
 
 use super::job::Job;
 use crate::driver::{Cause, SqlError};
@@ -107,9 +108,33 @@ impl<'a> Write<'a> {
             return Ok(());
         }
 
-        let values: Vec<String> = self.query.arguments().map(Value::to_string).collect();
-        let text = format!("the statement matched no row, with the values {}", values.join(", "));
-        Err(SqlError::rejected(text).with_cause(Cause::NoMatch))
+        Err(SqlError::rejected(self.describe_missing_row()).with_cause(Cause::NoMatch))
+    }
+
+    /// Names the table and the values by which the statement has searched for its row.
+    fn describe_missing_row(&self) -> String {
+        let statement = &self.change.statement;
+        let mut text = "the statement matched no row".to_owned();
+        if let [table] = statement.tables() {
+            text += &format!(" of the table {}", table.name);
+        }
+
+        // A combined update does not show which of its rows is missing.
+        let [input] = &self.inputs[..] else { return text };
+
+        let mut values = Vec::new();
+        for name in statement.condition_parameters().chain(statement.parameters()) {
+            let value = input
+                .row
+                .get(&name.to_lowercase())
+                .map(|value| format!("{name} = {value}"));
+            values.extend(value.filter(|value| !values.contains(value)));
+        }
+        if !values.is_empty() {
+            text += &format!(" for {}", values.join(", "));
+        }
+
+        text + ": the row is missing, or does not meet the statement's condition"
     }
 }
 
@@ -178,10 +203,14 @@ fn check_orders_matched(matched: u64, orders: u64) -> Result<(), SqlError> {
         Ordering::Equal => Ok(()),
         Ordering::Less => Err(SqlError::new(
             ErrorKind::Busy,
-            format!("{matched} of {orders} orders still met `waiting`"),
+            format!("{matched} of {} still met `waiting`", counted(orders, "order")),
         )),
         Ordering::Greater => {
-            let text = format!("the statement matched {matched} rows for {orders} orders: no two may share an `id`");
+            let text = format!(
+                "the statement matched {} for {}: no two may share an `id`",
+                counted(matched, "row"),
+                counted(orders, "order")
+            );
             Err(SqlError::rejected(text))
         }
     }

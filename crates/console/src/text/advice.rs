@@ -1,82 +1,8 @@
-//! Advice on parked messages and payments, and the rules of the audit. Their English texts come from the crates that
-//! define them.
+//! Advice on payments, and the rules of the audit. Their English texts come from the crates that define them.
 
-use order::ParkReason;
 use store::OperatorReason;
 
 use super::Language;
-
-/// Returns what an operator should do about a message that was parked for this reason. The text is empty for unknown
-/// reasons, which include RabbitMQ's own, such as `rejected`.
-pub(crate) fn advice(reason: &str, language: Language) -> &'static str {
-    let Ok(reason) = reason.parse::<ParkReason>() else {
-        return "";
-    };
-
-    match language {
-        Language::English => reason.advice(),
-        Language::Chinese => chinese(reason),
-    }
-}
-
-fn chinese(reason: ParkReason) -> &'static str {
-    match reason {
-        ParkReason::TooLarge
-        | ParkReason::NotUtf8
-        | ParkReason::NotCompressed
-        | ParkReason::NotJson
-        | ParkReason::NoOrders
-        | ParkReason::TooManyOrders
-        | ParkReason::IllegalOrderId
-        | ParkReason::IllegalTimerId
-        | ParkReason::IllegalCommand => "修复发布方并由其重新发布，然后丢弃此异常消息。",
-        ParkReason::UnknownVersion | ParkReason::MalformedEntry => {
-            "如果消息体是商城自有的对象，在 worker 的 OVERDUE_ORDER_ID_FIELD 中配置订单号字段，然后重新投递；\
-             否则修复发布方并由其重新发布，再丢弃此异常消息。"
-        }
-        ParkReason::JavaSerialized => {
-            "让发布方以文本发送订单号（Spring：convertAndSend(exchange, key, id.toString())）并重新发布，\
-             然后丢弃此异常消息。"
-        }
-        ParkReason::UnknownKind => {
-            "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此异常消息。"
-        }
-        ParkReason::Unroutable => "运行 overdue topology declare，或修正发布方路由键中的延迟队列，然后重新投递。",
-        ParkReason::DeliveryLimit => "在 worker 日志中查找崩溃原因，修复后重新投递。",
-        ParkReason::UnknownOrder => "确认订单是否已提交到数据库：已提交则重新投递，否则丢弃。",
-        ParkReason::UnknownTimer => "确认定时器是否已设置（overdue timer show）：待触发则重新投递，否则丢弃。",
-        ParkReason::UnexpectedTimer => {
-            "在所有进程的 OVERDUE_TIMER_KINDS 中加入该类型，然后重新投递；如果是拼写错误，设置正确的定时器，\
-             取消此定时器（overdue timer cancel），再丢弃异常消息。"
-        }
-        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => "修正详情中指出的数据行，然后重新投递。",
-        ParkReason::StaysLocked => "找到锁住该订单或其库存的会话，或执行过慢的触发器，处理后重新投递。",
-        ParkReason::NotClosed => "找到阻止该行更新的触发器或策略，处理后重新投递。",
-        ParkReason::PaymentUnknown => {
-            "查看支付网关上的交易和历次尝试。如果网关拒绝关单，请根据详情中的原因在网关上结束该交易。然后重新投递。"
-        }
-        ParkReason::PaymentMismatch => {
-            "如果付款来自未配置的应用，在所有进程的 OVERDUE_WECHAT_APPID 中加入该应用，然后重新投递；\
-             否则在“退款”页接受该付款，或退还给顾客。"
-        }
-        ParkReason::RefundedAtGateway => "取消订单，并在“退款”页将该笔退款标记为已处理。",
-        ParkReason::AccountGone => {
-            "在该商户账户的记录中查找这笔付款：已付款则延长订单的支付期限并将其标记为已支付，否则取消订单（overdue \
-             order cancel）。"
-        }
-        ParkReason::TradeMissing => {
-            "运行 overdue doctor：凭据可能属于其他账户或模式。若交易号有误，将 payments 表中该行设为 state = \
-             'closed'，插入正确的行。然后重新投递。"
-        }
-        ParkReason::IllegalTradeNo => "将 payments 表中错误的行设为 state = 'closed'，插入正确的行，然后重新投递。",
-        ParkReason::NothingToPay => {
-            "将订单标记为已支付或取消订单，然后丢弃此异常消息；或修正订单的金额或支付网关，然后重新投递。"
-        }
-        ParkReason::EventTooLarge => "缩短事件内容，人工通知订阅方，然后丢弃此异常消息。",
-        ParkReason::WebhookExhausted => "确认端点恢复正常，然后重新投递（overdue parked requeue --endpoint NAME）。",
-        ParkReason::WebhookRefused => "在端点日志中查找拒收原因，修复后重新投递，或丢弃。",
-    }
-}
 
 /// Returns what an operator should do about a payment.
 pub(crate) fn payment_advice(reason: OperatorReason, language: Language) -> &'static str {
@@ -170,20 +96,5 @@ pub(crate) fn check_rule<'a>(name: &str, english: &'a str, language: Language) -
         "outbox_sent" => "发件箱中没有超时消息或事件的等待时间超过宽限期",
         "payments_balance" => "收到的每笔付款都有去向",
         _ => english,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_reason_has_advice_in_both_languages() {
-        for reason in ParkReason::ALL {
-            for language in Language::ALL {
-                assert!(advice(reason.code(), language).len() > 20, "{reason}");
-            }
-        }
-        assert_eq!(advice("rejected", Language::English), "", "a reason of RabbitMQ");
     }
 }

@@ -12,7 +12,7 @@ pub(crate) mod watch;
 
 pub(crate) use helpdesk::Language;
 
-pub(crate) use self::advice::{advice, check_rule, payment_advice};
+pub(crate) use self::advice::{check_rule, payment_advice};
 pub(crate) use self::findings::chinese_finding;
 pub(crate) use self::texts::Texts;
 #[cfg(test)]

@@ -32,7 +32,7 @@ impl Driver for FakeDriver {
     }
 }
 
-fn connect(url: &str, driver: &FakeDriver) -> Result<(), DatabaseError> {
+fn connect(url: &str, driver: &impl Driver<Connection = ()>) -> Result<(), DatabaseError> {
     let url = DatabaseUrl::parse(&url.into()).unwrap();
     let connector = Connector::new(&url, Purpose::Shop, STATEMENT_TIMEOUT).unwrap();
 
@@ -101,6 +101,31 @@ fn rejected_attempt_falls_back_if_sslmode_allows_it() {
     assert_eq!(failed_attempts("prefer", rejecting()), ["a:1 tls", "a:1 plain"]);
     assert_eq!(failed_attempts("allow", rejecting()), ["a:1 plain", "a:1 tls"]);
     assert_eq!(failed_attempts("require", rejecting()), ["a:1 tls"]);
+}
+
+/// Driver for a server without TLS that rejects the password.
+struct WrongPassword;
+
+impl Driver for WrongPassword {
+    type Connection = ();
+
+    async fn open(&self, attempt: &Attempt) -> Result<(), AttemptFailure> {
+        let is_tls = attempt.tls.is_some();
+        let reason = if is_tls { "no TLS" } else { "wrong password" };
+
+        Err(AttemptFailure {
+            allows_fallback: is_tls,
+            is_permanent: true,
+            ..AttemptFailure::temporary(reason.to_owned())
+        })
+    }
+}
+
+#[test]
+fn wrong_password_is_reported_without_the_failure_of_optional_tls() {
+    let error = connect("postgres://u:p@a:1/d?sslmode=prefer", &WrongPassword).unwrap_err();
+
+    assert_eq!(error.to_string(), "cannot use the database at a:1: wrong password");
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn invalid_hosts_are_rejected() {
         ("postgres://u@::1/shop", "[::1]"),
         ("postgres://u@a,b/shop?port=1,2,3", "2 hosts and 3 ports"),
         ("postgres://u@db:http/shop", "a port is not a number"),
-        ("postgres://u@a:1,b:2/shop?host=c", "1 hosts and 2 ports"),
+        ("postgres://u@a:1,b:2/shop?host=c", "1 host and 2 ports"),
         ("postgres://u@[::1/shop", "bracket"),
     ] {
         assert!(parse_error(url).contains(fragment), "{url}: {}", parse_error(url));

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_sim::{HookCounts, State};
 use mall_sim::{Counts, Reconciliation, SeedData};
 use store::Audit;
+use support::plural::{counted, counted_as};
 
 use crate::recovery::Recoveries;
 use crate::report::{audit_lines, audit_problem, exceptions, verdict};
@@ -41,7 +42,7 @@ impl Outcome {
         let latest = tables.closed_after_s.map_or(0, |(_, latest)| latest);
 
         let mut lines = vec![
-            format!("{} orders", waiting + paid + cancelled + closed),
+            counted(waiting + paid + cancelled + closed, "order"),
             format!("{paid:7} paid at Alipay"),
             format!("{cancelled:7} cancelled"),
             format!("{closed:7} closed unpaid, at most {latest} s after their deadline"),
@@ -51,7 +52,12 @@ impl Outcome {
         let money = verdict(self.is_money_exact());
         let refunded = self.trades_in(State::Refunded).count();
         lines.push(format!(
-            "Money: {money}; {refunded} payments of closed orders were refunded"
+            "Money: {money}; {} refunded",
+            counted_as(
+                refunded,
+                "payment of a closed order was",
+                "payments of closed orders were"
+            )
         ));
 
         let exact = verdict(self.is_stock_exact());
@@ -87,34 +93,38 @@ impl Outcome {
         let mut problems = Vec::new();
 
         if counts.waiting > 0 {
-            problems.push(format!("{} orders still wait", counts.waiting));
+            problems.push(format!(
+                "{}",
+                counted_as(counts.waiting, "order still waits", "orders still wait")
+            ));
         }
         if !self.is_money_exact() {
             problems.push("the trades at Alipay do not match the paid orders".to_owned());
         }
         if counts.cancelled != visits.cancelled {
             problems.push(format!(
-                "customers have cancelled {} orders, and the shop has {}",
-                visits.cancelled, counts.cancelled
+                "customers have cancelled {}, and the shop has {}",
+                counted(visits.cancelled, "order"),
+                counts.cancelled
             ));
         }
 
         if !self.is_stock_exact() {
             problems.push(format!(
-                "the stock of {} SKUs does not match the orders",
-                tables.wrong_skus
+                "the stock of {} does not match the orders",
+                counted(tables.wrong_skus, "SKU")
             ));
         }
         if tables.wrong_points > 0 {
             problems.push(format!(
-                "{} members have too many or too few points",
-                tables.wrong_points
+                "{} too many or too few points",
+                counted_as(tables.wrong_points, "member has", "members have")
             ));
         }
         if tables.wrong_coupons > 0 {
             problems.push(format!(
-                "{} members have too many or too few coupons",
-                tables.wrong_coupons
+                "{} too many or too few coupons",
+                counted_as(tables.wrong_coupons, "member has", "members have")
             ));
         }
 
@@ -127,7 +137,7 @@ impl Outcome {
         }
 
         if hooks.events > 0 {
-            problems.push(format!("Overdue could not record {} payments", hooks.events));
+            problems.push(format!("Overdue could not record {}", counted(hooks.events, "payment")));
         }
 
         problems.extend(self.recoveries.problem(self.lost_notifications()));

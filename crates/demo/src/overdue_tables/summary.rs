@@ -3,6 +3,7 @@
 use gateway_sim::HookCounts;
 use shop::{Counts, Stock, Summary};
 use store::Audit;
+use support::plural::{counted, counted_as};
 
 use crate::gateway::LedgerCounts;
 use crate::recovery::Recoveries;
@@ -48,7 +49,7 @@ impl Outcome {
         let p99 = orders.lateness.p99.as_millis();
 
         let mut lines = vec![
-            format!("{} orders", pending + paid + cancelled + closed),
+            counted(pending + paid + cancelled + closed, "order"),
             format!(
                 "{paid:7} paid, {} of them at WeChat Pay, Alipay or Stripe, which Overdue has queried",
                 ledger.paid
@@ -59,9 +60,13 @@ impl Outcome {
         lines.extend(exceptions(pending, visits.too_late));
 
         lines.push(format!(
-            "Money: {}; {} payments of cancelled or twice-paid orders were refunded",
+            "Money: {}; {} refunded",
             verdict(self.is_money_exact()),
-            ledger.refunded
+            counted_as(
+                ledger.refunded,
+                "payment of a cancelled or twice-paid order was",
+                "payments of cancelled or twice-paid orders were"
+            )
         ));
 
         let Stock { available, reserved } = stock_after;
@@ -73,12 +78,14 @@ impl Outcome {
         ));
 
         lines.push(format!(
-            "Reminders: {} received by webhook before the deadline; {} customers paid after theirs",
-            hooks.events, visits.paid_after_reminder
+            "Reminders: {} received by webhook before the deadline; {} paid after theirs",
+            hooks.events,
+            counted(visits.paid_after_reminder, "customer")
         ));
         lines.push(format!(
-            "Late payments: {} customers paid after the close; {revived} of their orders were revived",
-            visits.paid_late
+            "Late payments: {} paid after the close; {} revived",
+            counted(visits.paid_late, "customer"),
+            counted_as(revived, "of their orders was", "of their orders were")
         ));
 
         lines.extend(audit_lines(audit));
@@ -100,7 +107,10 @@ impl Outcome {
         let mut problems = Vec::new();
 
         if orders.counts.pending > 0 {
-            problems.push(format!("{} orders are still pending", orders.counts.pending));
+            problems.push(format!(
+                "{} still pending",
+                counted_as(orders.counts.pending, "order is", "orders are")
+            ));
         }
         if !self.is_money_exact() {
             problems.push(format!(
@@ -112,10 +122,14 @@ impl Outcome {
         }
 
         if *revived != visits.paid_late {
-            problems.push(format!("{} late payments revived {revived} orders", visits.paid_late));
+            problems.push(format!(
+                "{} revived {}",
+                counted(visits.paid_late, "late payment"),
+                counted(revived, "order")
+            ));
         }
         if hooks.refused > 0 {
-            problems.push(format!("{} reminders had a wrong signature", hooks.refused));
+            problems.push(format!("{} had a wrong signature", counted(hooks.refused, "reminder")));
         }
 
         problems.extend(self.recoveries.problem(self.lost_notifications()));

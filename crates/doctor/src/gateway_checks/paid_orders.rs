@@ -3,9 +3,10 @@
 
 use std::collections::HashMap;
 
-use connector::{Connector, ConnectorError, Lookup, Profile, ShopOrder, Trade};
+use connector::{Connector, ConnectorError, GatewayName, Lookup, Profile, ShopOrder, Trade};
 use order::{Money, OrderId};
 use support::finding::{Code, Evidence, Finding};
+use support::plural::plural;
 use watch::{PaymentLookup, PaymentTally};
 
 use super::accounts::Accounts;
@@ -44,7 +45,10 @@ pub async fn verify_paid_orders(
         matches: 0,
         mismatches: Vec::new(),
     };
-    let mut tally = PaymentTally::default();
+    let mut tally = PaymentTally {
+        has_shop_file: true,
+        ..PaymentTally::default()
+    };
     let mut errors = Vec::new();
 
     for id in &ids {
@@ -181,9 +185,22 @@ impl Sample<'_> {
         let all = wrong + self.matches;
 
         if let Some(example) = self.mismatches.first() {
-            let problem = format!("{wrong} of {all} do not fit their order, such as {example}");
-            let advice = "`amount_minor` and `currency` must be what the gateway charges, after discounts; `trades` \
-                          must return all orders of a trade; and all application IDs of the shop must be configured";
+            let problem = format!(
+                "{wrong} of {all} {} order, such as {example}",
+                plural(wrong, "does not fit its", "do not fit their")
+            );
+            let mut advice = "in the shop file, `amount_minor` and `currency` must be what the gateway charges, after \
+                              discounts, and `trades` must return all orders of a trade"
+                .to_owned();
+            if self
+                .accounts
+                .gateways()
+                .iter()
+                .any(|name| name == GatewayName::Wechat.as_str())
+            {
+                advice += "; OVERDUE_WECHAT_APPID must list all application IDs of the shop";
+            }
+
             evidence
                 .failed
                 .push(Finding::new(Code::PaymentMismatch, "payments", problem, advice));

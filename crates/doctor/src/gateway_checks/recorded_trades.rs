@@ -36,7 +36,7 @@ async fn look_up(name: &str, client: &dyn PaymentGateway, sample: &[String]) -> 
         match client.query(trade_no).await {
             Ok(trade) if trade.state == TradeState::NotFound => {
                 problem = Some(format!(
-                    "{trade_no} is not found, so it belongs to another account or mode"
+                    "{trade_no} is not found, so it may belong to another account or mode"
                 ));
             }
             Ok(_) => found += 1,

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use order::Money;
 use store::{Balance, BalancePeriod, Check, StatementCoverage};
+use support::plural::counted_as;
 
 use crate::failure::Failure;
 use crate::output::{escape, print, print_json, table, timestamp};
@@ -46,8 +47,10 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 
     match audit.checks.iter().filter(|check| check.violations > 0).count() {
         0 => Ok(()),
-        1 => Err(Failure::negative("1 rule is broken")),
-        broken => Err(Failure::negative(format!("{broken} rules are broken"))),
+        broken => Err(Failure::negative(format!(
+            "{} broken",
+            counted_as(broken, "rule is", "rules are")
+        ))),
     }
 }
 

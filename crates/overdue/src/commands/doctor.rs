@@ -1,6 +1,7 @@
 //! `overdue doctor`: reports the problems of a deployment, each with advice.
 
 use support::finding::{Diagnosis, Finding};
+use support::plural::counted;
 
 use crate::diagnosis::{self, BrokerCheck, Scope};
 use crate::evidence_text;
@@ -31,8 +32,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
             print("no problems found");
             Ok(())
         }
-        1 => Err(Failure::negative("1 problem found")),
-        count => Err(Failure::negative(format!("{count} problems found"))),
+        count => Err(Failure::negative(format!("{} found", counted(count, "problem")))),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use order::Deadline;
 use store::{PruneReport, Pruning};
+use support::plural::{counted_as, plural};
 
 use crate::failure::Failure;
 use crate::output::{escape, print, print_json};
@@ -60,7 +61,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     }
     if let Some(error) = refusal {
         print(format_args!(
-            "{refused} orders stay, because the database rejects their deletion: {}",
+            "{}, because the database rejects {} deletion: {}",
+            counted_as(refused, "order stays", "orders stay"),
+            plural(refused, "its", "their"),
             escape(error)
         ));
     }

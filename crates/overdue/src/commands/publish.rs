@@ -5,6 +5,7 @@ use std::io::stdin;
 
 use broker::{OutgoingMessage, Publisher, Topology, wire};
 use order::{Deadline, Hop, Lanes, OrderId, Shard, TimeoutKind};
+use support::plural::{counted, counted_as};
 use time::OffsetDateTime;
 
 use super::id_list::{self, Entry};
@@ -161,7 +162,7 @@ impl Publication {
             }
         }
 
-        show_status(format_args!("{} orders published", self.confirmed));
+        show_status(format_args!("{} published", counted(self.confirmed, "order")));
     }
 
     fn message(&self, group: &[OrderId], hop: Hop, shard: Shard) -> OutgoingMessage {
@@ -179,14 +180,18 @@ impl Publication {
         show_status("");
         self.publisher.close().await;
 
-        print_to_stderr(format_args!("{} orders published, due {}", self.confirmed, self.due));
+        print_to_stderr(format_args!(
+            "{} published, due {}",
+            counted(self.confirmed, "order"),
+            self.due
+        ));
         self.unconfirmed.iter().for_each(print);
 
         if let Some(error) = self.error {
             let advice = "publish the IDs on standard output again (duplicates do no harm)";
             print_to_stderr(format_args!(
-                "{} orders were not confirmed: {advice}",
-                self.unconfirmed.len()
+                "{} not confirmed: {advice}",
+                counted_as(self.unconfirmed.len(), "order was", "orders were")
             ));
             return Err(error.into());
         }
@@ -194,7 +199,12 @@ impl Publication {
         match self.invalid {
             0 => Ok(()),
             invalid => Err(Failure::negative(format!(
-                "{invalid} lines are not order IDs and were not published"
+                "{} not published",
+                counted_as(
+                    invalid,
+                    "line is not an order ID and was",
+                    "lines are not order IDs and were"
+                )
             ))),
         }
     }

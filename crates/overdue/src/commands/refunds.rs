@@ -2,6 +2,7 @@
 
 use clap::{Subcommand, ValueEnum};
 use store::{BulkRetry, OperatorReason, RefundKind, RefundRecord, Refunds, Retry};
+use support::plural::counted;
 use time::format_description::well_known::Rfc3339;
 
 use crate::failure::Failure;
@@ -145,7 +146,7 @@ async fn retry_all(refunds: &Refunds) -> Result<(), Failure> {
     let BulkRetry { retried, skipped } = refunds.retry_all().await?;
     match retried {
         0 if skipped.is_empty() => print("no refunds are waiting"),
-        count => print(format_args!("{count} refunds will be requested again")),
+        count => print(format_args!("{} will be requested again", counted(count, "refund"))),
     }
 
     for refund in &skipped {

@@ -5,6 +5,7 @@ use clap::Subcommand;
 use signed::Environment;
 use signed::conformance::{Check, Verdict};
 use store::{LocationReset, OrderLocation};
+use support::plural::{counted, counted_as, plural};
 
 use crate::failure::Failure;
 use crate::output::{plain_table, print, print_json};
@@ -47,8 +48,9 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(), Failure> {
     match store::reset_order_location(&migrated_client(database).await?, cancel_pending).await? {
         LocationReset::Pending(count, OrderLocation::Database) => Err(Failure::negative(format!(
-            "{count} orders in this database are pending: wait until they have ended, because Overdue would query the \
-             shop's service for them"
+            "{} in this database {} pending: wait until all have ended, because Overdue would query the shop for them",
+            counted(count, "order"),
+            plural(count, "is", "are")
         ))),
         LocationReset::Pending(count, location) => {
             let place = if location == OrderLocation::ShopService {
@@ -57,9 +59,11 @@ async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(),
                 "database"
             };
             Err(Failure::negative(format!(
-                "{count} orders of the shop's {place} are pending: wait until they have ended, or use \
+                "{} of the shop's {place} {} pending: wait until all have ended, or use \
                  --cancel-pending, which cancels their rows in the database and closes their open payments at the \
-                 gateways, but changes nothing at the shop"
+                 gateways, but changes nothing at the shop",
+                counted(count, "order"),
+                plural(count, "is", "are")
             )))
         }
         LocationReset::Done(cancelled) => {
@@ -67,7 +71,12 @@ async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(),
             match cancelled {
                 0 => print(reset),
                 _ => print(format_args!(
-                    "{reset}; {cancelled} rows about pending orders were cancelled"
+                    "{reset}; {} cancelled",
+                    counted_as(
+                        cancelled,
+                        "row about a pending order was",
+                        "rows about pending orders were"
+                    )
                 )),
             }
             Ok(())
@@ -97,9 +106,16 @@ pub(super) fn report_checks(checks: &[Check], json: bool) -> Result<(), Failure>
     let omitted = count(|verdict| matches!(verdict, Verdict::NotOffered(_)));
     let passed = checks.len() - failed - skipped - omitted;
 
-    let mut summary = format!("{passed} checks passed, {failed} failed, {skipped} were skipped");
+    let mut summary = format!(
+        "{} passed, {failed} failed, {} skipped",
+        counted(passed, "check"),
+        counted_as(skipped, "was", "were")
+    );
     if omitted > 0 {
-        summary += &format!(", {omitted} of optional calls were omitted");
+        summary += &format!(
+            ", {omitted} of optional calls {} omitted",
+            plural(omitted, "was", "were")
+        );
     }
 
     if failed + skipped > 0 {

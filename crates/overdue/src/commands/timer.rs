@@ -6,6 +6,7 @@ use database::SqlxConnection;
 use order::{BadDeadline, Deadline, TimerId, TimerState, check_subject, check_timer_due};
 use outbox::{Timer, TimerDue, TimerFilter};
 use serde_json::value::RawValue;
+use support::plural::counted_as;
 
 use crate::failure::Failure;
 use crate::output::{escape, print, print_json, print_list, print_to_stderr, table};
@@ -175,7 +176,10 @@ async fn list(database: &DatabaseSettings, mut filter: TimerFilter, limit: usize
     print_list(&timers, json, if_empty, table)?;
 
     if is_truncated {
-        print_to_stderr(format_args!("more than {limit} timers match; --limit prints more"));
+        print_to_stderr(format_args!(
+            "more than {}; --limit prints more",
+            counted_as(limit, "timer matches", "timers match")
+        ));
     }
     Ok(())
 }

@@ -4,6 +4,7 @@
 use broker::Topology;
 use clap::Subcommand;
 use doctor::ownership;
+use support::plural::counted;
 
 use crate::failure::Failure;
 use crate::output::{print, print_to_stderr};
@@ -173,7 +174,8 @@ async fn verify(broker: &BrokerSettings, topology: &Topology, management: &Manag
             Ok(())
         }
         count => Err(Failure::negative(format!(
-            "{count} problems in virtual host {}",
+            "{} in virtual host {}",
+            counted(count, "problem"),
             broker.vhost()
         ))),
     }

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use demo::Progress;
 use shop::Counts;
+use support::plural::counted;
 
 use crate::output::{print, show_status};
 
@@ -47,7 +48,10 @@ fn line(counts: Counts) -> String {
         ..
     } = counts;
     let orders = pending + paid + cancelled + closed;
-    format!("{orders} orders: {pending} pending, {paid} paid, {cancelled} cancelled, {closed} closed")
+    format!(
+        "{}: {pending} pending, {paid} paid, {cancelled} cancelled, {closed} closed",
+        counted(orders, "order")
+    )
 }
 
 #[cfg(test)]

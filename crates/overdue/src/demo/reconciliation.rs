@@ -2,6 +2,7 @@
 
 use demo::Sales;
 use reconcile::{GapKind, ItemKind, Reconciliation, Report, Statements, StoredRecords};
+use support::plural::counted;
 use time::OffsetDateTime;
 
 use super::own_orders::OwnOrders;
@@ -45,8 +46,9 @@ fn summarize(report: &Report, sales: &Sales) -> demo::Report {
     let mut problems = unexpected_items(report, sales.missed_payments);
     if (payments, refunds) != (sales.payments, sales.refunds) {
         problems.push(format!(
-            "the statements should list {} payments and {} refunds",
-            sales.payments, sales.refunds
+            "the statements should list {} and {}",
+            counted(sales.payments, "payment"),
+            counted(sales.refunds, "refund")
         ));
     }
 
@@ -60,10 +62,13 @@ fn summarize(report: &Report, sales: &Sales) -> demo::Report {
     let verdict = match sales.missed_payments {
         _ if !problems.is_empty() => "WRONG".to_owned(),
         0 => "agrees".to_owned(),
-        missed => format!("finds the {missed} payments that the shop has missed"),
+        missed => format!("finds the {} that the shop has missed", counted(missed, "payment")),
     };
-    let line =
-        format!("Reconciliation: {verdict}; the gateways' statements list {payments} payments and {refunds} refunds");
+    let line = format!(
+        "Reconciliation: {verdict}; the gateways' statements list {} and {}",
+        counted(payments, "payment"),
+        counted(refunds, "refund")
+    );
 
     demo::Report {
         lines: vec![line],
@@ -81,15 +86,17 @@ fn unexpected_items(report: &Report, missed_payments: u64) -> Vec<String> {
         } else {
             let kind: &str = total.kind.into();
             problems.push(format!(
-                "the reconciliation reports {kind} {} times at {}",
-                tally.count, total.gateway
+                "the reconciliation reports {kind} {} at {}",
+                counted(tally.count, "time"),
+                total.gateway
             ));
         }
     }
 
     if found != missed_payments {
         problems.push(format!(
-            "the reconciliation finds {found} missed payments instead of {missed_payments}"
+            "the reconciliation finds {} instead of {missed_payments}",
+            counted(found, "missed payment")
         ));
     }
     problems

@@ -3,6 +3,7 @@
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 use relay::RelayMetrics;
+use support::plural::{counted, counted_as};
 use webhook::WebhookMetrics;
 use worker::{OutcomeKind, WorkerMetrics};
 
@@ -96,11 +97,11 @@ impl RoleMetrics {
 
 fn relay_line(relay: &RelayMetrics) -> String {
     format!(
-        "relay sent {} orders and {} events in {} messages, {} failures",
-        relay.orders.get(),
-        relay.events.get(),
-        relay.messages.get(),
-        relay.failures.get()
+        "relay sent {} and {} in {}, {}",
+        counted(relay.orders.get(), "order"),
+        counted(relay.events.get(), "event"),
+        counted(relay.messages.get(), "message"),
+        counted(relay.failures.get(), "failure")
     )
 }
 
@@ -109,14 +110,16 @@ fn worker_line(worker: &WorkerMetrics) -> String {
     let batches = worker.batches.get();
     let count = |kind| worker.orders(kind);
     let mut line = format!(
-        "worker settled {orders} orders in {batches} batches ({} per batch): {} closed, {} unchanged, {} early, {} \
-         parked; {} waits for a server; at most {} ms late",
+        "worker settled {} in {} ({} per batch): {} closed, {} unchanged, {} early, {} parked; {} for a server; \
+         at most {} ms late",
+        counted(orders, "order"),
+        counted_as(batches, "batch", "batches"),
         orders.checked_div(batches).unwrap_or(0),
         count(OutcomeKind::Closed),
         count(OutcomeKind::Unchanged),
         count(OutcomeKind::Waiting),
         worker.parked.get(),
-        worker.waits.get(),
+        counted(worker.waits.get(), "wait"),
         worker.close_lateness_max().as_millis()
     );
 
@@ -130,7 +133,10 @@ fn worker_line(worker: &WorkerMetrics) -> String {
     let fired = worker.timers(OutcomeKind::Fired);
     let timers_rescued = worker.timers_rescued.get();
     if fired > 0 {
-        line += &format!("; {fired} timers fired, {timers_rescued} of them found by the sweep");
+        line += &format!(
+            "; {} fired, {timers_rescued} of them found by the sweep",
+            counted(fired, "timer")
+        );
     }
 
     // An order is handed over when it moves to the due queue of the kind `gateway`, and deferred while its gateway
@@ -141,14 +147,16 @@ fn worker_line(worker: &WorkerMetrics) -> String {
     let refunded = worker.refunds_arrived.get();
     if handed_over + calls + deferred + refunded > 0 {
         line += &format!(
-            "; gateways: {calls} calls, {} without a response, at most {} at a time; {} orders found paid, {} queried \
-             again, {deferred} deferred; {} payments too late, {refunded} refunds arrived; {} kinds of calls suspended",
+            "; gateways: {}, {} without a response, at most {} at a time; {} found paid, {} queried \
+             again, {deferred} deferred; {} too late, {} arrived; {} of calls suspended",
+            counted(calls, "call"),
             worker.gateway_faults.get(),
             worker.gateway_calls_in_flight_max.get(),
-            count(OutcomeKind::Paid),
+            counted(count(OutcomeKind::Paid), "order"),
             count(OutcomeKind::Retried),
-            count(OutcomeKind::LatePayment),
-            worker.gateway_circuits_open.get()
+            counted(count(OutcomeKind::LatePayment), "payment"),
+            counted(refunded, "refund"),
+            counted(worker.gateway_circuits_open.get(), "kind")
         );
     }
 

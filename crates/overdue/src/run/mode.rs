@@ -16,6 +16,7 @@ use std::time::Duration;
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{Mode, ProcessRow, SILENT_AFTER, StoreError, WatchPeriod};
+use support::plural::{counted_as, plural};
 
 use super::other_processes::conflicting_process;
 use crate::failure::Failure;
@@ -164,8 +165,10 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
             let recent = period.closed_at_once.unwrap_or_default();
             let on_hold = period.held.unwrap_or_default();
             tracing::warn!(
-                "ending the dry run: {recent} orders were due in the last hour and close immediately; \
-                 {on_hold} are older and wait for your decision"
+                "ending the dry run: {} due in the last hour and {} immediately; {} for your decision",
+                counted_as(recent, "order was", "orders were"),
+                plural(recent, "closes", "close"),
+                counted_as(on_hold, "is older and waits", "are older and wait")
             );
         }
     }

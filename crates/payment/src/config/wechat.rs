@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use secrecy::{ExposeSecret as _, SecretString};
 use signed::{Environment, HttpTransport, Transport};
+use support::plural::counted;
 use support::text;
 use url::Url;
 
@@ -239,8 +240,8 @@ fn api_key(key: &Option<SecretString>, variable: &str) -> Result<Option<SecretSt
     let key = text::bare(key.expose_secret());
     if key.len() != API_KEY_BYTES {
         return Err(ConfigError::new(format!(
-            "{variable} has {} bytes, and must have {API_KEY_BYTES} bytes",
-            key.len()
+            "{variable} has {}, and must have {API_KEY_BYTES} bytes",
+            counted(key.len(), "byte")
         )));
     }
     Ok(Some(key.into()))

@@ -3,6 +3,7 @@
 use http::header::DATE;
 use http::{HeaderMap, StatusCode};
 use signed::{TransportError, TransportErrorKind};
+use support::rejection::Rejection;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;
 
@@ -65,12 +66,30 @@ impl GatewayError {
     /// Returns true if the merchant's balance at the gateway is too low for a refund.
     #[must_use]
     pub fn is_insufficient_balance(&self) -> bool {
+        self.refund_rejection() == Some(Rejection::LowBalance)
+    }
+
+    /// Returns the meaning of this error as the response to a refund, if its code is a common one.
+    #[must_use]
+    pub fn refund_rejection(&self) -> Option<Rejection> {
         let Self::Rejected { code, .. } = self else {
-            return false;
+            return None;
         };
 
-        // `NOT_ENOUGH` or `NOTENOUGH` at WeChat Pay, `ACQ.SELLER_BALANCE_NOT_ENOUGH` at Alipay.
-        code.to_ascii_uppercase().replace('_', "").contains("NOTENOUGH") || code == "balance_insufficient"
+        // Alipay's codes start with `ACQ.`, Stripe's are in lower case, and the others are WeChat Pay's.
+        Some(match code.as_str() {
+            // `NOT_ENOUGH` or `NOTENOUGH` at WeChat Pay, `ACQ.SELLER_BALANCE_NOT_ENOUGH` at Alipay.
+            _ if code.to_ascii_uppercase().replace('_', "").contains("NOTENOUGH") => Rejection::LowBalance,
+            "balance_insufficient" => Rejection::LowBalance,
+            "ACQ.TRADE_HAS_FINISHED" | "TRADE_OVERDUE" => Rejection::PeriodOver,
+            "ACQ.BUYER_ENABLE_STATUS_FORBID" | "ACQ.BUYER_NOT_EXIST" | "USER_ACCOUNT_ABNORMAL" => {
+                Rejection::CustomerAccount
+            }
+            "ACQ.REASON_TRADE_BEEN_FREEZEN" | "charge_disputed" | "refund_disputed_payment" => Rejection::Disputed,
+            "charge_already_refunded" => Rejection::AlreadyRefunded,
+            "ACQ.REFUND_AMT_NOT_EQUAL_TOTAL" => Rejection::AmountTooHigh,
+            _ => return None,
+        })
     }
 
     /// Returns true if the same request may succeed later.
@@ -171,5 +190,21 @@ mod tests {
             assert!(rejected(code).is_insufficient_balance(), "{code}");
         }
         assert!(!rejected("charge_disputed").is_insufficient_balance());
+    }
+
+    #[test]
+    fn only_known_codes_have_a_meaning() {
+        for (code, expected) in [
+            ("ACQ.TRADE_HAS_FINISHED", Some(Rejection::PeriodOver)),
+            ("USER_ACCOUNT_ABNORMAL", Some(Rejection::CustomerAccount)),
+            ("charge_disputed", Some(Rejection::Disputed)),
+            ("ACQ.SOMETHING_NEW", None),
+        ] {
+            let error = GatewayError::Rejected {
+                code: code.to_owned(),
+                detail: String::new(),
+            };
+            assert_eq!(error.refund_rejection(), expected, "{code}");
+        }
     }
 }

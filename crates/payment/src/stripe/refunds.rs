@@ -121,7 +121,11 @@ async fn create(client: &Client, request: &RefundRequest, amount: i64) -> Result
     match reply {
         Ok(refund) => Ok(Refund::in_state(refund.state())),
         Err(error) if FINAL_ERRORS.contains(&error.code.as_str()) => {
-            Ok(blocked(&format!("Stripe rejects the refund: {}", error.code)))
+            let mut reason = format!("Stripe rejects the refund: {}", error.code);
+            if let Some(rejection) = GatewayError::from(error).refund_rejection() {
+                reason += &format!(" ({})", rejection.meaning());
+            }
+            Ok(blocked(&reason))
         }
         Err(error) => Err(error.into()),
     }

@@ -10,6 +10,7 @@ use connector::{
 use order::{Money, OrderId, OrderStatus, Prepay, is_currency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use support::plural::counted;
 
 use crate::service::contract::{LoadedItem, LoadedPayment, Revision, SettledItem};
 
@@ -104,8 +105,8 @@ fn parse_order(id: OrderId, status: OrderStatus, item: LoadedItem) -> Result<Sho
     let others = item.payments.unwrap_or_default();
     if others.len() > PAYMENTS_MAX {
         return Err(format!(
-            "the order has {} payments; the maximum is {PAYMENTS_MAX}",
-            others.len()
+            "the order has {}; the maximum is {PAYMENTS_MAX}",
+            counted(others.len(), "payment")
         ));
     }
     // A service may report one payment in `payment`, several in `payments`, or both.

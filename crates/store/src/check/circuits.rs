@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use connector::GatewayName;
 use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 
@@ -86,10 +87,16 @@ fn finding(circuit: &CircuitState) -> Finding {
                 "orders that are paid there stay open"
             };
 
+            let limit = if name.split('@').next() == Some(GatewayName::Stripe.as_str()) {
+                "OVERDUE_STRIPE_CALLS_PER_SECOND_MAX"
+            } else {
+                "OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX"
+            };
+
             let problem = format!("returns no usable response to a {call}: {error}");
             let advice = format!(
-                "check that it can be reached, and correct the setting that it rejects; if it limits requests, \
-                 reduce `OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX`; {consequence} until it responds"
+                "check that it can be reached, and correct any setting that it rejects; if it limits requests, \
+                 reduce `{limit}`; {consequence} until it responds"
             );
             Finding::new(Code::GatewayFailing, format!("payment gateway {name}"), problem, advice).with_part(call)
         }

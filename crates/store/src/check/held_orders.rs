@@ -3,6 +3,7 @@
 
 use database::Client;
 use support::finding::{Code, Finding};
+use support::plural::{counted_as, plural};
 
 use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
 
@@ -40,8 +41,9 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
     }
 
     let advice = if is_time_zone_in_doubt(client).await? {
-        "leave them until new orders have confirmed `time_zone`, because a wrong zone makes fresh orders look \
-         old: place an order, then run `overdue doctor` (docs/safeguards.md#time-zone)"
+        "do not close them yet: if `time_zone` in the shop file is wrong, their customers may still have time to \
+         pay. Place a test order in the shop, from which Overdue checks the zone, then run `overdue doctor` \
+         (docs/safeguards.md#time-zone)"
     } else {
         "cancel those that must not be closed, then run `overdue order close-old`"
     };
@@ -63,5 +65,9 @@ pub async fn is_time_zone_in_doubt(client: &Client) -> Result<bool, StoreError> 
 }
 
 fn problem(count: i64) -> String {
-    format!("{count} were overdue before Overdue first ran here or switched over, and stay pending")
+    format!(
+        "{} overdue before Overdue first ran here or switched over, and {} pending",
+        counted_as(count, "was", "were"),
+        plural(count, "stays", "stay")
+    )
 }

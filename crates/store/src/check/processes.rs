@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use support::finding::{Code, Finding};
+use support::plural::counted;
 
 use crate::{DelayedLoop, LOOP_DELAY_MAX, ProcessRow};
 
@@ -85,7 +86,10 @@ fn dropped_log_lines(process: &ProcessRow) -> Option<Finding> {
         return None;
     }
 
-    let problem = format!("has dropped {lines} lines of its log, because its standard error is not read fast enough");
+    let problem = format!(
+        "has dropped {} of its log, because its standard error is not read fast enough",
+        counted(lines, "line")
+    );
     let advice = "check that the program that collects the logs runs and reaches its server, then restart the process";
     Some(Finding::new(Code::LogLinesDropped, name(process), problem, advice))
 }

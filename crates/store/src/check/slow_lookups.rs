@@ -5,6 +5,7 @@
 use database::{Client, ClientWrapper};
 use serde_json::Value;
 use support::finding::{Code, Finding};
+use support::plural::counted;
 use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::error::SqlState;
 
@@ -98,7 +99,7 @@ impl Scan {
     async fn finding(self, client: &Client, column: String, expressions: &[String]) -> Result<Finding, StoreError> {
         let rows = self
             .rows
-            .map_or_else(String::new, |rows| format!(", about {rows} rows"));
+            .map_or_else(String::new, |rows| format!(", about {}", counted(rows, "row")));
         let problem = format!(
             "is queried without an index: each query reads all of {}{rows}",
             self.table

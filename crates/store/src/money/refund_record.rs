@@ -3,6 +3,7 @@
 use database::{Arguments, Client};
 use order::Money;
 use serde::Serialize;
+use support::rejection::Rejection;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
@@ -93,6 +94,9 @@ pub struct RefundRecord {
     /// True if a refund came to an operator by failing, and not by a hold.
     #[serde(skip)]
     pub has_failed: bool,
+    /// Reason why the gateway rejected the last attempt, if its error code is a common one.
+    #[serde(skip)]
+    pub rejection: Option<Rejection>,
     /// Hold in spite of which an operator has requested the refund.
     #[serde(skip)]
     pub overridden_hold: Option<OperatorReason>,
@@ -153,7 +157,7 @@ pub(super) async fn records(
                 problem, attempts, created_at, succeeded_at, went_back, said, next_attempt_at, kind, resolution,
                 case state when 'needs_person' then overdue_entry_reason(kind, cause, obstacle) else cause end
                     as cause,
-                cause as first_cause, accepted_at is not null as is_accepted, overridden_hold, updated_at,
+                cause as first_cause, accepted_at is not null as is_accepted, overridden_hold, updated_at, rejection,
                 kind = 'refund' and state = 'needs_person'
                     and overdue_refund_failure(failure, obstacle, problem) is not null as has_failed
          from refunds where {condition}"
@@ -175,6 +179,7 @@ fn refund_record(row: &Row) -> Result<RefundRecord, tokio_postgres::Error> {
         reason: row.try_get("reason")?,
         state: row.try_get("state")?,
         problem: row.try_get("problem")?,
+        rejection: row.try_get::<_, Option<&str>>("rejection")?.and_then(Rejection::parse),
         attempts: row.try_get("attempts")?,
         created_at: row.try_get("created_at")?,
         succeeded_at: row.try_get("succeeded_at")?,

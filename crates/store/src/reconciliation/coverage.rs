@@ -4,6 +4,7 @@ use connector::GatewayName;
 use database::{Client, Transaction};
 use postgres_from_row::FromRow;
 use serde::Serialize;
+use support::plural::counted;
 use time::Date;
 
 use super::handling::HANDLING;
@@ -90,8 +91,7 @@ impl StatementCoverage {
         let (from, through) = self.agrees_from.zip(self.agrees_through)?;
         let exception = match self.unknown_payments {
             0 => String::new(),
-            1 => ", apart from 1 unknown payment".to_owned(),
-            count => format!(", apart from {count} unknown payments"),
+            count => format!(", apart from {}", counted(count, "unknown payment")),
         };
 
         Some(format!(

@@ -37,7 +37,10 @@ pub async fn recorded_payments(
         Mode::Watching => OffsetDateTime::UNIX_EPOCH,
     });
 
-    let mut tally = PaymentTally::default();
+    let mut tally = PaymentTally {
+        has_shop_file: shop_database.is_some(),
+        ..PaymentTally::default()
+    };
     let mut without_payment = Vec::new();
     for order in store::recent_paid_orders(client, mode, since, ORDERS_MAX).await? {
         match &order.payment_gateway {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use connector::{Profile, ShopOrder};
 use serde::Serialize;
 use support::finding::{Code, Evidence, Finding};
+use support::plural::{counted, counted_as, plural};
 
 /// Orders without a payment that are tolerated, because operators mark some as paid by hand. Both limits must be
 /// exceeded. The alert `OverduePaidOrdersWithoutPayment` has the same values.
@@ -14,9 +15,7 @@ const MISSING_RATIO_MAX: f64 = 0.05;
 /// Share of paid orders without any trade that wallets and cash can plausibly explain.
 const WITHOUT_TRADE_RATIO_MAX: f64 = 0.5;
 
-const CAUSES: &str = "look the order up in the gateway's back office. Likely causes: the shop sends another number (a \
-    suffix, one per attempt, one per client type), or uses another merchant account or gateway; unpaid orders count as \
-    paid; wallet or cash payments are not declared (docs/safeguards.md#paid-orders-without-a-payment)";
+const MANUAL: &str = "docs/safeguards.md#paid-orders-without-a-payment";
 
 /// Result of looking for the payment of one paid order.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,6 +43,9 @@ pub struct PaymentTally {
     pub exempt: u32,
     /// Number of orders without a response from their gateway.
     pub unanswered: u32,
+    /// True if the orders were read through a shop file, to which the advice may then refer.
+    #[serde(skip)]
+    pub has_shop_file: bool,
 }
 
 /// Part of a set of paid orders that has no payment.
@@ -117,6 +119,7 @@ impl PaymentTally {
                 Code::PaymentNotFound,
                 format!("payment gateway {gateway}"),
                 "has no payment",
+                &self.missing_payment_advice(),
             );
 
             if has_failed {
@@ -127,15 +130,23 @@ impl PaymentTally {
             evidence.not_verified.extend(finding);
             if missing < orders {
                 evidence.verified.push(format!(
-                    "{gateway} has the payments of {} of {orders} paid orders",
-                    orders - missing
+                    "{gateway} has the payments of {} of {}",
+                    orders - missing,
+                    counted(orders, "paid order")
                 ));
             }
         }
 
-        let finding =
-            self.without_trade
-                .finding(Code::PaidOrdersWithoutTrade, "`trades`".to_owned(), "returns nothing");
+        let advice = format!(
+            "find out how that order was paid, and make `trades` in the shop file return its payment; list wallets \
+             and cash in `unqueried_gateways` ({MANUAL})"
+        );
+        let finding = self.without_trade.finding(
+            Code::PaidOrdersWithoutTrade,
+            "`trades`".to_owned(),
+            "returns nothing",
+            &advice,
+        );
         if self.without_trade.exceeds(WITHOUT_TRADE_RATIO_MAX) {
             evidence.failed.extend(finding);
         } else {
@@ -146,25 +157,54 @@ impl PaymentTally {
         evidence
     }
 
+    fn missing_payment_advice(&self) -> String {
+        let (numbers, statuses) = if self.has_shop_file {
+            (
+                "`trades` in the shop file",
+                "`paid` and `unqueried_gateways` in the shop file",
+            )
+        } else {
+            (
+                "the trade numbers that the shop gives Overdue",
+                "why the shop counts the order as paid",
+            )
+        };
+
+        format!(
+            "Overdue may close paid orders if it cannot find their payments. Look that order up in the gateway's back \
+             office. If it has another number there, correct {numbers}. If it is in another merchant account, give \
+             Overdue the keys of that account. If it is not there, check {statuses} ({MANUAL})"
+        )
+    }
+
     /// Describes the orders and gateways about which nothing is known.
     fn gaps(&self, expected: &[String], command: &str) -> Vec<Finding> {
         let mut gaps = Vec::new();
 
         if self.unanswered > 0 {
             let problem = format!(
-                "{} were not looked up under their current trade numbers",
-                self.unanswered
+                "{} not looked up under {} current trade numbers",
+                counted_as(self.unanswered, "was", "were"),
+                plural(self.unanswered, "its", "their")
             );
+            let advice = if self.has_shop_file {
+                "overdue shop check FILE".to_owned()
+            } else {
+                format!("run {command} again later")
+            };
             gaps.push(Finding::new(
                 Code::PaymentLookupFailed,
                 "other paid orders",
                 problem,
-                "overdue shop check FILE",
+                advice,
             ));
         }
 
         if self.exempt > 0 {
-            let problem = format!("{} are free, or have a trade in `unqueried_gateways`", self.exempt);
+            let problem = format!(
+                "{} a trade in `unqueried_gateways`",
+                counted_as(self.exempt, "is free, or has", "are free, or have")
+            );
             let advice = format!("if customers paid them at a gateway, correct the shop file, then run {command}");
             gaps.push(Finding::new(Code::PaymentsExempt, "other paid orders", problem, advice));
         }
@@ -201,12 +241,15 @@ impl Share {
     }
 
     /// Describes the orders without a payment, or returns `None` if there are none.
-    fn finding(&self, code: Code, object: String, verb: &str) -> Option<Finding> {
+    fn finding(&self, code: Code, object: String, verb: &str, advice: &str) -> Option<Finding> {
         let example = self.example.as_ref()?;
         let Self { orders, missing, .. } = self;
 
-        let problem = format!("{verb} for {missing} of {orders} paid orders, such as {example}");
-        Some(Finding::new(code, object, problem, CAUSES))
+        let problem = format!(
+            "{verb} for {missing} of {}, such as {example}",
+            counted(orders, "paid order")
+        );
+        Some(Finding::new(code, object, problem, advice))
     }
 }
 
@@ -275,5 +318,26 @@ mod tests {
             verdicts(&[found(4), vec![PaymentLookup::NoTrade; 5]]),
             ["verified", "failed"]
         );
+    }
+
+    #[test]
+    fn advice_names_the_shop_file_only_if_there_is_one() {
+        for has_shop_file in [false, true] {
+            let mut tally = PaymentTally {
+                has_shop_file,
+                ..PaymentTally::default()
+            };
+            tally.add("1", missing(1, "alipay").remove(0));
+            tally.add("2", PaymentLookup::Unanswered);
+
+            let text = format!("{:?}", tally.evidence(&[], "the check"));
+
+            assert!(
+                text.contains("1 of 1 paid order,") && text.contains("1 was not"),
+                "{text}"
+            );
+            assert_eq!(text.contains("shop file"), has_shop_file, "{text}");
+            assert_eq!(text.contains("shop check"), has_shop_file, "{text}");
+        }
     }
 }

@@ -2,6 +2,7 @@
 
 use store::{Comparison, OrderGroup};
 use support::finding::{Code, Finding};
+use support::plural::{counted_as, plural};
 
 use super::model::Report;
 
@@ -66,7 +67,7 @@ fn search_blockers(report: &Report) -> Vec<Finding> {
             vec![Finding::new(
                 Code::OrdersMissed,
                 "overdue orders",
-                format!("{} were not found by the dry run", pending.missed),
+                format!("{} not found by the dry run", counted_as(pending.missed, "was", "were")),
                 advice,
             )]
         }
@@ -88,14 +89,18 @@ fn group_blockers(comparison: &Comparison) -> Vec<Finding> {
         group_blocker(
             Code::OrdersPaidAfterwards,
             &comparison.paid_afterwards,
-            "would have been closed, and were paid afterwards",
+            plural(
+                comparison.paid_afterwards.count,
+                "would have been closed, and was paid afterwards",
+                "would have been closed, and were paid afterwards",
+            ),
             "give customers more time, or exclude such orders from those that count as pending; \
              or accept these lost sales",
         ),
         group_blocker(
             Code::OrdersWithoutTimeout,
             &comparison.without_timeout,
-            "came due without a message, so only the sweep would close them, a minute or two late",
+            "came due without a message, so only the sweep would close such orders, and late",
             "create a timeout with each order (docs/contract.md)",
         ),
         group_blocker(
@@ -107,13 +112,17 @@ fn group_blockers(comparison: &Comparison) -> Vec<Finding> {
         group_blocker(
             Code::OrdersUnanswered,
             &comparison.unanswered,
-            "got no usable response from their payment gateway",
+            "got no usable response from the payment gateway",
             "check the gateway's settings, and that this machine reaches it",
         ),
         group_blocker(
             Code::OrdersUndecided,
             &comparison.undecided,
-            "have no decision ten minutes after their deadline",
+            plural(
+                comparison.undecided.count,
+                "has no decision ten minutes after its deadline",
+                "have no decision ten minutes after their deadline",
+            ),
             "start worker and sweep; if they run, their logs name the orders that they cannot settle",
         ),
     ];

@@ -4,6 +4,7 @@ use connector::{Connector, SampleDetail};
 use database::Client;
 use store::StoreError;
 use support::finding::{Code, Evidence, Finding};
+use support::plural::counted;
 
 use super::model::Report;
 use super::stock_sample::StockSample;
@@ -44,7 +45,8 @@ pub(super) fn of_orders(report: &Report, tables: Option<&dyn Connector>) -> Evid
         ));
     } else {
         evidence.verified.push(format!(
-            "the shop also closed {also_closed} of the {would_close} orders that Overdue would have"
+            "the shop also closed {also_closed} of the {} that Overdue would have",
+            counted(would_close, "order")
         ));
     }
 

@@ -6,6 +6,7 @@ use futures_util::future::{OptionFuture, join_all, join3};
 use payment::{GatewayError, Refund, RefundRequest, RefundState};
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{DueRefund, OperatorReason, OrderStep, RecordStatus, RefundProgress, RefundStep, Refunds, StoreError};
+use support::plural::counted;
 use support::retry::Policy;
 
 use super::entry_review::EntryReview;
@@ -143,6 +144,7 @@ impl Refunder {
                 step: RefundStep::Request,
                 attempts: due.attempts,
                 problem: Some(problem),
+                rejection: None,
                 wait: self.delay_by_age(due),
             },
         };
@@ -174,15 +176,25 @@ impl Refunder {
         // A refund that the gateway has not accepted for this long needs an operator, whatever the reason.
         let is_too_old = due.step == RefundStep::Request && due.age >= settings.refund_age_max;
 
+        let rejection = match &response {
+            Err(CallError::Failed(error)) => error.refund_rejection(),
+            _ => None,
+        };
+
         let retry = |step, problem: String, failure: Failure| {
             let is_limited = failure == Failure::Rejected || due.step == RefundStep::Query;
             if is_too_old || (is_limited && attempts >= settings.attempts_max) {
-                return RefundProgress::Failed(format!("after {attempts} attempts: {problem}"));
+                let problem = format!("after {}: {problem}", counted(attempts, "attempt"));
+                return match rejection {
+                    Some(rejection) => RefundProgress::Rejected(rejection, problem),
+                    None => RefundProgress::Failed(problem),
+                };
             }
             RefundProgress::Again {
                 step,
                 attempts,
                 problem: Some(problem),
+                rejection,
                 wait: settings.back_off.delay(attempts),
             }
         };
@@ -195,6 +207,7 @@ impl Refunder {
                     step: RefundStep::Query,
                     attempts: 0,
                     problem: (due.age > WARN_AFTER).then(|| "it has been processing for more than a week".to_owned()),
+                    rejection: None,
                     wait: self.delay_by_age(due),
                 },
                 RefundState::NotFound => retry(
@@ -227,7 +240,7 @@ impl Refunder {
                     GatewayError::Rejected { .. } if !error.is_insufficient_balance() => Failure::Rejected,
                     _ => Failure::Temporary,
                 };
-                retry(due.step, error.to_string(), failure)
+                retry(due.step, explain(&error), failure)
             }
             Err(CallError::Unavailable(why)) if is_too_old => {
                 RefundProgress::Failed(format!("the gateway has been unavailable for too long: {why}"))
@@ -236,6 +249,7 @@ impl Refunder {
                 step: due.step,
                 attempts: due.attempts,
                 problem: Some(why),
+                rejection: None,
                 wait: settings.unavailable_delay,
             },
         }
@@ -247,6 +261,7 @@ impl Refunder {
         match progress {
             RefundProgress::Succeeded(_) => tracing::info!(%order, refund, "a refund has arrived"),
             RefundProgress::Failed(_)
+            | RefundProgress::Rejected(..)
             | RefundProgress::Blocked(_)
             | RefundProgress::Held(..)
             | RefundProgress::Reversed => {
@@ -322,6 +337,14 @@ impl Periodic for &Refunder {
     }
 }
 
+/// Describes an error, starting with the meaning of its code if that is known.
+fn explain(error: &GatewayError) -> String {
+    match error.refund_rejection() {
+        Some(rejection) => format!("{} ({error})", rejection.meaning()),
+        None => error.to_string(),
+    }
+}
+
 fn describe(step: RefundStep, progress: &RefundProgress) -> String {
     let step = if step == RefundStep::Request {
         "requested"
@@ -332,7 +355,10 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
     match progress {
         RefundProgress::Succeeded(_) => format!("{step}: arrived"),
         RefundProgress::Held(_, problem) => format!("held for an operator: {problem}"),
-        RefundProgress::Failed(_) | RefundProgress::Blocked(_) | RefundProgress::Reversed => {
+        RefundProgress::Failed(_)
+        | RefundProgress::Rejected(..)
+        | RefundProgress::Blocked(_)
+        | RefundProgress::Reversed => {
             format!(
                 "{step}: needs an operator: {}",
                 progress.operator_problem().unwrap_or_default()

@@ -8,13 +8,14 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use broker::{OutgoingMessage, Publisher};
-use order::{Attempts, Deadline, Hop, Lanes, Shard, TimeoutId, TimeoutKind};
+use order::{Hop, Lanes, Shard, TimeoutId, TimeoutKind};
 use store::{OrderStep, ServerTime, StepLog};
 use support::retry;
 use support::retry::Policy;
 use time::OffsetDateTime;
 
 use super::follow_ups::{FollowUp, ParkedPart};
+use super::retry_detail::retry_detail;
 use crate::call::retry_until::Interrupted;
 use crate::outcome::RetryTime;
 use crate::resolve::handler::Context;
@@ -206,23 +207,11 @@ fn describe(follow_up: &FollowUp<'_>) -> String {
             None => String::new(),
         },
         FollowUp::HandOver(_) => "handed over to query the gateway".to_owned(),
-        FollowUp::Recheck { attempts, when, .. } => format!("gateway queried again {}", retry_detail(when, attempts)),
+        FollowUp::Recheck { attempts, when, .. } => {
+            format!("the gateway will be queried again {}", retry_detail(when, attempts))
+        }
         FollowUp::ReloadLater { when, .. } if *when == RetryTime::AT_ONCE => "left for the next batch".to_owned(),
-        FollowUp::ReloadLater { attempts, when, .. } => format!("loaded again {}", retry_detail(when, attempts)),
+        FollowUp::ReloadLater { attempts, when, .. } => format!("will be tried again {}", retry_detail(when, attempts)),
         FollowUp::Park { reason, detail, .. } => format!("parked ({reason}): {detail}"),
     }
-}
-
-fn retry_detail(when: &RetryTime, attempts: &Attempts) -> String {
-    let last = attempts
-        .history
-        .last()
-        .map(|line| format!(": {line}"))
-        .unwrap_or_default();
-
-    format!(
-        "not before {}, after {} attempts{last}",
-        Deadline::at(when.not_before),
-        attempts.made
-    )
 }

@@ -12,6 +12,7 @@ pub(crate) mod pipeline;
 pub(crate) mod pipeline_settings;
 pub(crate) mod poison_guard;
 pub(crate) mod receipt_log;
+mod retry_detail;
 pub(crate) mod session_loop;
 pub(crate) mod sorted_messages;
 pub(crate) mod worker;

@@ -3,6 +3,7 @@ use std::time::Instant;
 use broker::TimeoutMessage;
 use order::TimeoutId;
 use store::{OrderStep, StepLog};
+use support::plural::counted;
 use trace::Throttle;
 
 /// Records the arrival of a pipeline's messages in the step log, which operators read per order, and warns of
@@ -57,10 +58,10 @@ impl ReceiptLog {
             "sent directly to the due queue".to_owned()
         };
         if attempts > 0 {
-            detail += &format!(", after {attempts} attempts");
+            detail += &format!(", after {}", counted(attempts, "attempt"));
         }
         if message.earlier_deliveries() > 0 {
-            detail += &format!(", delivered {} times before", message.earlier_deliveries());
+            detail += &format!(", delivered {} before", counted(message.earlier_deliveries(), "time"));
         }
 
         let ids = content.ids.iter().map(TimeoutId::as_str);

@@ -17,6 +17,7 @@ use order::{
     RetryReason, Verdict, decide,
 };
 use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeClose, TradeNote, UnmatchedPayment};
+use support::plural::counted;
 use time::OffsetDateTime;
 
 pub(crate) use self::trade_query::trade_query;
@@ -328,8 +329,9 @@ impl OrderPlanner<'_> {
 
         if attempts.made >= settings.attempts_max {
             let detail = format!(
-                "{} attempts to clarify its payment had no result; the last: {}",
-                attempts.made, retry.why
+                "{} to clarify its payment had no result; the last: {}",
+                counted(attempts.made, "attempt"),
+                retry.why
             );
             self.set_outcome(parked(ParkReason::PaymentUnknown, detail));
             return;

@@ -26,6 +26,7 @@ use futures_util::future::BoxFuture;
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
 use parking_lot::Mutex;
 use store::{ClosedOrder, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
+use support::plural::counted;
 
 use self::logging::Logger;
 use self::order_progress::OrderProgress;
@@ -231,7 +232,7 @@ impl Resolver {
                 ..self.store.writes.start_call()
             };
             if progress.round > ROUNDS_WITHOUT_PAUSE {
-                let count = format!("{} orders", progress.batch.open.len());
+                let count = counted(progress.batch.open.len(), "order");
                 let problem = "orders were not closed although they are due";
                 retry_until.pause(&mut progress.delays, problem, &count).await?;
             }

@@ -2,6 +2,7 @@
 
 use askama::Template;
 use axum::response::Response;
+use helpdesk::ParkedAdvice;
 use store::ParkedGroup;
 
 use super::selection::can_requeue;
@@ -16,6 +17,7 @@ struct GroupsPage {
     layout: Layout,
     groups: Vec<ParkedGroup>,
     running: Vec<Notice>,
+    advice: Option<ParkedAdvice>,
     has_broker: bool,
 }
 
@@ -29,8 +31,14 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         .map(|row| Notice::of(row, &layout.request, &layout.locale()))
         .collect();
 
+    let advice = match database {
+        Some(_) => ParkedAdvice::load(&console.client()).await.ok(),
+        None => None,
+    };
+
     render(&GroupsPage {
         groups,
+        advice,
         running,
         has_broker: console.context.broker.is_some(),
         layout,
@@ -38,6 +46,10 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 }
 
 impl GroupsPage {
+    fn advice(&self, reason: &str) -> Option<String> {
+        self.advice.as_ref()?.for_code(reason, self.layout.language())
+    }
+
     fn count(&self, group: &ParkedGroup) -> String {
         messages(group.messages, self.layout.texts)
     }

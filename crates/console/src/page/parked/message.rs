@@ -3,6 +3,7 @@
 use askama::Template;
 use axum::extract::Path;
 use axum::response::Response;
+use helpdesk::ParkedAdvice;
 use serde_json::Value;
 use store::{ParkedRow, ParkedTable, StoreError};
 
@@ -20,6 +21,7 @@ struct MessagePage {
     numbers: OrderNumbers,
     message: Result<Option<ParkedRow>, StoreError>,
     id: String,
+    advice: Option<ParkedAdvice>,
     has_broker: bool,
 }
 
@@ -42,9 +44,15 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout, Path(id): Path<S
     let ids: Vec<&str> = orders.take(ORDERS_SHOWN_MAX).map(String::as_str).collect();
     let numbers = OrderNumbers::load(&console, &ids).await;
 
+    let advice = match &message {
+        Ok(Some(_)) => ParkedAdvice::load(&console.client()).await.ok(),
+        _ => None,
+    };
+
     render(&MessagePage {
         numbers,
         message,
+        advice,
         id,
         has_broker: console.context.broker.is_some(),
         layout,
@@ -60,6 +68,10 @@ struct BodyPreview {
 }
 
 impl MessagePage {
+    fn advice(&self, reason: &str) -> Option<String> {
+        self.advice.as_ref()?.for_code(reason, self.layout.language())
+    }
+
     fn state(&self, row: &ParkedRow) -> String {
         let operator = operator_of(row.changed_by.as_deref().unwrap_or_default());
         match row.state.as_str() {

@@ -10,6 +10,7 @@ use std::time::Duration;
 use database::Client;
 use shop::Counts;
 use store::Comparison;
+use support::plural::counted;
 use tokio::sync::Mutex;
 
 use self::verification::Facts;
@@ -118,9 +119,9 @@ impl ShopWithJob {
         let problems = facts.problems();
 
         let line = format!(
-            "\nThe report, compared with the shop's tables and Alipay's trades: {}; {} orders",
+            "\nThe report, compared with the shop's tables and Alipay's trades: {}; {}",
             verdict(problems.is_empty()),
-            facts.orders.len()
+            counted(facts.orders.len(), "order")
         );
         Ok(Report {
             lines: vec![line],

@@ -32,7 +32,7 @@ impl Facts {
 
         orders_by_problem
             .into_iter()
-            .map(|(problem, ids)| format!("{} orders, such as {}, {problem}", ids.len(), ids[0]))
+            .map(|(problem, ids)| format!("orders that {problem}: {}, such as {}", ids.len(), ids[0]))
             .collect()
     }
 

@@ -43,6 +43,11 @@ fn without_numbers(finding: &Finding) -> String {
         return "audit: the rule \"no refund needs an operator\" is broken by rows".to_owned();
     }
 
+    // They also have no singular.
+    if finding.code == Code::RefundsNeedOperator {
+        return "refunds: need an operator".to_owned();
+    }
+
     let words: Vec<&str> = finding
         .problem
         .split_whitespace()

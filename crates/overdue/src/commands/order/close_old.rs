@@ -4,6 +4,7 @@
 use clap::Args;
 use database::Client;
 use store::{OrderLocation, OrderStock};
+use support::plural::counted;
 
 use crate::failure::Failure;
 use crate::output::print;
@@ -33,10 +34,14 @@ pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> 
         0 if may_be_unlisted => print("no old orders are known yet; the sweep will close any that the service lists"),
         0 => print("no old orders are on hold, so there is nothing to close"),
         count if is_time_zone_unconfirmed => print(format_args!(
-            "the sweep will close {count} orders; because `time_zone` is not confirmed, those that may be recent \
-             first get their full time to pay"
+            "the sweep will close {}; because `time_zone` is not confirmed, those that may be recent first get \
+             their full time to pay",
+            counted(count, "order")
         )),
-        count => print(format_args!("the sweep will close {count} orders within a minute")),
+        count => print(format_args!(
+            "the sweep will close {} in the background, except any that turn out to be paid",
+            counted(count, "order")
+        )),
     }
     Ok(())
 }

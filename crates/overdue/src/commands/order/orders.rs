@@ -4,7 +4,7 @@ use database::SqlxConnection;
 use order::OrderId;
 
 use crate::failure::Failure;
-use crate::order_location::{OrderLocation, are_remote};
+use crate::order_location::OrderLocation;
 use crate::servers;
 use crate::settings::{DatabaseSettings, ShopSettings};
 
@@ -24,8 +24,8 @@ impl Orders {
 
         match self.remote_location().await? {
             Some(location) => Err(Failure::settings(format!(
-                "orders are in {location}: create and change them there; to query an order's payment, or to close it \
-                 if it is due, run `overdue order check`"
+                "only the shop can create or change orders, because they are in {location}: use its admin pages. To \
+                 query an order's payment, or to close it if it is due, run `overdue order check`"
             ))),
             None => Ok(connection),
         }
@@ -35,7 +35,16 @@ impl Orders {
     /// registered. Returns `None` if the orders are in Overdue's database.
     pub(super) async fn remote_location(&self) -> Result<Option<String>, Failure> {
         match OrderLocation::for_reading(&self.shop)?.shop() {
-            None if are_remote(&self.database).await? => Ok(Some("the shop's service or database".to_owned())),
+            None => {
+                let client = servers::single_client(&self.database)?;
+                let registered = store::registered_order_location(&client).await?;
+
+                Ok(match registered {
+                    Some(store::OrderLocation::ShopService) => Some("the shop's service".to_owned()),
+                    Some(store::OrderLocation::ShopTables(_)) => Some("the shop's database".to_owned()),
+                    Some(store::OrderLocation::Database) | None => None,
+                })
+            }
             location => Ok(location),
         }
     }

@@ -9,8 +9,10 @@ use broker::Publisher;
 use clap::Subcommand;
 use database::Purpose;
 use doctor::ownership;
+use helpdesk::ParkedAdvice;
 use order::ParkReason;
 use store::{IdRange, PARKED_RETENTION, ParkedState, ParkedTable, ParkedTransition};
+use support::plural::{counted, counted_as, plural};
 use tokio_util::sync::CancellationToken;
 use worker::{BulkProgress, ParkedRecorder, RequeueResult};
 
@@ -104,14 +106,16 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             } else {
                 ParkedState::OnHold
             };
-            list(&servers.table().await?, &selection, state, limit, json).await
+            list(&servers, &selection, state, limit, json).await
         }
-        Args::Groups { servers, json } => view::groups(&servers.table().await?.groups().await?, json),
+        Args::Groups { servers, json } => {
+            view::groups(&servers.table().await?.groups().await?, &servers.advice().await?, json)
+        }
         Args::Show { servers, id, json } => {
             let Some(row) = servers.table().await?.get(id).await? else {
                 return Err(Failure::negative(format!("no message {id} is parked")));
             };
-            view::show(&row, json)
+            view::show(&row, &servers.advice().await?, json)
         }
         Args::Requeue { servers, selection } => {
             selection.check()?;
@@ -159,15 +163,21 @@ impl Servers {
 
         Ok(table)
     }
+
+    async fn advice(&self) -> Result<ParkedAdvice, Failure> {
+        let client = servers::client(&self.database, 1, Purpose::Shop)?;
+        Ok(ParkedAdvice::load(&client).await?)
+    }
 }
 
 async fn list(
-    table: &ParkedTable,
+    servers: &Servers,
     selection: &Selection,
     state: ParkedState,
     limit: u32,
     json: bool,
 ) -> Result<(), Failure> {
+    let table = servers.table().await?;
     let filter = selection.filter();
     let rows = table.page(&filter, state, IdRange::ALL, limit.into()).await?;
 
@@ -175,12 +185,15 @@ async fn list(
         ParkedState::Dropped => "nothing was dropped",
         _ => "nothing is parked",
     };
-    view::list(&rows, json, if_empty)?;
+    view::list(&rows, &servers.advice().await?, json, if_empty)?;
 
     let count = table.count(&filter, state).await?.messages;
     if count > limit.into() {
         let advice = "--limit prints more, `overdue parked groups` counts them by reason";
-        print_to_stderr(format_args!("this list has {limit} of {count} messages; {advice}"));
+        print_to_stderr(format_args!(
+            "this list has {limit} of {}; {advice}",
+            counted(count, "message")
+        ));
     }
     Ok(())
 }
@@ -253,8 +266,7 @@ async fn change_state(
 
 /// Prints the number of changed messages, as in "3 messages dropped".
 fn print_count(count: u64, verb: &str) {
-    let noun = if count == 1 { "message" } else { "messages" };
-    print(format_args!("{count} {noun} {verb}"));
+    print(format_args!("{} {verb}", counted(count, "message")));
 }
 
 /// Returns the name of the user, which is stored with each change.
@@ -265,14 +277,17 @@ fn operator() -> String {
 fn is_confirmed(count: i64) -> Result<bool, Failure> {
     if !stdin().is_terminal() {
         return Err(Failure::settings(format!(
-            "{count} messages match: confirm with --yes that they are to be dropped"
+            "{}: confirm the drop with --yes",
+            counted_as(count, "message matches", "messages match")
         )));
     }
 
     let hours = PARKED_RETENTION.as_secs() / 3600;
     let _ = write!(
         stderr(),
-        "{count} messages will be dropped, and deleted in {hours} hours. Drop them? [y/N] "
+        "{} will be dropped, and deleted in {hours} hours. Drop {}? [y/N] ",
+        counted(count, "message"),
+        plural(count, "it", "them")
     );
 
     let mut answer = String::new();

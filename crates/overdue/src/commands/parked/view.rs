@@ -1,7 +1,7 @@
 //! Output of the `overdue parked` commands. Strings from a message are escaped, because any publisher may have
 //! written them, and control characters would reach the terminal.
 
-use order::ParkReason;
+use helpdesk::{Language, ParkedAdvice};
 use serde_json::{Value, json};
 use store::{ParkedGroup, ParkedRow};
 use time::OffsetDateTime;
@@ -11,40 +11,40 @@ use crate::failure::Failure;
 use crate::output::{escape, print, print_json, print_list, table};
 
 /// Prints the number of parked messages for each reason.
-pub(super) fn groups(groups: &[ParkedGroup], json: bool) -> Result<(), Failure> {
+pub(super) fn groups(groups: &[ParkedGroup], advice: &ParkedAdvice, json: bool) -> Result<(), Failure> {
     let header = ["reason", "messages", "first", "last", "advice"];
-    let table = table(&header, groups.iter().map(group_cells));
-    let values: Vec<Value> = groups.iter().map(group_as_json).collect();
+    let table = table(&header, groups.iter().map(|group| group_cells(group, advice)));
+    let values: Vec<Value> = groups.iter().map(|group| group_as_json(group, advice)).collect();
 
     Ok(print_list(&values, json, "nothing is parked", table)?)
 }
 
-fn group_cells(group: &ParkedGroup) -> [String; 5] {
+fn group_cells(group: &ParkedGroup, advice: &ParkedAdvice) -> [String; 5] {
     [
         group.reason.clone(),
         group.messages.to_string(),
         format_time(group.first_at),
         format_time(group.last_at),
-        advice(&group.reason).unwrap_or_default().to_owned(),
+        advice.for_code(&group.reason, Language::English).unwrap_or_default(),
     ]
 }
 
-fn group_as_json(group: &ParkedGroup) -> Value {
+fn group_as_json(group: &ParkedGroup, advice: &ParkedAdvice) -> Value {
     json!({
         "reason": group.reason,
         "messages": group.messages,
         "first_at": format_time(group.first_at),
         "last_at": format_time(group.last_at),
         "detail": group.detail,
-        "advice": advice(&group.reason),
+        "advice": advice.for_code(&group.reason, Language::English),
     })
 }
 
 /// Prints a list of messages.
-pub(super) fn list(rows: &[ParkedRow], json: bool, if_empty: &str) -> Result<(), Failure> {
+pub(super) fn list(rows: &[ParkedRow], advice: &ParkedAdvice, json: bool, if_empty: &str) -> Result<(), Failure> {
     let header = ["message", "parked", "times", "reason", "orders", "attempts", "detail"];
     let table = table(&header, rows.iter().map(row_cells));
-    let values: Vec<Value> = rows.iter().map(row_as_json).collect();
+    let values: Vec<Value> = rows.iter().map(|row| row_as_json(row, advice)).collect();
 
     Ok(print_list(&values, json, if_empty, table)?)
 }
@@ -62,9 +62,9 @@ fn row_cells(row: &ParkedRow) -> [String; 7] {
 }
 
 /// Prints a message with all its data.
-pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
+pub(super) fn show(row: &ParkedRow, advice: &ParkedAdvice, json: bool) -> Result<(), Failure> {
     if json {
-        return Ok(print_json(&row_as_json(row))?);
+        return Ok(print_json(&row_as_json(row, advice))?);
     }
 
     let ParkedRow {
@@ -83,7 +83,7 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
     if let Some(detail) = &record.detail {
         print(format_args!("detail       {}", escape(detail)));
     }
-    if let Some(advice) = advice(&record.reason) {
+    if let Some(advice) = advice.for_code(&record.reason, Language::English) {
         print(format_args!("advice       {advice}"));
     }
     if let Some(note) = note {
@@ -119,11 +119,6 @@ pub(super) fn show(row: &ParkedRow, json: bool) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns the advice for a reason, or `None` if this version does not support the reason.
-fn advice(reason: &str) -> Option<&'static str> {
-    reason.parse::<ParkReason>().ok().map(ParkReason::advice)
-}
-
 fn format_time(at: OffsetDateTime) -> String {
     at.truncate_to_second()
         .format(&Rfc3339)
@@ -154,7 +149,7 @@ fn orders(row: &ParkedRow) -> String {
 }
 
 /// Converts a message to JSON.
-fn row_as_json(row: &ParkedRow) -> Value {
+fn row_as_json(row: &ParkedRow, advice: &ParkedAdvice) -> Value {
     let ParkedRow {
         id,
         record,
@@ -174,7 +169,7 @@ fn row_as_json(row: &ParkedRow) -> Value {
         "changed_by": changed_by,
         "reason": record.reason,
         "detail": record.detail,
-        "advice": advice(&record.reason),
+        "advice": advice.for_code(&record.reason, Language::English),
         "parked_at": format_time(record.at),
         "last_at": format_time(*last_at),
         "times": times,

@@ -10,13 +10,14 @@ use clap::Subcommand;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use database::Client;
 use store::{CurrentOutcome, PaymentFilter, PaymentListSummary, StoreError};
+use support::plural::counted;
 use time::OffsetDateTime;
 
 use self::writer::PaymentWriter;
 use super::audit::GRACE;
 use crate::export::{Format, FormatArgs};
 use crate::failure::Failure;
-use crate::output::{counted, print, print_to_stderr, timestamp};
+use crate::output::{print, print_to_stderr, timestamp};
 use crate::servers;
 use crate::settings::{DatabaseSettings, check_period, point_in_time};
 

@@ -5,8 +5,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use reconcile::Progress;
+use support::plural::counted;
 
-use crate::output::{counted, escape, print_to_stderr, show_status};
+use crate::output::{escape, print_to_stderr, show_status};
 
 const STATUS_EVERY: Duration = Duration::from_millis(100);
 

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use reconcile::{Gap, ItemKind, ItemTotal, Report, Verdict};
 use statement::Period;
+use support::plural::counted;
 use time::macros::format_description;
 use time::{Duration, OffsetDateTime, Time};
 
 use super::fields::money;
-use crate::output::{counted, escape};
+use crate::output::escape;
 
 /// Number and open amount of some items.
 pub(super) struct Sum {

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::io::{self, Write};
 
 use reconcile::{CandidateReason, Certainty, Handling, Item, ItemKind, ItemOrder, Items, Report, Tally};
+use support::plural::counted;
 
 use super::fields::{code, money, refund_no, transaction_id};
 use super::summary::{self, Sum, time_text};
-use crate::output::{counted, escape, table};
+use crate::output::{escape, table};
 
 const ROWS_PER_KIND_MAX: usize = 10;
 

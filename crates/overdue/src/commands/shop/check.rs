@@ -6,6 +6,7 @@ use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Seve
 use doctor::gateway_checks::{Accounts, find_unrecorded_payments, verify_paid_orders};
 use order::{Deadline, OrderId};
 use support::finding::{Evidence, Finding};
+use support::plural::counted;
 
 use super::row_table::row_table;
 use super::status_table::status_table;
@@ -57,8 +58,10 @@ pub(super) async fn run(
             print("\nNo test failed. Verify the remaining points before you go live.");
             Ok(())
         }
-        1 => Err(Failure::negative("the check found 1 problem")),
-        count => Err(Failure::negative(format!("the check found {count} problems"))),
+        count => Err(Failure::negative(format!(
+            "the check found {}",
+            counted(count, "problem")
+        ))),
     }
 }
 

@@ -4,6 +4,8 @@ pub(crate) mod go_live;
 mod start;
 pub(crate) mod text;
 
+use support::plural::counted_as;
+
 use crate::diagnosis::Scope;
 use crate::failure::Failure;
 use crate::output::{print, print_json};
@@ -67,7 +69,9 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 
     match report.blockers.len() {
         0 => Ok(()),
-        1 => Err(Failure::negative("1 finding blocks going live")),
-        count => Err(Failure::negative(format!("{count} findings block going live"))),
+        count => Err(Failure::negative(format!(
+            "{} going live",
+            counted_as(count, "finding blocks", "findings block")
+        ))),
     }
 }

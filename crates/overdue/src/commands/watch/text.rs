@@ -7,6 +7,7 @@ use console::{duration, number};
 use order::Deadline;
 use store::{Comparison, Delays, MissedByShop, OrderGroup, WatchedOrder};
 use support::finding::Evidence;
+use support::plural::{counted, plural};
 use time::OffsetDateTime;
 use watch::{PendingOrders, Report, StockSample};
 
@@ -53,9 +54,9 @@ pub(crate) fn lines(report: &Report) -> Vec<String> {
 
     if period.ended_at.is_some() {
         let answer = format!(
-            "{} closed immediately; {} older ones waited for your decision",
+            "{} closed immediately; {} waited for your decision",
             orders(period.closed_at_once.unwrap_or_default()),
-            number(period.held.unwrap_or_default())
+            counted(number(period.held.unwrap_or_default()), "older one")
         );
         lines.push(section("What happened at the switch?", &[answer]));
     } else {
@@ -110,10 +111,14 @@ fn coverage(report: &Report) -> Vec<String> {
                 Some(count) => format!("{} in the table", number(count)),
                 None => "but your service cannot list all".to_owned(),
             };
-            answers.push(format!("{} pending orders seen, {in_shop}", number(pending.seen)));
             answers.push(format!(
-                "{} of them have had a row in the outbox or a message",
-                number(pending.with_timeout)
+                "{} seen, {in_shop}",
+                counted(number(pending.seen), "pending order")
+            ));
+            answers.push(format!(
+                "{} of them {} had a row in the outbox or a message",
+                number(pending.with_timeout),
+                plural(pending.with_timeout, "has", "have")
             ));
         }
         None if period.ended_at.is_none() => answers.push("the pending orders cannot be listed".to_owned()),
@@ -194,23 +199,39 @@ fn differences(comparison: &Comparison) -> Vec<String> {
         ),
         (
             &comparison.paid_after_close,
-            "that were paid after your job had closed them",
+            plural(
+                comparison.paid_after_close.count,
+                "that was paid after your job had closed it",
+                "that were paid after your job had closed them",
+            ),
         ),
         (
             &comparison.cancelled_with_payment,
-            "with a payment that had ended by their deadline, usually cancelled by the customer",
+            "with a payment that had ended by the deadline, usually cancelled by the customer",
         ),
         (
             &comparison.paid_around_close,
-            "that were closed and paid in an unknown sequence",
+            plural(
+                comparison.paid_around_close.count,
+                "that was closed and paid in an unknown sequence",
+                "that were closed and paid in an unknown sequence",
+            ),
         ),
         (
             &comparison.paid_afterwards,
-            "that Overdue would have closed and that were paid afterwards",
+            plural(
+                comparison.paid_afterwards.count,
+                "that Overdue would have closed and that was paid afterwards",
+                "that Overdue would have closed and that were paid afterwards",
+            ),
         ),
         (
             &comparison.missed_payments,
-            "that are paid at the gateway and still pending in your shop",
+            plural(
+                comparison.missed_payments.count,
+                "that is paid at the gateway and still pending in your shop",
+                "that are paid at the gateway and still pending in your shop",
+            ),
         ),
     ];
 
@@ -227,7 +248,7 @@ fn missed_payments(missed: &MissedByShop) -> Vec<String> {
     let mut answers = vec![match missed.payments {
         0 => "none was observed".to_owned(),
         1 => format!("1 payment of {sums}"),
-        count => format!("{} payments, {sums} in total", number(count)),
+        count => format!("{}, {sums} in total", counted(number(count), "payment")),
     }];
 
     for (outcome, description) in [
@@ -300,7 +321,10 @@ fn switch_effects(report: &Report) -> Vec<String> {
             number(*not_closing)
         ));
     }
-    answers.push(format!("{} older ones would wait for your decision", number(*held)));
+    answers.push(format!(
+        "{} would wait for your decision",
+        counted(number(*held), "older one")
+    ));
 
     answers.push(
         "stop your own job; avoid raising its timeout, which shops show to customers and send to gateways".to_owned(),
@@ -318,8 +342,11 @@ fn blockers(report: &Report) -> Vec<String> {
     let comparison = &report.comparison;
     let groups = [
         (&comparison.would_park, "would be parked, or need an operator"),
-        (&comparison.unanswered, "got no usable response from their gateway"),
-        (&comparison.undecided, "have no decision"),
+        (&comparison.unanswered, "got no usable response from the gateway"),
+        (
+            &comparison.undecided,
+            plural(comparison.undecided.count, "has no decision", "have no decision"),
+        ),
     ];
     let mut answers: Vec<String> = groups
         .into_iter()
@@ -328,10 +355,11 @@ fn blockers(report: &Report) -> Vec<String> {
 
     for trades in &comparison.gateways {
         answers.push(format!(
-            "{} has the trades of {} of {} that are paid",
+            "{} has the trades of {} of {} that {} paid",
             escape(&trades.gateway),
             number(trades.known),
-            orders(trades.paid_orders)
+            orders(trades.paid_orders),
+            plural(trades.paid_orders, "is", "are")
         ));
     }
 
@@ -397,10 +425,7 @@ fn details(order: &WatchedOrder) -> String {
 }
 
 fn orders(count: impl Into<i128>) -> String {
-    match count.into() {
-        1 => "1 order".to_owned(),
-        count => format!("{} orders", number(count)),
-    }
+    counted(number(count.into()), "order")
 }
 
 fn seconds(seconds: f64) -> String {

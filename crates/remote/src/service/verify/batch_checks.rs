@@ -7,6 +7,7 @@ use futures_util::future::{join, join_all};
 use order::Deadline;
 use serde_json::{Value, json};
 use signed::conformance::expect_one_of;
+use support::plural::{counted, counted_as};
 
 use super::probes::{Probes, close, expect_released, pay, with_other_key};
 use crate::service::requests::rfc3339;
@@ -83,7 +84,7 @@ pub(super) async fn closes_at_once(probes: &Probes) -> Result<(), String> {
     if done == 1 {
         Ok(())
     } else {
-        Err(format!("{done} closes are `done`"))
+        Err(format!("{} `done`", counted_as(done, "close is", "closes are")))
     }
 }
 
@@ -173,7 +174,7 @@ pub(super) async fn cut_off(probes: &Probes) -> Result<(), String> {
             Ok(()) => break,
             // The stock may differ for a while, because the service may still be working on an interrupted call.
             Err(reason) if tokio::time::Instant::now() > deadline => {
-                return Err(format!("{closed} are closed; {reason}"));
+                return Err(format!("{} closed; {reason}", counted_as(closed, "is", "are")));
             }
             Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
         }
@@ -205,7 +206,10 @@ pub(super) async fn overdue(probes: &Probes) -> Result<(), String> {
         let page = probes.post("/orders/overdue", &request).await?;
         let items = page["items"].as_array().ok_or("the response has no list `items`")?;
         if items.len() > limit {
-            return Err(format!("a page has {} orders; the limit was {limit}", items.len()));
+            return Err(format!(
+                "a page has {}; the limit was {limit}",
+                counted(items.len(), "order")
+            ));
         }
 
         for item in items {

@@ -4,6 +4,7 @@
 use http::Method;
 use serde_json::{Value, json};
 use signed::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
+use support::plural::counted;
 use time::OffsetDateTime;
 
 use super::response_body;
@@ -90,7 +91,7 @@ impl Probes {
         }
 
         if done != count {
-            return Err(format!("/probe made {done} of {count} orders"));
+            return Err(format!("/probe made {done} of {}", counted(count, "order")));
         }
 
         self.load(&ids).await

@@ -6,6 +6,7 @@ mod progress;
 use std::time::Duration;
 
 use database::{Arguments, Client};
+use support::rejection::Rejection;
 
 pub use self::due_refund::DueRefund;
 use self::due_refund::due_refund;
@@ -94,6 +95,7 @@ impl Refunds {
             &accepted_clock_range(),
             &update.blocker.map(OperatorReason::code),
             &update.failure,
+            &update.rejection.map(Rejection::code),
         ];
 
         let recorded = self.client.query(include_str!("record_refund.sql"), arguments).await?;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use support::rejection::Rejection;
 use time::OffsetDateTime;
 
 use crate::OperatorReason;
@@ -26,6 +27,8 @@ pub enum RefundProgress {
         attempts: u32,
         /// Problem of this attempt, if any.
         problem: Option<String>,
+        /// Meaning of the gateway's error code, if it is a common one.
+        rejection: Option<Rejection>,
         /// Time until the next step.
         wait: Duration,
     },
@@ -33,6 +36,8 @@ pub enum RefundProgress {
     Succeeded(Option<OffsetDateTime>),
     /// The refund has failed with this problem. A retry may succeed after an operator has fixed it.
     Failed(String),
+    /// The refund has failed as with `Failed`, and the meaning of the gateway's error code is known.
+    Rejected(Rejection, String),
     /// The gateway will not make the refund, however often it is requested. An operator must decide.
     Blocked(String),
     /// The refund was not requested, because the payment is not certainly surplus. An operator must decide.
@@ -46,7 +51,9 @@ impl RefundProgress {
     #[must_use]
     pub fn operator_problem(&self) -> Option<&str> {
         match self {
-            Self::Failed(problem) | Self::Blocked(problem) | Self::Held(_, problem) => Some(problem),
+            Self::Failed(problem) | Self::Rejected(_, problem) | Self::Blocked(problem) | Self::Held(_, problem) => {
+                Some(problem)
+            }
             Self::Reversed => Some("the gateway had reported the refund as succeeded, and now as failed"),
             Self::Again { .. } | Self::Succeeded(_) => None,
         }
@@ -64,6 +71,7 @@ pub(super) struct RefundUpdate<'a> {
     pub(super) succeeded_at: Option<OffsetDateTime>,
     pub(super) blocker: Option<OperatorReason>,
     pub(super) failure: Option<&'static str>,
+    pub(super) rejection: Option<Rejection>,
 }
 
 impl<'a> RefundUpdate<'a> {
@@ -81,6 +89,7 @@ impl<'a> RefundUpdate<'a> {
                 step,
                 attempts,
                 problem,
+                rejection,
                 wait,
             } => Self {
                 state: match step {
@@ -89,6 +98,7 @@ impl<'a> RefundUpdate<'a> {
                 },
                 attempts: Some(i32::try_from(*attempts).unwrap_or(i32::MAX)),
                 problem: problem.as_deref(),
+                rejection: *rejection,
                 wait: *wait,
                 ..Self::default()
             },
@@ -98,6 +108,10 @@ impl<'a> RefundUpdate<'a> {
                 ..Self::default()
             },
             RefundProgress::Failed(_) => needs_operator(None, Some("repeatable")),
+            RefundProgress::Rejected(rejection, _) => Self {
+                rejection: Some(*rejection),
+                ..needs_operator(None, Some("repeatable"))
+            },
             RefundProgress::Blocked(_) => needs_operator(None, Some("final")),
             RefundProgress::Held(reason, _) => needs_operator(Some(*reason), None),
             RefundProgress::Reversed => needs_operator(Some(OperatorReason::RefundReversed), Some("final")),

@@ -13,9 +13,10 @@
 --     to the gateway is then repeated.
 -- $8: code of the reason why an operator is needed (`OperatorReason`), or null.
 -- $9: `repeatable` or `final` if the refund has failed, or null.
+-- $10: meaning of the gateway's error code (`Rejection`), or null.
 with recorded as (
     update refunds
-    set state = $2, attempts = coalesce($3, attempts), problem = $4, obstacle = $8::text, failure = $9,
+    set state = $2, attempts = coalesce($3, attempts), problem = $4, obstacle = $8::text, failure = $9, rejection = $10,
         next_attempt_at = clock_timestamp() + $5 * interval '1 second',
         succeeded_at = case when $2 = 'succeeded' then coalesce($6, clock_timestamp()) end,
         updated_at = clock_timestamp()

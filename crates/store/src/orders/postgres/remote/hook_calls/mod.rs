@@ -7,6 +7,7 @@ use std::time::Duration;
 use database::{Arguments, Client};
 use order::{Deadline, OrderId};
 use support::finding::{Code, Finding};
+use support::plural::counted;
 
 use crate::sql::{array_of, bigint, order_ids};
 use crate::{ShopStatus, StoreError};
@@ -208,7 +209,7 @@ impl HookCalls {
 
             let problem = match row.try_get::<_, i64>("orders")? {
                 1 => format!("does not {action} order {id}: {error}"),
-                orders => format!("does not {action} {orders} orders, such as {id}: {error}"),
+                orders => format!("does not {action} {}, such as {id}: {error}", counted(orders, "order")),
             };
             findings.push(Finding::new(Code::HookCallsFailing, "the shop's hook", problem, advice).with_part(action));
         }

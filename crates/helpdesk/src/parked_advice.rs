@@ -1,0 +1,258 @@
+//! Advice on parked messages. [`ParkReason::advice`] covers every deployment at once; these texts name only the
+//! gateways, files and commands that apply to this one.
+
+use connector::GatewayName;
+use database::Client;
+use order::ParkReason;
+use store::{OrderLocation, StoreError};
+
+use crate::language::Language;
+use crate::localized;
+
+/// Source of the advice on the parked messages of one deployment.
+#[derive(Debug, Clone, Default)]
+pub struct ParkedAdvice {
+    /// `None` if the location is unknown.
+    location: Option<OrderLocation>,
+    has_wechat: bool,
+}
+
+impl ParkedAdvice {
+    /// Reads the registered order location and gateways.
+    pub async fn load(client: &Client) -> Result<Self, StoreError> {
+        let gateways = store::gateways_in_use(client).await?;
+
+        Ok(Self {
+            location: store::registered_order_location(client).await?,
+            has_wechat: gateways.iter().any(|name| name == GatewayName::Wechat.as_str()),
+        })
+    }
+
+    /// Returns the advice for a stored reason, or `None` for an unknown one, such as RabbitMQ's `rejected`.
+    #[must_use]
+    pub fn for_code(&self, code: &str, language: Language) -> Option<String> {
+        Some(self.text(code.parse().ok()?, language))
+    }
+
+    /// Returns the advice for a message that was parked for this reason.
+    #[must_use]
+    pub fn text(&self, reason: ParkReason, language: Language) -> String {
+        let specific = match &self.location {
+            Some(OrderLocation::ShopTables(_)) => for_shop_file(reason).or(for_remote_orders(reason)),
+            Some(OrderLocation::ShopService) => for_service(reason).or(for_remote_orders(reason)),
+            Some(OrderLocation::Database) | None => None,
+        };
+        let (english, chinese) = specific.unwrap_or((english(reason), chinese(reason)));
+
+        if reason == ParkReason::PaymentMismatch && self.has_wechat {
+            return localized!(
+                language,
+                "{english} If it was made at WeChat Pay through an application that is not configured, add that to \
+                 OVERDUE_WECHAT_APPID of every process instead, then requeue.",
+                "{chinese}如果这是通过未配置的应用完成的微信支付，请改为在所有进程的 `OVERDUE_WECHAT_APPID` \
+                 中加入该应用，然后重新投递。"
+            );
+        }
+        language.choose(english, chinese).to_owned()
+    }
+}
+
+/// Advice in English and in Chinese.
+type Translations = (&'static str, &'static str);
+
+fn for_shop_file(reason: ParkReason) -> Option<Translations> {
+    Some(match reason {
+        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => (
+            "Give the detail to the shop's developer, who must correct the order's data or the shop file. Then \
+             requeue.",
+            "请把详情交给商城的开发人员，修正该订单的数据或商城配置文件，然后重新投递。",
+        ),
+        ParkReason::TradeMissing => (
+            "Run `overdue doctor`: the credentials may be those of another account or mode. Also compare the trade \
+             number that `trades` in the shop file returns with the gateway's. Then requeue.",
+            "运行 `overdue doctor`：凭据可能属于其他账户或模式。再核对商城配置文件中 `trades` \
+             返回的交易号是否与支付网关一致，然后重新投递。",
+        ),
+        ParkReason::IllegalTradeNo => (
+            "Correct the order's trade number in the shop, or `trades` in the shop file. Set `state = 'closed'` of \
+             the wrong row in Overdue's table `payments`, then requeue.",
+            "修正商城中该订单的交易号或商城配置文件中的 `trades`，将 Overdue 的 `payments` 表中错误的行设为 \
+             `state = 'closed'`，然后重新投递。",
+        ),
+        _ => return None,
+    })
+}
+
+fn for_service(reason: ParkReason) -> Option<Translations> {
+    Some(match reason {
+        ParkReason::UnreadableOrder
+        | ParkReason::RefusedByDatabase
+        | ParkReason::StaysLocked
+        | ParkReason::NotClosed => (
+            "Give the detail to the developer of the order service, whose log may have the cause. Requeue after the \
+             fix.",
+            "请把详情交给订单服务的开发人员，结合服务日志排查原因，修复后重新投递。",
+        ),
+        ParkReason::TradeMissing => (
+            "Run `overdue doctor`: the credentials may be those of another account or mode. Also compare the trade \
+             number that the order service reports with the gateway's. Then requeue.",
+            "运行 `overdue doctor`：凭据可能属于其他账户或模式。再核对订单服务返回的交易号是否与支付网关一致，\
+             然后重新投递。",
+        ),
+        ParkReason::IllegalTradeNo => (
+            "Correct the trade number that the order service reports. Set `state = 'closed'` of the wrong row in \
+             Overdue's table `payments`, then requeue.",
+            "修正订单服务返回的交易号，将 Overdue 的 `payments` 表中错误的行设为 `state = 'closed'`，然后重新投递。",
+        ),
+        _ => return None,
+    })
+}
+
+/// Replaces the advice to change an order, which only the shop can do.
+fn for_remote_orders(reason: ParkReason) -> Option<Translations> {
+    Some(match reason {
+        ParkReason::UnknownOrder => (
+            "Look the order up in the shop. If it exists, requeue; otherwise drop the message.",
+            "在商城中查找该订单：存在则重新投递，否则丢弃此异常消息。",
+        ),
+        ParkReason::RefundedAtGateway => (
+            "If the shop keeps the remaining amount, accept the payment. Otherwise cancel the order in the shop, and \
+             mark the payment as resolved. `overdue attention` lists it.",
+            "如果商城保留剩余款项，请接受这笔付款；否则在商城中取消订单，并将这笔付款标记为已处理。",
+        ),
+        ParkReason::AccountGone => (
+            "Look the payment up in the records of the merchant account. If it was made, mark the order as paid in \
+             the shop; otherwise cancel it there.",
+            "在该商户账户的记录中查找这笔付款：已付款则在商城中将订单标记为已支付，否则在商城中取消订单。",
+        ),
+        ParkReason::NothingToPay => (
+            "Mark the order as paid or cancel it in the shop, then drop the message. Or correct its amount there, \
+             then requeue.",
+            "在商城中将订单标记为已支付或取消订单，然后丢弃此异常消息；或在商城中修正金额，然后重新投递。",
+        ),
+        _ => return None,
+    })
+}
+
+fn english(reason: ParkReason) -> &'static str {
+    match reason {
+        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => {
+            "Give the detail to the shop's developer, who must correct the data or the database rule that rejects it. \
+             Then requeue."
+        }
+        ParkReason::PaymentMismatch => {
+            "Look the order up to see the problem with its payment, then accept or return the payment. `overdue \
+             attention` lists it."
+        }
+        _ => reason.advice(),
+    }
+}
+
+fn chinese(reason: ParkReason) -> &'static str {
+    match reason {
+        ParkReason::TooLarge
+        | ParkReason::NotUtf8
+        | ParkReason::NotCompressed
+        | ParkReason::NotJson
+        | ParkReason::NoOrders
+        | ParkReason::TooManyOrders
+        | ParkReason::IllegalOrderId
+        | ParkReason::IllegalTimerId
+        | ParkReason::IllegalCommand => "修复发布方并由其重新发布，然后丢弃此异常消息。",
+        ParkReason::UnknownVersion | ParkReason::MalformedEntry => {
+            "如果消息体是商城自有的对象，在 worker 的 `OVERDUE_ORDER_ID_FIELD` 中配置订单号字段，然后重新投递；\
+             否则修复发布方并由其重新发布，再丢弃此异常消息。"
+        }
+        ParkReason::JavaSerialized => {
+            "让发布方以文本发送订单号（Spring：`convertAndSend(exchange, key, id.toString())`）并重新发布，\
+             然后丢弃此异常消息。"
+        }
+        ParkReason::UnknownKind => {
+            "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此异常消息。"
+        }
+        ParkReason::Unroutable => "运行 `overdue topology declare`，或修正发布方路由键中的延迟队列，然后重新投递。",
+        ParkReason::DeliveryLimit => "在 worker 日志中查找崩溃原因，修复后重新投递。",
+        ParkReason::UnknownOrder => "确认订单是否已提交到数据库：已提交则重新投递，否则丢弃。",
+        ParkReason::UnknownTimer => "确认定时器是否已设置（`overdue timer show`）：待触发则重新投递，否则丢弃。",
+        ParkReason::UnexpectedTimer => {
+            "在所有进程的 `OVERDUE_TIMER_KINDS` 中加入该类型，然后重新投递；如果是拼写错误，设置正确的定时器，\
+             取消此定时器（`overdue timer cancel`），再丢弃异常消息。"
+        }
+        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => {
+            "请把详情交给商城的开发人员，修正数据或拒绝该数据的数据库规则，然后重新投递。"
+        }
+        ParkReason::StaysLocked => "找到锁住该订单或其库存的会话，或执行过慢的触发器，处理后重新投递。",
+        ParkReason::NotClosed => "找到阻止该行更新的触发器或策略，处理后重新投递。",
+        ParkReason::PaymentUnknown => {
+            "查看支付网关上的交易和历次尝试。如果网关拒绝关单，请根据详情中的原因在网关上结束该交易。然后重新投递。"
+        }
+        ParkReason::PaymentMismatch => "打开订单查看这笔付款的问题，然后接受或退还付款。",
+        ParkReason::RefundedAtGateway => {
+            "如果商城保留剩余款项，请接受这笔付款；否则取消订单，并将这笔付款标记为已处理。"
+        }
+        ParkReason::AccountGone => {
+            "在该商户账户的记录中查找这笔付款：已付款则延长订单的支付期限并将其标记为已支付，否则取消订单\
+             （`overdue order cancel`）。"
+        }
+        ParkReason::TradeMissing => {
+            "运行 `overdue doctor`：凭据可能属于其他账户或模式。若交易号有误，将 `payments` 表中该行设为 state = \
+             'closed'，插入正确的行。然后重新投递。"
+        }
+        ParkReason::IllegalTradeNo => "将 `payments` 表中错误的行设为 `state = 'closed'`，插入正确的行，然后重新投递。",
+        ParkReason::NothingToPay => {
+            "将订单标记为已支付或取消订单，然后丢弃此异常消息；或修正订单的金额或支付网关，然后重新投递。"
+        }
+        ParkReason::EventTooLarge => "缩短事件内容，人工通知订阅方，然后丢弃此异常消息。",
+        ParkReason::WebhookExhausted => "确认端点恢复正常，然后重新投递（`overdue parked requeue --endpoint NAME`）。",
+        ParkReason::WebhookRefused => "在端点日志中查找拒收原因，修复后重新投递，或丢弃。",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the advice for all reasons.
+    fn all_advice(location: OrderLocation, has_wechat: bool, language: Language) -> String {
+        let advice = ParkedAdvice {
+            location: Some(location),
+            has_wechat,
+        };
+        ParkReason::ALL.map(|reason| advice.text(reason, language)).join("\n")
+    }
+
+    #[test]
+    fn advice_names_only_the_location_of_this_deployment() {
+        let locations = [
+            (OrderLocation::Database, "overdue order cancel", "overdue order cancel"),
+            (OrderLocation::ShopService, "order service", "订单服务"),
+            (OrderLocation::ShopTables("orders".into()), "shop file", "配置文件"),
+        ];
+
+        for language in Language::ALL {
+            for (location, ..) in &locations {
+                let text = all_advice(location.clone(), false, language);
+
+                for (other, english, chinese) in &locations {
+                    let term = language.choose(english, chinese);
+                    assert_eq!(text.contains(term), other == location, "{term} at {location:?}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn wechat_is_named_only_if_it_is_in_use() {
+        for language in Language::ALL {
+            for has_wechat in [false, true] {
+                let text = all_advice(OrderLocation::Database, has_wechat, language);
+                assert_eq!(text.contains("WECHAT"), has_wechat);
+            }
+        }
+    }
+
+    #[test]
+    fn reasons_of_rabbitmq_have_no_advice() {
+        assert_eq!(ParkedAdvice::default().for_code("rejected", Language::English), None);
+    }
+}
