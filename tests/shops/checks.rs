@@ -425,7 +425,7 @@ async fn gateways_and_payment_statements_are_checked_too() {
 
         let (code, text) = fixture.check(&[]).await;
         assert_ne!(code, Some(0), "{text}");
-        assert_contains_all(&text, &["line 20: ", expected]);
+        assert_contains_all(&text, &["line 21: ", expected]);
     }
 
     // Without the misspelled column, the last variant is valid.

@@ -140,6 +140,9 @@ impl<'a> Examination<'a> {
 
         if let Some(tables) = deployment.orders.tables {
             let findings = remote_shop::examine_database(tables).await;
+            if findings.is_empty() {
+                self.report.notes.extend(remote_shop::examine_search(tables).await);
+            }
             self.record(findings, "the shop's database accepts the statements of the shop file");
 
             if self.clock.is_some() {

@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use connector::{Connector, ErrorKind};
+use connector::{Connector, ErrorKind, OrderKey, SkipReason};
 use database::Client;
 use order::LatePayments;
 use remote::{Feature, ServiceError, ShopService};
@@ -38,6 +38,29 @@ pub(crate) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
     };
 
     vec![Finding::new(code, object, error.to_string(), advice)]
+}
+
+/// Tries a search, and returns a note if it has to skip the order numbers.
+pub(crate) async fn examine_search(tables: &dyn Connector) -> Option<Finding> {
+    if !tables.profile().has_numbers {
+        return None;
+    }
+
+    // `examine_database` reports the errors.
+    let found = tables.find(&["1".to_owned()], 1).await.ok()?;
+    let (_, reason) = found.skipped.into_iter().find(|(key, _)| *key == OrderKey::Number)?;
+    let SkipReason::NoIndex(index) = reason else {
+        return None;
+    };
+
+    let problem = "has no index, so the search skips order numbers";
+    let advice = index.unwrap_or_else(|| "use a plain column with an index".to_owned());
+    Some(escaped(Finding::new(
+        Code::FullScan,
+        "`number` in the shop file",
+        problem,
+        advice,
+    )))
 }
 
 /// Finds orders in the shop's tables that Overdue could not close: new ones with an unknown status, and those that the

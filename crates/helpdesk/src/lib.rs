@@ -9,6 +9,7 @@ mod numbers;
 mod operator_action;
 mod park_reason;
 mod parked_advice;
+mod search;
 
 pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
@@ -17,3 +18,4 @@ pub use self::locale::Locale;
 pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState};
 pub use self::park_reason::park_reason_name;
 pub use self::parked_advice::ParkedAdvice;
+pub use self::search::{BadSearchText, SearchGap, SearchHit, SearchResult, SearchText, describe_orphan};

@@ -9,6 +9,7 @@ use connector::{ConnectorError, ErrorKind};
 use database::{DatabaseError, SchemaError, means_busy};
 use demo::DemoError;
 use doctor::DoctorError;
+use helpdesk::HelpdeskError;
 use payment::config::ConfigError;
 use reconcile::ReconcileError;
 use shop::{OrderError, SqlError};
@@ -285,6 +286,15 @@ impl From<StoreError> for Failure {
             StoreError::Watching => Self::negative(error),
             StoreError::Unavailable(_) | StoreError::Busy(_) | StoreError::Slow(_) => Self::outage(error),
             StoreError::Misconfigured(_) | StoreError::Rejected(_) => Self::new(Kind::Unreachable, error),
+        }
+    }
+}
+
+impl From<HelpdeskError> for Failure {
+    fn from(error: HelpdeskError) -> Self {
+        match error {
+            HelpdeskError::Store(error) => error.into(),
+            HelpdeskError::Order(error) => error.into(),
         }
     }
 }

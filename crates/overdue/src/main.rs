@@ -11,6 +11,7 @@ mod evidence_text;
 mod export;
 mod failure;
 mod gateways;
+mod helpdesk_access;
 mod installed;
 mod log_filter;
 mod order_location;

@@ -11,6 +11,7 @@
 //! | `reminders` | reminders before the deadline |
 //! | `money` | gateways, trades and refunds |
 //! | `reconciliation` | results of the comparison with the gateways' statements |
+//! | `search` | finds orders and payments by any of their numbers |
 //! | `parked` | messages that wait for an operator |
 //! | `mode` | whether the deployment watches or closes |
 //! | `watch` | what Overdue would have done with orders during a dry run |
@@ -38,6 +39,7 @@ mod parked;
 mod reconciliation;
 mod registered_services;
 mod reminders;
+mod search;
 mod sql;
 mod stopped_endpoints;
 mod timers;
@@ -54,6 +56,7 @@ pub use parked::*;
 pub use reconciliation::*;
 pub use registered_services::{ServiceKind, claim_registrations, register_services, registered_service_names};
 pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
+pub use search::{MatchedField, OrphanPayment, OrphanState, RecordMatches, search_records};
 pub use sql::{REPORTING_GRACE, StoreError, WATCHING};
 pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 pub use timers::*;

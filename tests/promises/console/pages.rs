@@ -127,8 +127,16 @@ async fn order_ids_with_special_characters_have_a_page() {
     }
 
     let page = console.page("/console/orders?id=SO%2F2024%2F001").await;
-    assert!(page.contains("No order ID begins with SO/2024/001"), "{page}");
-    assert!(console.page("/console/orders?id=a").await.contains("Search results"));
+    assert!(
+        page.contains("No recorded order, payment or refund has the number SO/2024/001"),
+        "{page}"
+    );
+    assert!(
+        console
+            .page("/console/orders?id=a")
+            .await
+            .contains("/console/orders/a.b")
+    );
 
     console.stop().await;
     world.close().await;

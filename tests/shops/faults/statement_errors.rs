@@ -29,7 +29,7 @@ async fn a_statement_that_fails_for_one_order_rejects_only_that_order() {
 
     let closed = reply.items.values().filter(|item| matches!(item, ItemReply::Done(_)));
     assert_eq!(closed.count(), 38);
-    for fragment in ["mall.toml, line 33", "matched no row", "999"] {
+    for fragment in ["mall.toml, line 34", "matched no row", "999"] {
         assert_rejected(&reply, "1007", fragment);
     }
     assert_rejected(&reply, "1008", "no_such_column");
@@ -86,7 +86,7 @@ async fn orders_wait_while_a_table_lacks_a_column() {
 
     let mut doctor = shop.command(&world, &["doctor"]);
     let text = String::from_utf8(doctor.output().await.unwrap().stdout).unwrap();
-    assert_contains_all(&text, &["mall.toml, line 33", "lock_stock"]);
+    assert_contains_all(&text, &["mall.toml, line 34", "lock_stock"]);
 
     shop.execute("alter table pms_sku_stock rename column held to lock_stock")
         .await;

@@ -60,6 +60,7 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
         include_str!("draft.toml"),
         table = other_tables(&guess.orders) + &entry("table", &orders.name.to_string()),
         id = entry("id", &id),
+        number = number_entry(orders, syntax),
         waiting = states + &entry("waiting", &format!("{status} = {BLANK}{not_deleted}")),
         paid = paid + &entry("paid", &paid_condition(orders, syntax)),
         cancelled = entry("cancelled", &format!("{status} in ({BLANK})")),
@@ -79,6 +80,16 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
 fn entry(key: &str, sql: &str) -> String {
     let line = format!("{key} = {}", toml_string(sql));
     if sql == BLANK { line } else { format!("{line}  {GUESS}") }
+}
+
+/// Returns the lines of `number`, if exactly one column has a typical name.
+fn number_entry(orders: Table<'_>, syntax: Syntax) -> String {
+    let Some(column) = unambiguous_column(orders, ORDER_NUMBER).filter(|column| !column.is_key) else {
+        return String::new();
+    };
+
+    let line = entry("number", &column_sql(Some(column), syntax));
+    format!("\n# Order number that customers see, which the console shows and searches. Optional.\n{line}\n")
 }
 
 /// Returns a TOML string in quotes that let the owner add SQL strings, and that keep quoted names readable.

@@ -40,6 +40,8 @@ pub enum Cause {
     AmbiguousType,
     /// The statement names a column that does not exist.
     UnknownColumn,
+    /// The character sets or collations of two strings do not allow their comparison.
+    CharacterSet,
     /// The statement exceeded its time limit.
     Timeout,
     /// Any other error of the server.

@@ -68,7 +68,7 @@ impl Database {
                 Ok(Ok(found)) => ids.extend(found),
                 Ok(Err(reason)) => return Ok(Err(reason)),
                 // MySQL rejects characters that the column's character set lacks, so no row has them.
-                Err(error) if error.cause == Cause::AmbiguousType && !value.is_ascii() => {}
+                Err(error) if error.cause == Cause::CharacterSet && !value.is_ascii() => {}
                 Err(error) if error.kind == ErrorKind::Unreachable || query.key == OrderKey::Id => return Err(error),
                 Err(error) => return Ok(Err(SkipReason::Failed(error.at(&self.file, query.source.line).text))),
             }

@@ -8,6 +8,7 @@ mod texts;
 pub(crate) mod charts;
 pub(crate) mod flow;
 pub(crate) mod names;
+pub(crate) mod search;
 pub(crate) mod watch;
 
 pub(crate) use helpdesk::Language;
@@ -62,6 +63,7 @@ mod tests {
         assert_translated(EN.all(), ZH.all());
         assert_translated(charts::EN.all(), charts::ZH.all());
         assert_translated(flow::EN.all(), flow::ZH.all());
+        assert_translated(search::EN.all(), search::ZH.all());
         assert_translated(watch::EN.all(), watch::ZH.all());
     }
 

@@ -169,10 +169,8 @@ texts! {
         "本进程未配置 RabbitMQ：请设置 OVERDUE_AMQP_URL 或 OVERDUE_MANAGEMENT_URL。";
 
     // Orders.
-    order_id: "Order ID or its first characters", "订单号或其开头";
     search: "Search", "搜索";
-    found: "Search results", "搜索结果";
-    found_none: "No order ID begins with {}.", "没有以 {} 开头的订单号。";
+    matched_by: "Found by", "匹配项";
     overdue_now: "Pending past their deadline", "超时未关闭";
     all_overdue: "All overdue orders", "全部超时未关闭的订单";
     order_list: "Orders by deadline", "订单列表（按截止时间）";

@@ -40,6 +40,7 @@ pub use self::last_checks::{CheckRow, Checks};
 pub use self::privileges::{grant_roles, remote_order_findings, role_names, uses_roles};
 pub use self::processes::{WebhooksRole, process_findings, unchecked_loops};
 pub use self::setup::setup_findings;
+pub(crate) use self::slow_lookups::missing_transaction_index;
 pub use self::slow_lookups::{list_index_advice, slow_lookups};
 pub use self::trial_close::try_closing;
 pub use self::view_assumptions::view_assumptions;

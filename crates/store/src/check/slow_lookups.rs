@@ -31,6 +31,9 @@ const OVERDUE: &str =
 /// Columns of the index for [`OVERDUE`].
 const OVERDUE_COLUMNS: [&str; 3] = ["status", "payment_deadline", "id"];
 
+/// Number of orders from which a search by transaction ID needs an index.
+const LARGE_TABLE_ROWS: i64 = 10_000;
+
 /// Scan of a whole table.
 struct Scan {
     /// Quoted name of the table with its schema.
@@ -73,10 +76,7 @@ pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
 
 /// Returns what to do if [`OrderList::lacks_index`](crate::OrderList::lacks_index) is true.
 pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
-    let is_ours =
-        "select relkind in ('r', 'p') and relowner = (select relowner from pg_class where oid = 'outbox'::regclass)
-         from pg_class where oid = 'orders'::regclass";
-    if client.query_value(is_ours, &[]).await? {
+    if owns_orders(client).await? {
         return Ok("run `overdue migrate`, which builds the index without blocking writes".to_owned());
     }
 
@@ -84,6 +84,35 @@ pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
         Some(scan) => scan.advice(client, &scan.output).await?,
         None => "create an index on the status, deadline and ID of your orders, as in docs/own-tables.md".to_owned(),
     })
+}
+
+/// Returns the command that creates the index, if a search by `orders.transaction_id` would read a large table.
+pub(crate) async fn missing_transaction_index(client: &Client) -> Result<Option<String>, StoreError> {
+    let lookup = format!(
+        "select from orders where transaction_id::text{CONDITION} and octet_length(transaction_id::text) <= 255"
+    );
+    let scan = largest_scan(client, &lookup).await?;
+    let Some(scan) = scan.filter(|scan| scan.rows >= Some(LARGE_TABLE_ROWS)) else {
+        return Ok(None);
+    };
+    if owns_orders(client).await? {
+        return Ok(Some("overdue migrate".to_owned()));
+    }
+
+    let expression = compared_expression(&scan.filter, &scan.alias);
+    let expression = expression.as_deref().unwrap_or("transaction_id");
+    Ok(Some(format!(
+        "create index concurrently on {} (({expression}));",
+        scan.table
+    )))
+}
+
+/// Returns true if `overdue migrate` creates the indexes of `orders`.
+async fn owns_orders(client: &Client) -> Result<bool, StoreError> {
+    let is_ours =
+        "select relkind in ('r', 'p') and relowner = (select relowner from pg_class where oid = 'outbox'::regclass)
+         from pg_class where oid = 'orders'::regclass";
+    Ok(client.query_value(is_ours, &[]).await?)
 }
 
 /// Returns the table behind the view `orders`, with the expressions behind [`OVERDUE_COLUMNS`] as its output. The plan

@@ -14,4 +14,5 @@ pub use self::coverage::{StatementCoverage, StatementStatus, statement_coverage}
 pub use self::days::{DayResult, StatementDays};
 pub use self::differences::{Difference, DifferenceEntry, Differences};
 pub use self::handling::{DifferenceKey, DifferenceKind, StoredHandling};
+pub(crate) use self::unknown_payments::IS_UNKNOWN;
 pub use self::unknown_payments::{UnknownPayment, UnknownPayments, UnknownTotal};

@@ -1,20 +1,22 @@
-//! Page that lists orders, with the overdue ones on top, and searches them by the beginning of their ID.
+//! Page that lists orders, with the overdue ones on top. With `?id=`, `search.rs` responds instead.
 //! `selection.rs` reads filter, direction and position from the URL, and `source.rs` loads the lists.
 
+mod line_notes;
+mod search;
 mod selection;
 mod source;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use askama::Template;
-use axum::response::{IntoResponse, Redirect, Response};
-use order::{Deadline, Money, OrderId};
-use shop::OrderLine;
-use store::{ListedOrder, OrderFilter, PARKED_ORDERS_MAX};
+use axum::response::Response;
+use helpdesk::{BadSearchText, SearchText};
+use store::{OrderFilter, PARKED_ORDERS_MAX};
 
+use self::line_notes::LineNotes;
 use self::selection::Selection;
 use self::source::LoadedList;
 use crate::console::{Console, ConsoleState};
-use crate::format::{number, order_path, plain};
+use crate::format::number;
 use crate::layout::{Layout, MenuEntry, render};
 use crate::page::ROWS;
 use crate::page::order::page as order_page;
@@ -24,10 +26,7 @@ use crate::text::fill;
 #[template(path = "orders.html")]
 struct OrdersPage {
     layout: Layout,
-    search_text: String,
-    found: Result<Vec<ListedOrder>>,
-    /// Text for a search without results.
-    no_results: Option<String>,
+    notes: LineNotes,
     /// `None` means that the main list shows the overdue orders itself.
     overdue: Option<Result<LoadedList>>,
     selection: Selection,
@@ -46,26 +45,10 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         return order_page(&console, layout, &id).await;
     }
 
-    // Copied IDs often have spaces around them.
-    let search_text = layout.request.query.exact("id").unwrap_or_default().trim().to_owned();
-    let found = if search_text.is_empty() {
-        Ok(Vec::new())
-    } else {
-        search(&console, &search_text).await
-    };
-    if let Ok(orders) = &found
-        && orders.iter().any(|order| order.id == search_text)
-    {
-        return Redirect::to(&layout.request.link(&order_path(&search_text))).into_response();
+    match SearchText::parse(layout.request.query.exact("id").unwrap_or_default()) {
+        Err(BadSearchText::Empty) => {}
+        text => return search::page(&console, layout, text).await,
     }
-
-    let is_empty = !search_text.is_empty() && found.as_ref().is_ok_and(Vec::is_empty);
-    let unknown = if console.has_remote_orders() {
-        layout.texts.remote_order
-    } else {
-        layout.texts.found_none
-    };
-    let no_results = is_empty.then(|| fill(unknown, &[&plain(&search_text)]));
 
     let selection = Selection::parse(&layout.request.query);
     let overdue = async {
@@ -79,51 +62,25 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let (overdue, list) = tokio::join!(overdue, source::load(&console, &selection, ROWS as usize));
     let coverage_note = coverage_note(&console, &layout, selection.filter, &list);
 
+    let lists = overdue.iter().chain([&list]).flatten();
+    let ids: Vec<&str> = lists
+        .flat_map(|list| &list.page.orders)
+        .map(|order| order.id.as_str())
+        .collect();
+    let notes = LineNotes {
+        numbers: console.context.helpdesk.numbers(&ids).await,
+        ..LineNotes::default()
+    };
+
     // A refresh would move the rows away under the pointer.
     render(&OrdersPage {
         layout: layout.without_refresh(),
-        search_text,
-        found,
-        no_results,
+        notes,
         overdue,
         selection,
         list,
         coverage_note,
     })
-}
-
-async fn search(console: &Console, search_text: &str) -> Result<Vec<ListedOrder>> {
-    let mut connection = console.context.pool.get().await?;
-
-    // A prefix that is too long or has control characters matches no ID, so PostgreSQL is not queried. `OrderId::new`
-    // is called only for its error, which explains the rule.
-    if search_text.len() > OrderId::LENGTH_MAX || search_text.chars().any(char::is_control) {
-        OrderId::new(search_text)?;
-        bail!("not a valid order ID");
-    }
-
-    let mut lines = shop::orders_like(&mut connection, search_text, ROWS).await?;
-    let statuses = lines
-        .iter_mut()
-        .map(|line| (line.id.as_str(), &mut line.status))
-        .collect();
-    console.mark_unclassified(statuses).await?;
-
-    Ok(lines.into_iter().map(listed_order).collect())
-}
-
-fn listed_order(line: OrderLine) -> ListedOrder {
-    let has_deadline = !Deadline::at(line.payment_deadline).is_never();
-
-    ListedOrder {
-        id: line.id,
-        status: Some(line.status),
-        deadline: has_deadline.then_some(line.payment_deadline),
-        amount: Some(Money {
-            minor: line.amount_minor,
-            currency: line.currency,
-        }),
-    }
 }
 
 fn coverage_note(console: &Console, layout: &Layout, filter: OrderFilter, list: &Result<LoadedList>) -> Option<String> {

@@ -4,6 +4,7 @@ mod check;
 mod close_old;
 mod create;
 mod decide;
+mod lookup;
 mod open_reasons;
 mod orders;
 mod show;
@@ -18,7 +19,9 @@ pub(super) use self::decide::operator;
 use self::decide::{DecideArgs, accept_payment, return_payment};
 use self::orders::Orders;
 use crate::failure::Failure;
+use crate::helpdesk_access::HelpdeskSettings;
 use crate::output::print;
+use crate::servers;
 use crate::settings::{DatabaseSettings, HumanDuration, positive};
 
 #[derive(Debug, Subcommand)]
@@ -84,11 +87,13 @@ pub(crate) enum Args {
     Show {
         #[command(flatten)]
         database: DatabaseSettings,
-        /// ID of the order
-        id: OrderId,
+        /// ID of the order, or its order number, trade number, transaction ID or refund number
+        id: String,
         /// Output as JSON
         #[arg(long)]
         json: bool,
+        #[command(flatten)]
+        shop: Box<HelpdeskSettings>,
     },
 }
 
@@ -127,7 +132,16 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         }
         Args::CloseOld { database, stock } => close_old(&database, &stock).await?,
         Args::Check(args) => check(&args).await?,
-        Args::Show { database, id, json } => show::show(&database, &id, json).await?,
+        Args::Show {
+            database,
+            id,
+            json,
+            shop,
+        } => {
+            let helpdesk = shop.open(&servers::migrated_client(&database).await?).await;
+            let id = lookup::resolve(&helpdesk, &id).await?;
+            show::show(&database, &id, json).await?;
+        }
     }
 
     Ok(())

@@ -8,7 +8,6 @@ mod deadline_range;
 mod order_list;
 
 use database::Client;
-use order::Money;
 use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Row, Transaction};
 
@@ -155,18 +154,10 @@ async fn run(
 }
 
 fn order_with_cursor(row: &Row) -> Result<(ListedOrder, PageCursor), StoreError> {
-    let id: String = row.try_get("id")?;
-    let amount: Option<(i64, String)> = Option::zip(row.try_get("amount_minor")?, row.try_get("currency")?);
-
-    let order = ListedOrder {
-        id: id.clone(),
-        status: row.try_get("status")?,
-        deadline: row.try_get("deadline")?,
-        amount: amount.map(|(minor, currency)| Money { minor, currency }),
-    };
+    let order = ListedOrder::from_row(row)?;
     let cursor = PageCursor {
         deadline: row.try_get("exact_deadline")?,
-        id,
+        id: order.id.clone(),
     };
 
     Ok((order, cursor))

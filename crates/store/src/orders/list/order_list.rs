@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use order::{Money, OrderStatus};
 use time::OffsetDateTime;
+use tokio_postgres::Row;
 
 use crate::PageCursor;
 
@@ -61,6 +62,19 @@ pub struct ListedOrder {
 
 /// Maximum number of orders that are listed for one reason of parking.
 pub const PARKED_ORDERS_MAX: i64 = 2_000;
+
+impl ListedOrder {
+    pub(crate) fn from_row(row: &Row) -> Result<Self, tokio_postgres::Error> {
+        let amount: Option<(i64, String)> = Option::zip(row.try_get("amount_minor")?, row.try_get("currency")?);
+
+        Ok(Self {
+            id: row.try_get("id")?,
+            status: row.try_get("status")?,
+            deadline: row.try_get("deadline")?,
+            amount: amount.map(|(minor, currency)| Money { minor, currency }),
+        })
+    }
+}
 
 impl OrderFilter {
     /// Returns true if the list has only pending orders.

@@ -1,0 +1,123 @@
+//! Results of the search. A single certain hit redirects to its order. Without any hit, the page lists the orders whose
+//! ID starts with the text.
+
+use anyhow::Result;
+use askama::Template;
+use axum::response::{IntoResponse as _, Redirect, Response};
+use helpdesk::{BadSearchText, Locale, SearchResult, SearchText, describe_orphan};
+use order::{Deadline, Money};
+use shop::OrderLine;
+use store::{ListedOrder, OrphanPayment, OrphanState};
+
+use super::line_notes::LineNotes;
+use crate::console::Console;
+use crate::format::order_path;
+use crate::layout::{Layout, render};
+use crate::page::ROWS;
+use crate::text::search::Texts;
+
+#[derive(Template)]
+#[template(path = "search.html")]
+struct SearchPage {
+    layout: Layout,
+    locale: Locale,
+    texts: &'static Texts,
+    /// Reason why the text was not searched.
+    rejection: Option<&'static str>,
+    /// Sentence for a search without an exact match.
+    absence: Option<String>,
+    error: Option<anyhow::Error>,
+    result: SearchResult,
+    lines: Vec<ListedOrder>,
+    notes: LineNotes,
+}
+
+pub(super) async fn page(console: &Console, layout: Layout, text: Result<SearchText, BadSearchText>) -> Response {
+    let mut page = SearchPage::new(layout);
+    match text {
+        Ok(text) => page.error = page.search(console, &text).await.err(),
+        Err(problem) => page.rejection = Some(problem.sentence(page.locale.language)),
+    }
+
+    if let Some(hit) = page.result.certain_hit() {
+        return Redirect::to(&page.layout.request.link(&order_path(&hit.order.id))).into_response();
+    }
+
+    if page.result.is_shop_available() {
+        let ids: Vec<&str> = page.lines.iter().map(|order| order.id.as_str()).collect();
+        page.notes.numbers = console.context.helpdesk.numbers(&ids).await;
+    }
+    render(&page)
+}
+
+impl SearchPage {
+    fn new(layout: Layout) -> Self {
+        let texts = Texts::of(layout.language());
+
+        Self {
+            locale: layout.locale(),
+            layout: layout.with_title(texts.title.to_owned()).without_refresh(),
+            texts,
+            rejection: None,
+            absence: None,
+            error: None,
+            result: SearchResult::default(),
+            lines: Vec::new(),
+            notes: LineNotes::default(),
+        }
+    }
+
+    async fn search(&mut self, console: &Console, text: &SearchText) -> Result<()> {
+        let language = self.locale.language;
+        self.result = console.context.helpdesk.search(text).await?;
+
+        for hit in &self.result.hits {
+            self.lines.push(hit.order.clone());
+            self.notes.matches.insert(hit.order.id.clone(), hit.matched(language));
+        }
+
+        if self.result.is_empty() {
+            self.absence = Some(self.result.absence(text, language));
+            self.lines = starting_with(console, text.as_str()).await?;
+        }
+        Ok(())
+    }
+
+    fn describe(&self, payment: &OrphanPayment) -> String {
+        self.layout.plain(&describe_orphan(payment, &self.locale))
+    }
+
+    fn needs_attention(&self) -> bool {
+        self.result
+            .orphans
+            .iter()
+            .any(|payment| payment.state == OrphanState::NeedsOperator)
+    }
+}
+
+async fn starting_with(console: &Console, prefix: &str) -> Result<Vec<ListedOrder>> {
+    let mut connection = console.context.pool.get().await?;
+    let mut lines = shop::orders_like(&mut connection, prefix, ROWS).await?;
+
+    let statuses = lines
+        .iter_mut()
+        .map(|line| (line.id.as_str(), &mut line.status))
+        .collect();
+    console.mark_unclassified(statuses).await?;
+
+    Ok(lines.into_iter().map(listed_order).collect())
+}
+
+fn listed_order(line: OrderLine) -> ListedOrder {
+    let has_deadline = !Deadline::at(line.payment_deadline).is_never();
+
+    ListedOrder {
+        id: line.id,
+        status: Some(line.status),
+        deadline: has_deadline.then_some(line.payment_deadline),
+        amount: Some(Money {
+            minor: line.amount_minor,
+            currency: line.currency,
+        }),
+    }
+}
