@@ -10,6 +10,7 @@ mod hook_client;
 mod hook_pings;
 mod listing;
 mod locks;
+mod numbers;
 mod processes;
 mod reconcile_command;
 mod schemas;

@@ -374,6 +374,7 @@ async fn init_recognizes_a_known_shop_and_otherwise_guesses_from_the_tables() {
     let text = init().await;
     let expected = [
         "table = \"store_order\"",
+        "number = \"order_sn\"",
         "waiting = \"order_status = … and deleted = 0\"",
         "101 (2×)",
         "created = \"add_time\"",

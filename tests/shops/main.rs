@@ -26,6 +26,7 @@ mod faults;
 mod identity;
 mod listing;
 mod locks;
+mod numbers;
 mod paid_orders;
 mod payment_outcomes;
 mod payments;

@@ -10,5 +10,7 @@ mod order_list;
 mod order_page;
 mod pages;
 mod processes;
+mod search;
+mod search_indexes;
 pub(crate) mod stage;
 mod upgrade;
