@@ -356,7 +356,9 @@ async fn only_one_audit_runs_at_a_time_and_shutdown_aborts_it() {
     drop(locked);
 
     // An audit whose process has died does not block a new one for long.
-    let abandon_action = "update operator_actions set state = 'begun', changed_at = now() - interval '31 seconds'";
+    let abandon_action = r#"
+        update operator_actions
+        set state = 'begun', result = '{"code": "unknown"}', changed_at = now() - interval '31 seconds'"#;
     world.execute(abandon_action).await;
 
     let console = TestConsole::start_console_only(&world).await;

@@ -33,7 +33,7 @@ const SAMPLE_ROWS: &str = "
 
     -- Rows of other versions.
     insert into operator_actions (operator, role, action, subject, state, after, result)
-    values ('alice', 'act', 'order.look', 'A-1', 'done', 'an older result', null),
+    values ('alice', 'act', 'order.look', 'A-1', 'failed', 'an older result', null),
            ('alice', 'act', 'order.other', 'A-1', 'done', 'a newer result', '{\"code\": \"other\"}')";
 
 /// Actions with forms for which they succeed once.
