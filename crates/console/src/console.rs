@@ -10,6 +10,7 @@ use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
 use helpdesk::{ActionError, Helpdesk};
 use order::Lanes;
+use reconcile::OrderSource;
 use remote::ShopService;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -44,6 +45,8 @@ pub struct Context {
     pub service: Option<Arc<ShopService>>,
     /// Finds orders and explains their state.
     pub helpdesk: Helpdesk,
+    /// Reads the order to which an unknown payment is assigned.
+    pub orders: Arc<dyn OrderSource>,
     /// Lanes, from which an order's next steps are predicted.
     pub lanes: Lanes,
     /// Runs `doctor`, `audit` and `watch`.

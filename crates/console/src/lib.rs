@@ -19,6 +19,7 @@
 mod access;
 mod actions;
 mod asset;
+mod attention_helpers;
 mod console;
 mod format;
 mod layout;

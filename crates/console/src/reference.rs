@@ -28,6 +28,12 @@ pub(crate) fn relative(requested: &str, path: &str) -> String {
     }
 }
 
+/// Returns true if a redirect to `path` stays within the console.
+pub(crate) fn is_console_path(path: &str) -> bool {
+    let is_below = path == "/console" || ["/console/", "/console?"].iter().any(|prefix| path.starts_with(prefix));
+    is_below && path.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\')
+}
+
 #[cfg(test)]
 mod tests {
     use url::Url;

@@ -23,6 +23,7 @@ use crate::page::{
 };
 use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
+use crate::reference::is_console_path;
 use crate::text::{Language, Texts};
 
 /// Paths of all pages except that of a single parked message, with example parameters. Tests visit them.
@@ -64,6 +65,7 @@ pub fn router(context: Context) -> Router {
         .route("/console/parked/confirm", get(parked::confirm::show))
         .route("/console/parked/{id}", get(parked::message::show))
         .route("/console/refunds", get(refunds::show))
+        .route("/console/refunds/confirm", get(refunds::show).post(confirm_action))
         .route("/console/gateways", get(gateways::show))
         .route("/console/processes", get(processes::show))
         .route("/console/timers", get(timers::show))
@@ -227,6 +229,25 @@ async fn run_action(
     crate::actions::run(request).await
 }
 
+async fn confirm_action(
+    State(console): ConsoleState,
+    Extension(page): Extension<PageRequest>,
+    body: Bytes,
+) -> Response {
+    let form = Parameters::parse(&body);
+    let Ok(action) = form.get("action").parse() else {
+        return failure::not_found(&console, page).await;
+    };
+
+    Box::pin(crate::actions::confirm(ActionRequest {
+        console,
+        page,
+        action,
+        form,
+    }))
+    .await
+}
+
 async fn not_found(console: ConsoleState, Extension(request): Extension<PageRequest>) -> Response {
     failure::not_found(&console, request).await
 }
@@ -246,12 +267,6 @@ async fn choose_language(Extension(request): Extension<PageRequest>) -> Response
         language.code()
     );
     ([(SET_COOKIE, cookie)], Redirect::to(&request.link_to(back))).into_response()
-}
-
-/// Returns true if a redirect to `path` stays within the console.
-fn is_console_path(path: &str) -> bool {
-    let is_below = path == "/console" || ["/console/", "/console?"].iter().any(|prefix| path.starts_with(prefix));
-    is_below && path.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'\\')
 }
 
 #[cfg(test)]

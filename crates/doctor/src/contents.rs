@@ -195,11 +195,11 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         "has waited for an hour or more for its gateway to accept it",
         "have waited for an hour or more for their gateway to accept them",
     );
-    let advice = "`overdue refunds list --state requested` shows the reasons; after a day each needs an operator";
+    let advice = "`overdue attention` shows the reasons; after a day each needs an operator";
     findings.extend(if_any(Code::RefundsWaiting, "refunds", count, problem, advice));
 
     let count = store::refunds_needing_operator(client).await?;
-    let advice = "`overdue refunds list --state needs_person` shows these payments and refunds, with advice";
+    let advice = "`overdue attention` shows these payments and refunds, with advice";
     findings.extend(if_any(
         Code::RefundsNeedOperator,
         "refunds",

@@ -1,6 +1,7 @@
 //! Answers the questions of a shop's support staff, for the console and the commands alike. A [`Helpdesk`] only reads,
 //! and returns typed facts. A [`Locale`] turns them into sentences in the reader's language and time zone.
 
+mod attention;
 mod error;
 mod helpdesk;
 mod language;
@@ -11,6 +12,10 @@ mod park_reason;
 mod parked_advice;
 mod search;
 
+pub use self::attention::{
+    AttentionAction, AttentionCount, AttentionCursor, AttentionItem, AttentionKind, AttentionPage, AttentionSubject,
+    refund_cause, refund_error,
+};
 pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
 pub use self::language::Language;

@@ -6,8 +6,8 @@ use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
-    audit, console_password, doctor, gateway, healthcheck, late_payments, manual, migrate, notify, order, parked,
-    payments, prune, publish, reconcile, refunds, shop, stock, timer, topology, vectors, watch, webhook,
+    attention, audit, console_password, doctor, gateway, healthcheck, late_payments, manual, migrate, notify, order,
+    parked, payments, prune, publish, reconcile, refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::installed::Invocation;
@@ -77,6 +77,8 @@ pub(crate) enum Command {
     /// Compare the gateways' statements with the orders, and change nothing; exit 1 for a difference, and 5 if the
     /// comparison is incomplete. Works without an installation
     Reconcile(Box<reconcile::Args>),
+    /// List the problems that need an operator, with advice and commands; the oldest money comes first
+    Attention(Box<attention::Args>),
     /// List refunds, and retry or resolve those that need an operator
     #[command(subcommand)]
     Refunds(refunds::Args),
@@ -173,6 +175,7 @@ impl Command {
             Self::Parked(args) => parked::run(args).await,
             Self::Payments(args) => payments::run(args).await,
             Self::Reconcile(args) => reconcile::run(&args).await,
+            Self::Attention(args) => attention::run(&args).await,
             Self::Refunds(args) => refunds::run(args).await,
             Self::LatePayments(args) => late_payments::run(&args).await,
             Self::Prune(args) => prune::run(&args).await,

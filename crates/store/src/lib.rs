@@ -13,6 +13,7 @@
 //! | `reconciliation` | results of the comparison with the gateways' statements |
 //! | `search` | finds orders and payments by any of their numbers |
 //! | `parked` | messages that wait for an operator |
+//! | `attention` | open problems from all of these, for the list of what needs an operator |
 //! | `mode` | whether the deployment watches or closes |
 //! | `watch` | what Overdue would have done with orders during a dry run |
 //! | `check` | checks for doctor, audit and metrics |
@@ -29,6 +30,7 @@
 //! - `order_book` has a single row (`is_only`) with facts about the deployment.
 //! - `split_part(gateway, '@', 1)` is a gateway's name without the suffix of a replaced merchant account.
 
+mod attention;
 mod check;
 mod deployment_identity;
 mod mode;
@@ -45,6 +47,7 @@ mod stopped_endpoints;
 mod timers;
 mod watch;
 
+pub use attention::*;
 pub use check::*;
 pub use database::ServerTime;
 pub use deployment_identity::{DeploymentIdentity, Neighbour, SchemaId};

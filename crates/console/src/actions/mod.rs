@@ -4,6 +4,8 @@
 mod action_request;
 mod checks;
 mod circuits;
+mod confirmation;
+mod decision;
 mod errors;
 mod orders;
 mod parked;
@@ -11,6 +13,7 @@ mod processes;
 mod refunds;
 mod subject;
 mod timers;
+mod unknown_payments;
 
 use std::pin::Pin;
 
@@ -20,6 +23,7 @@ use helpdesk::Action;
 
 use self::action_request::ActionId;
 pub(crate) use self::action_request::ActionRequest;
+pub(crate) use self::confirmation::confirm;
 use self::errors::reason_of;
 pub(crate) use self::subject::new_record;
 use self::subject::result_page;
@@ -60,6 +64,9 @@ fn dispatch(request: &ActionRequest) -> Pin<Box<dyn Future<Output = Result<Actio
         Action::RefundResolve => Box::pin(refunds::resolve(request)),
         Action::RefundRetry => Box::pin(refunds::retry(request)),
         Action::PaymentAccept | Action::PaymentReturn => Box::pin(refunds::decide(request)),
+        Action::PaymentCheck => Box::pin(request.execute(request.record(), refunds::check(request))),
+        Action::PaymentAssign => Box::pin(request.execute(request.record(), unknown_payments::assign(request))),
+        Action::PaymentDismiss => Box::pin(request.execute(request.record(), unknown_payments::dismiss(request))),
         Action::CircuitProbe => Box::pin(request.execute(request.record(), circuits::probe(request))),
         Action::EndpointStop => Box::pin(request.execute(request.record(), circuits::stop(request))),
         Action::EndpointResume => Box::pin(request.execute(request.record(), circuits::resume(request))),

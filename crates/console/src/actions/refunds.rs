@@ -1,22 +1,30 @@
-//! Actions on refunds: resolve or retry a refund, and accept or return a payment that needs an operator.
+//! Actions on refunds: resolve or retry a refund, and accept, return or check a payment that needs an operator.
+
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use helpdesk::{Action, ActionError, ActionResult};
-use order::OrderId;
+use order::{Deadline, OrderId};
 use shop::PaymentDecision;
-use store::{NewAction, Refunds, registered_order_location};
+use store::{NewAction, OpenProblems, Refunds, registered_order_location};
 
 use super::action_request::{ActionId, ActionRequest};
+use super::decision::{current_offer, required_note, signed_note};
+
+/// Maximum time for which the response waits for a worker's check. The check itself continues.
+const CHECK_WAIT_MAX: Duration = Duration::from_secs(5);
+
+const CHECK_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Marks an entry as resolved outside Overdue. The operator must explain how in a note.
 pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
-    let note = format!("{} ({})", required_note(request)?, request.page.visitor.name);
+    let note = signed_note(request)?;
     let refunds = Refunds::new(request.console.client());
     let refund_no = request.field("refund_no");
     let record = action_record(request, &refunds, refund_no).await;
 
     let work = async {
-        require_same_reason(request, &refunds).await?;
+        require_unchanged(request, &refunds).await?;
         ensure!(
             refunds.entries().resolve(refund_no, &note).await?,
             ActionError::NoWaitingEntry(refund_no.to_owned())
@@ -33,7 +41,7 @@ pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
     let record = action_record(request, &refunds, refund_no).await;
 
     let work = async {
-        require_same_reason(request, &refunds).await?;
+        require_unchanged(request, &refunds).await?;
         ensure!(
             refunds.retry(refund_no).await?.is_some(),
             ActionError::NotRetryable(refund_no.to_owned())
@@ -57,7 +65,7 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
     };
 
     let work = async {
-        require_same_reason(request, &refunds).await?;
+        require_unchanged(request, &refunds).await?;
         let location = registered_order_location(&request.console.client()).await?;
         let is_remote = request.console.context.shop.is_some() || location.is_some_and(|location| location.is_remote());
         let payment = refunds
@@ -91,8 +99,44 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
     request.execute(record, work).await
 }
 
-/// Fails if the entry has got another reason since the page was loaded, because the operator has not seen that one.
-async fn require_same_reason(request: &ActionRequest, refunds: &Refunds) -> Result<()> {
+/// Has a worker read the order of an entry again, and waits briefly for the entry to end.
+pub(super) async fn check(request: &ActionRequest) -> Result<ActionResult> {
+    let context = &request.console.context;
+    let refund_no = request.field("refund_no");
+    let problems = OpenProblems::new(&context.client);
+
+    let entry = Refunds::new(request.console.client()).get(refund_no).await?;
+    let entry = entry.with_context(|| ActionError::NoWaitingEntry(refund_no.to_owned()))?;
+    let Some(before) = problems.record(refund_no).await? else {
+        return Ok(ActionResult::EntryEnded);
+    };
+
+    let mut connection = context.pool.get().await?;
+    let now = database::read_clock(&mut connection).await?;
+    outbox::arm(&mut connection, &OrderId::new(&entry.order_id)?, Deadline::at(now)).await?;
+    drop(connection);
+
+    let started = Instant::now();
+    while let Some(current) = problems.record(refund_no).await? {
+        if started.elapsed() > CHECK_WAIT_MAX {
+            let is_same = current.record.cause == before.record.cause && current.facts == before.facts;
+            return Ok(if is_same {
+                ActionResult::EntryUnchanged
+            } else {
+                ActionResult::EntryRevised
+            });
+        }
+        tokio::time::sleep(CHECK_POLL_INTERVAL).await;
+    }
+    Ok(ActionResult::EntryEnded)
+}
+
+/// Fails if the entry differs from what the operator has seen. Pages send its `revision`; scripts may send its `cause`.
+async fn require_unchanged(request: &ActionRequest, refunds: &Refunds) -> Result<()> {
+    if request.form.exact("revision").is_some() {
+        return current_offer(request).await.map(drop);
+    }
+
     let entry = refunds.get(request.field("refund_no")).await?;
     let reason = entry.and_then(|entry| entry.operator_reason());
 
@@ -100,10 +144,6 @@ async fn require_same_reason(request: &ActionRequest, refunds: &Refunds) -> Resu
         ensure!(shown == reason.code(), ActionError::EntryChanged);
     }
     Ok(())
-}
-
-fn required_note(request: &ActionRequest) -> Result<&str> {
-    request.form.optional("note").context(ActionError::NoteRequired)
 }
 
 /// Builds the row for `operator_actions`, with the refund's state before the action if it can be loaded.

@@ -8,6 +8,7 @@ use crate::access::Visitor;
 use crate::format::{encode, order_path};
 use crate::page::parked::selection::back_path;
 use crate::parameters::Parameters;
+use crate::reference::is_console_path;
 
 /// Length at which a subject is truncated.
 const SUBJECT_CHARACTERS_MAX: usize = 200;
@@ -34,9 +35,12 @@ fn subject(action: Action, form: &Parameters) -> String {
     match action {
         Action::OrderClose | Action::OrderExtend | Action::OrderLook => field("order"),
         Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore => parked_subject(form),
-        Action::RefundResolve | Action::RefundRetry | Action::PaymentAccept | Action::PaymentReturn => {
-            field("refund_no")
-        }
+        Action::RefundResolve
+        | Action::RefundRetry
+        | Action::PaymentAccept
+        | Action::PaymentReturn
+        | Action::PaymentCheck => field("refund_no"),
+        Action::PaymentAssign | Action::PaymentDismiss => field("transaction_id"),
         Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => field("name"),
         Action::ProcessForget => field("process"),
         Action::TimerFire | Action::TimerCancel => field("timer"),
@@ -51,8 +55,15 @@ pub(super) fn result_page(action: Action, form: &Parameters) -> String {
             order_path(form.exact("order").unwrap_or_default())
         }
         Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore => back_path(form),
-        Action::RefundResolve | Action::RefundRetry | Action::PaymentAccept | Action::PaymentReturn => {
-            "/console/refunds".to_owned()
+        Action::RefundResolve
+        | Action::RefundRetry
+        | Action::PaymentAccept
+        | Action::PaymentReturn
+        | Action::PaymentCheck
+        | Action::PaymentAssign
+        | Action::PaymentDismiss => {
+            let back = form.optional("back").filter(|path| is_console_path(path));
+            back.unwrap_or("/console/refunds").to_owned()
         }
         Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => "/console/gateways".to_owned(),
         Action::ProcessForget => "/console/processes".to_owned(),

@@ -5,6 +5,7 @@ mod advice;
 mod findings;
 #[macro_use]
 mod texts;
+pub(crate) mod attention;
 pub(crate) mod charts;
 pub(crate) mod flow;
 pub(crate) mod names;
@@ -13,7 +14,7 @@ pub(crate) mod watch;
 
 pub(crate) use helpdesk::Language;
 
-pub(crate) use self::advice::{check_rule, payment_advice};
+pub(crate) use self::advice::check_rule;
 pub(crate) use self::findings::chinese_finding;
 pub(crate) use self::texts::Texts;
 #[cfg(test)]
@@ -61,6 +62,7 @@ mod tests {
     #[test]
     fn translations_are_complete_and_have_the_same_placeholders() {
         assert_translated(EN.all(), ZH.all());
+        assert_translated(attention::EN.all(), attention::ZH.all());
         assert_translated(charts::EN.all(), charts::ZH.all());
         assert_translated(flow::EN.all(), flow::ZH.all());
         assert_translated(search::EN.all(), search::ZH.all());

@@ -361,17 +361,7 @@ texts! {
     message_dropped: "dropped by {}", "由 {} 丢弃";
 
     // Refunds.
-    refunds_for_operator: "Payments that need an operator", "待人工处理的付款";
-    recent_refunds: "Recent refunds", "最近的退款";
-    entry_no: "Entry number", "条目编号";
     refund_no: "Refund number", "退款单号";
-    signed_response: "Signed response of the gateway", "支付网关签名原文";
-    resolve: "Mark as resolved", "标记为已处理";
-    resolve_note: "Note (required)", "处理说明（必填）";
-    retry: "Retry", "重试";
-    accept_payment: "Accept as payment of the order", "接受为订单付款";
-    rest_of_payment: "Amount that was not refunded, in the smallest unit", "未退还的金额（最小货币单位）";
-    return_payment: "Refund to the customer", "退还给顾客";
     refund_requested: "requested", "已申请";
     refund_processing: "processing", "退款中";
     refund_succeeded: "succeeded", "退款成功";

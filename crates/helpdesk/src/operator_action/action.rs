@@ -29,6 +29,12 @@ pub enum Action {
     PaymentAccept,
     /// Refund a payment that Overdue could not credit.
     PaymentReturn,
+    /// Compare an entry with its order now.
+    PaymentCheck,
+    /// Assign an unknown payment to an order.
+    PaymentAssign,
+    /// Dismiss the unknown payments of a day.
+    PaymentDismiss,
     /// Probe a gateway or an endpoint whose circuit breaker is open.
     CircuitProbe,
     /// Stop the deliveries to an endpoint.
@@ -86,6 +92,9 @@ impl Action {
             Self::RefundRetry => ("Retry refund", "重试退款"),
             Self::PaymentAccept => ("Accept payment", "接受付款"),
             Self::PaymentReturn => ("Return payment", "退还付款"),
+            Self::PaymentCheck => ("Check payment", "核对付款"),
+            Self::PaymentAssign => ("Assign payment", "关联付款"),
+            Self::PaymentDismiss => ("Dismiss unknown payments", "忽略未知付款"),
             Self::CircuitProbe => ("Probe connection", "探测连接"),
             Self::EndpointStop => ("Stop endpoint", "停用端点"),
             Self::EndpointResume => ("Resume endpoint", "恢复端点"),

@@ -41,8 +41,12 @@ pub enum ActionError {
     NotRetryable(String),
     /// The payment does not wait for a decision.
     NoWaitingPayment,
-    /// The entry has another reason than the page showed.
+    /// The entry differs from what the page showed.
     EntryChanged,
+    /// The problem has ended since the page was loaded.
+    AlreadyDecided,
+    /// The entered text does not identify one order.
+    OrderRequired,
     /// The entered amount is not a part of the payment.
     InvalidAmount,
     /// Overdue cannot request a refund of this payment.
@@ -146,8 +150,18 @@ impl ActionError {
             ),
             Self::EntryChanged => localized!(
                 language,
-                "the entry has changed; read its new advice, and decide again",
-                "情况已有变化，请阅读新的处理建议后再决定"
+                "the entry has changed, so nothing was done; read its new advice, and decide again",
+                "情况已有变化，本次未做任何更改，请阅读新的处理建议后再决定"
+            ),
+            Self::AlreadyDecided => localized!(
+                language,
+                "this has been dealt with already, so nothing was changed",
+                "此事项已经处理过，本次未做任何更改"
+            ),
+            Self::OrderRequired => localized!(
+                language,
+                "no single order was found; enter the ID or the number of one order",
+                "未找到唯一的订单，请输入一个订单的 ID 或订单号"
             ),
             Self::InvalidAmount => localized!(
                 language,

@@ -40,6 +40,16 @@ pub enum ActionResult {
     PaymentKept,
     /// A refund of the payment was recorded.
     RefundOrdered,
+    /// The entry had ended when its check did.
+    EntryEnded,
+    /// The entry or its order changed during its check.
+    EntryRevised,
+    /// The entry did not change while its check was awaited.
+    EntryUnchanged,
+    /// An unknown payment got an entry at an order.
+    PaymentAssigned,
+    /// This number of unknown payments was dismissed.
+    PaymentsDismissed(u64),
     /// The request for a probe was stored.
     ProbeRequested,
     /// The endpoint was stopped.
@@ -103,6 +113,24 @@ impl ActionResult {
                 "已接受付款；如果订单仍待支付，此事项会保留到商城记录这笔付款为止"
             ),
             Self::RefundOrdered => localized!(language, "the payment will be refunded", "已安排退还这笔付款"),
+            Self::EntryEnded => localized!(language, "the payment needs no further attention", "这笔付款已无需处理"),
+            Self::EntryRevised => localized!(
+                language,
+                "the situation has changed; read the new advice",
+                "情况已有变化，请阅读新的处理建议"
+            ),
+            Self::EntryUnchanged => localized!(
+                language,
+                "no change has been seen yet; if you have changed the order in the shop, reload this page in a \
+                 moment",
+                "暂未发现变化；如果已在商城中修改订单，请稍后刷新本页"
+            ),
+            Self::PaymentAssigned => localized!(
+                language,
+                "the payment is assigned, and now needs a decision",
+                "付款已关联到订单，请继续决定如何处理"
+            ),
+            Self::PaymentsDismissed(count) => localized!(language, "{count} dismissed", "已忽略 {count} 笔"),
             Self::ProbeRequested => localized!(
                 language,
                 "every process probes it with its next call",

@@ -2,6 +2,7 @@
 //! beside this one. `cli.rs` calls them. The private modules are parts of `publish` (`id_list`, `csv_quotes`) and of
 //! `shop` (`shop_service`, whose report `gateway` also uses).
 
+pub(crate) mod attention;
 pub(crate) mod audit;
 pub(crate) mod console_password;
 mod csv_quotes;

@@ -9,18 +9,7 @@ use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
 
 /// Returns a finding with the number of orders on hold and what to do about them, or `None` if there are none.
 pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {
-    // Pending orders that were due before `order_book.held_before` are on hold, unless they have a row in their log
-    // (since the end of the dry run, if there was one), which shows that Overdue or an operator has handled them.
-    // During a dry run `held_before` is infinity, and nothing is counted.
-    let query = "select coalesce((
-                    select case when isfinite(held_before) then (
-                        select count(*) from orders
-                        where status = 'pending' and payment_deadline < held_before
-                          and not exists (select from order_log l where l.order_id = orders.id collate \"C\"
-                                                                    and l.at >= coalesce(switched_at, '-infinity'))) end
-                    from order_book where is_only), 0)";
-
-    let count: i64 = client.query_value(query, &[]).await?;
+    let count = count_held_orders(client, None).await?;
     if count > 0 && registered_order_location(client).await? == Some(OrderLocation::Database) {
         let advice = "run `overdue order close-old --with-stock` if their stock is reserved here, or \
                       `overdue order close-old --without-stock` if it is not, as after an import; customers are \
@@ -33,9 +22,6 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
         )));
     }
 
-    // Old orders in the shop's tables have no row in `orders`. The search for orders stores only their number.
-    let in_shop = "select coalesce((select old_orders from order_book where old_before is not null), 0)";
-    let count = count + client.query_value::<i64>(in_shop, &[]).await?;
     if count == 0 {
         return Ok(None);
     }
@@ -53,6 +39,26 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
         problem(count),
         advice,
     )))
+}
+
+/// Returns the number of orders on hold. With `rows_max`, at most that many rows of `orders` are counted.
+pub async fn count_held_orders(client: &Client, rows_max: Option<i64>) -> Result<i64, StoreError> {
+    // Pending orders that were due before `order_book.held_before` are on hold, unless they have a row in their log
+    // (since the end of the dry run, if there was one), which shows that Overdue or an operator has handled them.
+    // During a dry run `held_before` is infinity, and nothing is counted.
+    let stored = "select coalesce((
+                    select case when isfinite(held_before) then (select count(*) from (
+                        select from orders
+                        where status = 'pending' and payment_deadline < held_before
+                          and not exists (select from order_log l where l.order_id = orders.id collate \"C\"
+                                                                    and l.at >= coalesce(switched_at, '-infinity'))
+                        limit $1) held) end
+                    from order_book where is_only), 0)";
+    let count: i64 = client.query_value(stored, &[&rows_max]).await?;
+
+    // Old orders in the shop's tables have no row in `orders`. The search for orders stores only their number.
+    let in_shop = "select coalesce((select old_orders from order_book where old_before is not null), 0)";
+    Ok(count + client.query_value::<i64>(in_shop, &[]).await?)
 }
 
 /// Returns true if new orders contradict the shop file's time zone, or if none has confirmed it yet and a wrong zone

@@ -35,7 +35,7 @@ pub use self::health::{
     OverdueCounts, missing_indexes, overdue_counts, parked_messages, refunds_needing_operator, refunds_waiting,
     timers_past_due,
 };
-pub use self::held_orders::{held_orders_finding, is_time_zone_in_doubt};
+pub use self::held_orders::{count_held_orders, held_orders_finding, is_time_zone_in_doubt};
 pub use self::last_checks::{CheckRow, Checks};
 pub use self::privileges::{grant_roles, remote_order_findings, role_names, uses_roles};
 pub use self::processes::{WebhooksRole, process_findings, unchecked_loops};

@@ -146,7 +146,7 @@ impl RefundRecord {
 }
 
 /// Returns the rows that meet a condition, which may be followed by their order and limit.
-pub(super) async fn records(
+pub(crate) async fn records(
     client: &Client,
     condition: &str,
     values: Arguments<'_>,

@@ -133,7 +133,7 @@ impl WatchedOrder {
     }
 }
 
-const GROUPS: &str = include_str!("groups.sql");
+pub(crate) const GROUPS: &str = include_str!("groups.sql");
 
 /// Columns of `groups.sql` that represent a group.
 const GROUP_NAMES: [&str; 14] = [

@@ -17,6 +17,7 @@ mod missed_by_shop;
 mod schedule;
 mod stock_sample;
 
+pub(crate) use self::comparison::GROUPS;
 pub use self::comparison::{Comparison, KnownTrades, OrderGroup, SeenOrder, WatchedOrder, compare, watched_among};
 pub use self::delays::Delays;
 pub use self::early_queries::WatchedAttempt;

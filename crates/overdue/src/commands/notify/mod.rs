@@ -1,8 +1,10 @@
-//! `overdue notify`: passes the findings of `doctor` and `audit` to a user-supplied command when they change.
+//! `overdue notify`: passes the problems of `attention`, `doctor` and `audit` to a command when they change.
 
+mod earlier_state;
 mod report;
 mod state;
 
+use std::collections::HashSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -36,10 +38,11 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
     let report = Report::collect(&invocation.flags).await;
     let state = state::of(&report);
+    let sent = std::fs::read_to_string(&args.state_file).ok();
 
     if !args.always
-        && let Ok(sent) = std::fs::read_to_string(&args.state_file)
-        && (sent == state || sent == state::without_codes(&report))
+        && let Some(sent) = sent.as_deref()
+        && (sent == state || earlier_state::is_current(sent, &report, &invocation.flags).await)
     {
         print("the findings have not changed");
         if sent != state {
@@ -48,7 +51,10 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
         return Ok(());
     }
 
-    send(&args.command, &report.message()).await.map_err(|error| {
+    let sent_lines: HashSet<&str> = sent.as_deref().unwrap_or_default().lines().collect();
+    let message = report.message(|row| sent_lines.contains(state::line(row).as_str()));
+
+    send(&args.command, &message).await.map_err(|error| {
         Failure::other(format!(
             "{}: {error:#}; the next run tries again",
             args.command[0].display()

@@ -7,24 +7,37 @@ use anyhow::{Context as _, anyhow};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use support::finding::{Code, Diagnosis, Finding};
+use support::plural::counted;
 use tokio::process::Command;
 
+use crate::commands::attention::{Listing, Row};
 use crate::evidence_text;
 use crate::installed::Variables;
-use crate::output::escape;
 
 /// Time that one check may take.
 const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// Maximum number of entries and groups of parked messages that a message names.
-const LISTED_MAX: usize = 10;
+/// Findings that only summarize rows of `overdue attention`.
+const LISTED_CODES: [Code; 5] = [
+    Code::RefundsNeedOperator,
+    Code::RefundsWaiting,
+    Code::PaymentsUnknown,
+    Code::MessagesParked,
+    Code::OldOrdersHeld,
+];
+
+/// Audit rules that do the same.
+const LISTED_RULES: [&str; 2] = ["refunds_arrive", "refunds_move"];
+
+/// Maximum number of rows in a message.
+const ROWS_MAX: usize = 10;
 
 /// Results of all checks.
 #[derive(Default)]
 pub(super) struct Report {
     pub(super) findings: Vec<Finding>,
-    pub(super) entries: Vec<Entry>,
-    pub(super) parked: Vec<ParkedGroup>,
+    /// Output of `overdue attention`, unless that has failed.
+    pub(super) attention: Option<Listing>,
 }
 
 #[derive(Deserialize)]
@@ -37,21 +50,6 @@ struct Rule {
     name: String,
     rule: String,
     violations: u64,
-}
-
-/// Payment or refund that waits for an operator.
-#[derive(Deserialize)]
-pub(super) struct Entry {
-    pub(super) refund_no: String,
-    pub(super) kind: String,
-    pub(super) cause: String,
-}
-
-/// Parked messages with one reason.
-#[derive(Deserialize)]
-pub(super) struct ParkedGroup {
-    pub(super) reason: String,
-    pub(super) messages: u64,
 }
 
 impl Report {
@@ -70,15 +68,13 @@ impl Report {
         report
     }
 
-    /// Adds the open entries, the parked messages and the violated audit rules.
+    /// Adds the problems that need an operator, and the violated audit rules.
     async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
-        let list = ["refunds", "list", "--state=needs_person", "--limit=100000"];
-        self.entries = query(&list, settings).await?;
-        self.parked = query(&["parked", "groups"], settings).await?;
+        self.attention = Some(query(&["attention", "--limit=100000"], settings).await?);
 
         let audit: Audit = query(&["audit"], settings).await?;
         for Rule { name, rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
-            let problem = format!("the rule \"{rule}\" is broken by {violations} rows");
+            let problem = format!("the rule \"{rule}\" is broken by {}", counted(violations, "row"));
             self.findings.push(
                 Finding::new(
                     Code::AuditRuleViolated,
@@ -92,46 +88,55 @@ impl Report {
         Ok(())
     }
 
+    pub(super) fn rows(&self) -> &[Row] {
+        self.attention.as_ref().map_or(&[], |listing| &listing.items)
+    }
+
+    /// Returns the findings that repeat no row. If rows may be missing, that is all of them.
+    pub(super) fn other_findings(&self) -> Vec<Finding> {
+        let has_all_rows = self.attention.as_ref().is_some_and(|listing| !listing.has_more);
+        let is_listed = |finding: &Finding| match finding.identity() {
+            (Code::AuditRuleViolated, _, Some(rule)) => LISTED_RULES.contains(&rule),
+            (code, ..) => LISTED_CODES.contains(&code),
+        };
+
+        self.findings
+            .iter()
+            .filter(|finding| !(has_all_rows && is_listed(finding)))
+            .cloned()
+            .collect()
+    }
+
     pub(super) fn summary(&self) -> String {
         let host = whoami::hostname().unwrap_or_else(|_| "this machine".to_owned());
 
-        match self.findings.len() {
+        match self.rows().len() + self.other_findings().len() {
             0 => format!("Overdue on {host}: no problems found"),
-            1 => format!("Overdue on {host}: 1 problem found"),
-            count => format!("Overdue on {host}: {count} problems found"),
+            count => format!("Overdue on {host}: {} found", counted(count, "problem")),
         }
     }
 
-    pub(super) fn message(&self) -> String {
+    /// Returns the message. New rows precede those that were sent before, so that a backlog does not hide them.
+    pub(super) fn message(&self, was_sent: impl Fn(&Row) -> bool) -> String {
         let mut paragraphs = vec![self.summary()];
-        paragraphs.extend(evidence_text::items(&Finding::summarize(&self.findings)));
+        paragraphs.extend(evidence_text::items(&Finding::summarize(&self.other_findings())));
 
-        let waiting = self.waiting();
-        if !waiting.is_empty() {
-            let listed = waiting[..waiting.len().min(LISTED_MAX)].join(", ");
-            let others = if waiting.len() > LISTED_MAX { ", and others" } else { "" };
-            paragraphs.push(format!("Waiting for an operator: {}{others}", escape(&listed)));
+        let mut rows: Vec<&Row> = self.rows().iter().collect();
+        rows.sort_by_cached_key(|row| was_sent(row));
+        paragraphs.extend(rows.iter().take(ROWS_MAX).map(ToString::to_string));
+
+        if rows.len() > ROWS_MAX {
+            paragraphs.push(format!(
+                "`overdue attention` and the console list {} more.",
+                rows.len() - ROWS_MAX
+            ));
         }
         paragraphs.join("\n\n") + "\n"
-    }
-
-    /// Describes the entries and parked messages that wait for an operator.
-    fn waiting(&self) -> Vec<String> {
-        let entries = self.entries.iter().map(|Entry { refund_no, kind, cause }| {
-            let noun = if kind == "refund" { "refund" } else { "payment" };
-            format!("{noun} {refund_no} ({cause})")
-        });
-        let parked = self
-            .parked
-            .iter()
-            .map(|group| format!("{} parked as {}", group.messages, group.reason));
-
-        entries.chain(parked).collect()
     }
 }
 
 /// Runs a subcommand, and parses its JSON. The exit code is ignored, because a check with findings also fails.
-async fn query<T: DeserializeOwned>(arguments: &[&str], settings: &Variables) -> Result<T, Finding> {
+pub(super) async fn query<T: DeserializeOwned>(arguments: &[&str], settings: &Variables) -> Result<T, Finding> {
     let result = async {
         let mut command = Command::new(std::env::current_exe()?);
         command

@@ -1,64 +1,36 @@
 //! Content of the state file, which identifies the problems of the last message. A message is sent when it changes.
 
+use std::collections::HashSet;
+
+use helpdesk::AttentionKind;
 use serde_json::json;
-use support::finding::{Code, Finding};
 
 use super::report::Report;
+use crate::commands::attention::Row;
 
-/// Units of the ages in findings.
-const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];
+/// First line, which the files of earlier releases lack.
+pub(super) const HEADER: &str = "format 3\n";
 
-/// Returns one line per finding, entry and group of parked messages. The text of a finding is left out, because its
-/// ages, counts and quoted errors change while the problem lasts.
+/// Returns one line per problem. Texts are left out, because their ages, counts and quoted errors change while the
+/// problem lasts.
 pub(super) fn of(report: &Report) -> String {
-    let findings = report.findings.iter().map(|finding| json!(finding.identity()));
-    let entries = report
-        .entries
-        .iter()
-        .map(|entry| json!(["entry", entry.refund_no, entry.kind, entry.cause]));
-    let parked = report
-        .parked
-        .iter()
-        .map(|group| json!(["parked", group.reason, group.messages]));
+    let findings = report.other_findings();
+    let findings = findings.iter().map(|finding| json!(finding.identity()).to_string());
+    let rows: HashSet<String> = report.rows().iter().map(line).collect();
 
-    sorted_lines(findings.chain(entries).chain(parked).map(|line| line.to_string()))
+    format!("{HEADER}{}", sorted_lines(findings.chain(rows)))
 }
 
-/// Returns the state that a release without codes stores for this report, so that an upgrade repeats no message.
-pub(super) fn without_codes(report: &Report) -> String {
-    let findings = report.findings.iter().map(without_numbers);
-    let entries = report.entries.iter().map(|entry| format!("refund {}", entry.refund_no));
-    let parked = report
-        .parked
-        .iter()
-        .map(|group| format!("{} parked as {}", group.messages, group.reason));
-
-    sorted_lines(findings.chain(entries).chain(parked))
-}
-
-/// Formats a finding without the numbers and time units in its problem.
-fn without_numbers(finding: &Finding) -> String {
-    // Releases without codes have another description of this audit rule.
-    if finding.identity() == (Code::AuditRuleViolated, "audit", Some("refunds_arrive")) {
-        return "audit: the rule \"no refund needs an operator\" is broken by rows".to_owned();
+/// Returns the line of a row. The unknown payments of a day share one, because they arrive together.
+pub(super) fn line(row: &Row) -> String {
+    match row.kind {
+        AttentionKind::UnknownPayment => json!([row.kind, row.statement_day]),
+        _ => json!([row.kind, row.reason, row.refund_no, row.trade_no, row.messages]),
     }
-
-    // They also have no singular.
-    if finding.code == Code::RefundsNeedOperator {
-        return "refunds: need an operator".to_owned();
-    }
-
-    let words: Vec<&str> = finding
-        .problem
-        .split_whitespace()
-        .filter(|word| !word.contains(|character: char| character.is_ascii_digit()))
-        .filter(|word| !TIME_UNITS.contains(&word.trim_end_matches([',', ';', ')'])))
-        .collect();
-
-    format!("{}: {}", finding.object, words.join(" "))
+    .to_string()
 }
 
-fn sorted_lines(lines: impl Iterator<Item = String>) -> String {
+pub(super) fn sorted_lines(lines: impl Iterator<Item = String>) -> String {
     let mut lines: Vec<String> = lines.collect();
     lines.sort();
     lines.join("\n")
@@ -66,7 +38,7 @@ fn sorted_lines(lines: impl Iterator<Item = String>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use support::finding::Diagnosis;
+    use support::finding::{Code, Diagnosis, Finding};
 
     use super::*;
 

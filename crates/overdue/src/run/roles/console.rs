@@ -51,6 +51,7 @@ pub(super) fn pages(
 
     Ok(console::router(console::Context {
         helpdesk: context.orders.helpdesk(&client),
+        orders: context.orders.order_source(&client),
         client,
         pool: servers::pool(&database, CONNECTIONS, Purpose::Clients)?,
         confirm_timeout: settings.broker.confirm_timeout(),

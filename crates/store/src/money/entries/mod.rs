@@ -34,18 +34,6 @@ impl Entries {
         Self { client }
     }
 
-    /// Returns open entries, the oldest first, starting after the entry with this time and number.
-    pub async fn open(
-        &self,
-        after: Option<(OffsetDateTime, &str)>,
-        count_max: i64,
-    ) -> Result<Vec<RefundRecord>, StoreError> {
-        let (at, number) = after.unwrap_or((OffsetDateTime::UNIX_EPOCH, ""));
-        let condition =
-            "state = 'needs_person' and (created_at, refund_no) > ($1, $2) order by created_at, refund_no limit $3";
-        records(&self.client, condition, &[&at, &number, &count_max]).await
-    }
-
     /// Ends an entry that an operator has settled outside Overdue. Returns false if no such entry is open.
     pub async fn resolve(&self, number: &str, note: &str) -> Result<bool, StoreError> {
         let end = "overdue_end_entry(refund_no, 'resolved', 'resolved by hand: ' || $3)";

@@ -1,0 +1,190 @@
+//! Page on which an operator confirms a decision about money. It changes nothing, but its form is posted, which keeps
+//! the note out of URLs and access logs.
+
+use anyhow::{Context, Result};
+use askama::Template;
+use axum::response::Response;
+use helpdesk::{ActionError, AttentionAction, AttentionItem};
+use order::{Money, minor_digits};
+
+use super::action_request::ActionRequest;
+use super::decision::{current_offer, required_note};
+use super::errors::reason_of;
+use super::subject::result_page;
+use super::unknown_payments::{find_order, totals_of_day};
+use crate::format::{money, number};
+use crate::layout::{Layout, render};
+use crate::page::failure;
+
+#[derive(Template)]
+#[template(path = "attention_confirm.html")]
+struct ConfirmPage {
+    layout: Layout,
+    item: AttentionItem,
+    details: Details,
+    note: String,
+    consequence: String,
+    /// Address to which the form is posted.
+    target: String,
+    back: String,
+}
+
+/// Parts of the page that depend on the action.
+#[derive(Default)]
+struct Details {
+    /// Labels and values that the operator reads.
+    facts: Vec<(&'static str, String)>,
+    /// Names and values of hidden fields.
+    fields: Vec<(&'static str, String)>,
+}
+
+/// Asks for confirmation, or explains why the action is not possible.
+pub(crate) async fn confirm(request: ActionRequest) -> Response {
+    let back = result_page(request.action, &request.form);
+
+    match page(&request, &back).await {
+        Ok(page) => render(&page),
+        Err(error) => {
+            failure::failed(
+                &request.console,
+                request.page,
+                &reason_of(&error),
+                &error.to_string(),
+                &back,
+            )
+            .await
+        }
+    }
+}
+
+async fn page(request: &ActionRequest, back: &str) -> Result<ConfirmPage> {
+    let note = required_note(request)?.to_owned();
+    let (item, offer) = current_offer(request).await?;
+
+    // This page cannot be opened with GET, so the frame's links lead to the page with the form.
+    let layout = Layout::new(&request.console, request.page.clone().with_page(back)).await;
+    let title = layout.attention_button(&offer).to_owned();
+
+    let mut details = match offer {
+        AttentionAction::Assign => assignment(request, &layout, &item).await?,
+        AttentionAction::Dismiss => dismissal(request, &layout, &item).await?,
+        _ => decision(request, &layout, &item, offer)?,
+    };
+    details.fields.extend(layout.attention_fields(&item));
+
+    Ok(ConfirmPage {
+        consequence: item.consequence(offer, &layout.locale()),
+        target: layout.link(&format!("/console/act/{}", request.action.slug())),
+        back: layout.link(back),
+        layout: layout.with_title(title).without_refresh(),
+        item,
+        details,
+        note,
+    })
+}
+
+async fn assignment(request: &ActionRequest, layout: &Layout, item: &AttentionItem) -> Result<Details> {
+    let helpdesk = &request.console.context.helpdesk;
+    let text = request.form.optional("order").context(ActionError::OrderRequired)?;
+    let order = find_order(request, text).await?;
+    let label = helpdesk.numbers(&[&order.id]).await.remove(&order.id);
+
+    let mut facts = payment_facts(layout, item, item.amount());
+    facts.push((layout.texts.order, label.unwrap_or_else(|| order.id.clone())));
+    facts.push((layout.attention_texts().order_amount, order.amount.in_main_unit(number)));
+
+    let fields = vec![("order", order.id)];
+    Ok(Details { facts, fields })
+}
+
+async fn dismissal(request: &ActionRequest, layout: &Layout, item: &AttentionItem) -> Result<Details> {
+    let day = item.unknown_payment().context(ActionError::InvalidForm)?.day;
+    let totals = totals_of_day(request, day).await?;
+    let count: i64 = totals.iter().map(|total| total.count).sum();
+
+    let texts = layout.attention_texts();
+    let mut facts = vec![(texts.day, day.to_string()), (texts.payment_count, number(count))];
+    for total in &totals {
+        let sum = money(total.amount_minor, &total.currency);
+        facts.push((
+            layout.texts.amount,
+            format!("{sum} · {}", layout.locale().gateway(&total.gateway)),
+        ));
+    }
+
+    let fields = vec![("count", count.to_string())];
+    Ok(Details { facts, fields })
+}
+
+fn decision(request: &ActionRequest, layout: &Layout, item: &AttentionItem, offer: AttentionAction) -> Result<Details> {
+    let mut details = Details::default();
+    let mut amount = item.amount();
+
+    if let Some(rest) = item.rest().filter(|_| offer == AttentionAction::Accept) {
+        let minor = parse_minor(request.form.get("rest"), &rest.currency)
+            .filter(|minor| (1..=rest.minor).contains(minor))
+            .context(ActionError::InvalidAmount)?;
+
+        details.fields.push(("rest_minor", minor.to_string()));
+        amount = Some(Money { minor, ..rest });
+    }
+
+    details
+        .facts
+        .extend(item.order_label().map(|label| (layout.texts.order, label.to_owned())));
+    details.facts.extend(payment_facts(layout, item, amount));
+    Ok(details)
+}
+
+fn payment_facts(layout: &Layout, item: &AttentionItem, amount: Option<Money>) -> Vec<(&'static str, String)> {
+    let texts = layout.texts;
+    let amount = amount.map_or_else(|| texts.not_known.to_owned(), |amount| amount.in_main_unit(number));
+
+    let mut facts = vec![(texts.amount, amount)];
+    facts.extend(
+        item.trade()
+            .map(|(gateway, _)| (texts.gateway, layout.locale().gateway(gateway).to_owned())),
+    );
+    facts.extend(item.transaction_id().map(|id| (texts.transaction, id.to_owned())));
+    facts
+}
+
+/// Converts an amount in the main unit, such as `14.99`. A comma is rejected, because its meaning varies by country.
+fn parse_minor(text: &str, currency: &str) -> Option<i64> {
+    let digits = minor_digits(currency) as usize;
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+
+    let minor = format!("{whole}{fraction:0<digits$}");
+    let is_valid = !whole.is_empty() && fraction.len() <= digits && minor.bytes().all(|byte| byte.is_ascii_digit());
+    minor.parse().ok().filter(|_| is_valid)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn amounts_are_entered_in_the_main_unit() {
+        for (text, currency, minor) in [
+            ("14.9", "CNY", 1490),
+            ("15", "CNY", 1500),
+            ("15", "JPY", 15),
+            ("0.005", "KWD", 5),
+        ] {
+            assert_eq!(parse_minor(text, currency), Some(minor), "{text} {currency}");
+        }
+        for text in [
+            "",
+            ".",
+            "1.999",
+            "1,50",
+            "-1",
+            "+1",
+            "1e2",
+            "1.2.",
+            "99999999999999999999",
+        ] {
+            assert_eq!(parse_minor(text, "CNY"), None, "{text}");
+        }
+    }
+}

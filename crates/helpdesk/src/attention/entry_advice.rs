@@ -1,0 +1,208 @@
+//! The advice on an entry: a first step, and then a sentence for each offered action that suits the reason.
+
+use store::{OpenRecord, OperatorReason as Reason, ShopStatus};
+
+use super::actions::{
+    AttentionAction, ReturnBlocker, has_status, is_fully_refunded, is_undecided_payment, return_blocker,
+};
+use super::item::AttentionItem;
+use super::refund_text::remedy;
+use crate::{Language, Locale, localized};
+
+pub(super) fn entry_advice(item: &AttentionItem, entry: &OpenRecord, locale: &Locale) -> Vec<String> {
+    let language = locale.language;
+    let gateway = item.gateway(locale);
+    let actions = item.actions();
+    // The advice for a payment from a statement assumes nothing, so it also suits the reasons of a newer version.
+    let reason = entry.record.operator_reason().unwrap_or(Reason::FoundInStatement);
+
+    let mut sentences = Vec::from_iter(first_step(entry, reason, gateway, locale));
+    for action in &actions {
+        let sentence = match action {
+            AttentionAction::Check if reason.awaits_shop() => Some(language.choose(
+                "Mark the order as paid in the shop, then check it here.",
+                "请在商城中将订单标记为已支付，然后在这里立即核对。",
+            )),
+            AttentionAction::Accept => when_to_accept(reason, language),
+            AttentionAction::Return => when_to_return(reason, language),
+            AttentionAction::Retry => {
+                Some(language.choose("Once the cause is fixed, retry the refund.", "原因排除后，请重试退款。"))
+            }
+            AttentionAction::Resolve => when_to_resolve(reason, &actions, language),
+            _ => None,
+        };
+        sentences.extend(sentence.map(str::to_owned));
+    }
+
+    let blocker = return_blocker(entry).filter(|_| is_undecided_payment(&entry.record));
+    sentences.extend(blocker.map(|blocker| match blocker {
+        ReturnBlocker::PaysOrder => localized!(
+            language,
+            "The order is marked as paid with this payment, so a refund requires cancelling it in the shop first.",
+            "订单已凭这笔付款标记为已支付；如需退款，请先在商城中取消订单。"
+        ),
+        ReturnBlocker::OnlyAtGateway => localized!(
+            language,
+            "Overdue cannot refund this payment; make any refund at {gateway}.",
+            "Overdue 无法退还这笔付款；如需退款，请在{gateway}操作。"
+        ),
+    }));
+    sentences
+}
+
+fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale) -> Option<String> {
+    let language = locale.language;
+    let has_ended = has_status(entry, ShopStatus::Closed) || has_status(entry, ShopStatus::Cancelled);
+
+    Some(match reason {
+        Reason::RefundFailed => remedy(&entry.record, locale),
+        Reason::SharedTransaction => localized!(
+            language,
+            "Find out at {gateway} which order it pays, and correct the other one.",
+            "请在{gateway}核实它属于哪个订单，并更正另一个订单。"
+        ),
+        Reason::RefundedAtGateway if is_fully_refunded(&entry.record) => localized!(
+            language,
+            "Make sure that the order is cancelled, unless it has another payment.",
+            "除非订单另有付款，否则请确认订单已取消。"
+        ),
+        Reason::RefundedAtGateway => localized!(
+            language,
+            "Look up at {gateway} how much is left.",
+            "请在{gateway}查看还剩多少。"
+        ),
+        Reason::InvalidReport | Reason::UnknownOrder | Reason::OlderThanOrder => localized!(
+            language,
+            "Look up the payment at {gateway}.",
+            "请在{gateway}查看这笔付款。"
+        ),
+        Reason::WrongAmount if !has_ended => localized!(language, "Do not ship yet.", "请暂勿发货。"),
+        Reason::PaidAfterClose => localized!(
+            language,
+            "Its stock and discounts may have been released. Take them again before you ship, or cancel the order \
+             and pay the customer back.",
+            "订单的库存和优惠可能已经退回。请在发货前重新扣减，或取消订单并把钱退给顾客。"
+        ),
+        Reason::JointPayment => localized!(
+            language,
+            "Look up all its orders in the shop.",
+            "请在商城中查看它的所有订单。"
+        ),
+        Reason::JointInStatement => localized!(
+            language,
+            "Look up all its orders in the shop. Correct them, or refund the surplus at {gateway}.",
+            "请在商城中查看它的所有订单，更正订单或在{gateway}退回多付的金额。"
+        ),
+        Reason::UnclearSurplus | Reason::OtherPayment => localized!(
+            language,
+            "Look up which payment the shop has recorded.",
+            "请查明商城登记的是哪一笔付款。"
+        ),
+        Reason::Undecided => localized!(
+            language,
+            "Have your administrator fix the error in the log or in the order's parked message, and requeue that \
+             message. Overdue then decides by itself.",
+            "请管理员修复日志或该订单异常消息中的错误并重新投递，Overdue 随后会自动处理。"
+        ),
+        Reason::RefundReversed => localized!(
+            language,
+            "Unless {gateway} is asking the customer for other bank details, pay the customer in another way.",
+            "除非{gateway}正在向顾客索取新的银行账户，否则请用其他方式退给顾客。"
+        ),
+        Reason::RefundMissing => localized!(
+            language,
+            "Look up the payment at {gateway}, and refund it there unless the customer has the money back.",
+            "请在{gateway}查看这笔付款；如果顾客尚未收到退款，请在那里退款。"
+        ),
+        Reason::AuthorizationCancelled => localized!(
+            language,
+            "Do not ship. Tell the customer, and cancel the order if it is marked as paid.",
+            "请勿发货。请通知顾客；若订单已标记为已支付，请取消订单。"
+        ),
+        Reason::PaidAfterRefund | Reason::PaymentMissing => localized!(
+            language,
+            "Do not ship yet. Unless the order was paid in another way, cancel it or collect the money, and check \
+             its stock.",
+            "请暂勿发货。如果订单并未通过其他方式付款，请取消订单或重新收款，并核对库存。"
+        ),
+        Reason::CancelledAgain => localized!(
+            language,
+            "Check that the stock has returned only once, and that the customer has the money back.",
+            "请确认库存只退回了一次，且顾客已收到退款。"
+        ),
+        Reason::KeptPaymentChanged
+        | Reason::SurplusUnverified
+        | Reason::FoundInStatement
+        | Reason::AssignedByOperator => localized!(
+            language,
+            "Look up the order and all its payments.",
+            "请核对订单及其所有付款。"
+        ),
+        Reason::WrongAmount
+        | Reason::MissedByShop
+        | Reason::UnclassifiedOrder
+        | Reason::BeforeStart
+        | Reason::CancelledByShop
+        | Reason::SurplusNow => return None,
+    })
+}
+
+fn when_to_accept(reason: Reason, language: Language) -> Option<&'static str> {
+    Some(match reason {
+        Reason::Undecided | Reason::SurplusNow => return None,
+        Reason::WrongAmount | Reason::RefundedAtGateway => language.choose(
+            "If you agree to this amount, accept the payment.",
+            "如果认可这个金额，请接受付款。",
+        ),
+        Reason::PaidAfterClose => language.choose("If you ship, accept the payment.", "如果照常发货，请接受付款。"),
+        _ => language.choose(
+            "If this is the payment that pays the order, accept it.",
+            "如果订单应由这笔付款支付，请接受。",
+        ),
+    })
+}
+
+fn when_to_return(reason: Reason, language: Language) -> Option<&'static str> {
+    Some(match reason {
+        Reason::Undecided | Reason::PaidAfterClose => return None,
+        Reason::WrongAmount | Reason::MissedByShop | Reason::UnclassifiedOrder => language.choose(
+            "If the order will not be delivered, refund the payment.",
+            "如果不再发货，请退款给顾客。",
+        ),
+        Reason::UnknownOrder | Reason::OlderThanOrder | Reason::InvalidReport | Reason::JointPayment => language
+            .choose(
+                "Refund it only if no order needs it, here or in another system.",
+                "仅当本商城和其他系统都没有订单需要它时才退款。",
+            ),
+        Reason::CancelledByShop | Reason::SurplusNow | Reason::BeforeStart => language.choose(
+            "Refund the payment, unless the customer has received goods or money for it.",
+            "除非顾客已因这笔付款收到商品或补偿，否则请退款。",
+        ),
+        _ => language.choose(
+            "If the order is cancelled or paid in another way, refund this payment.",
+            "如果订单已取消或已通过其他方式支付，请退款。",
+        ),
+    })
+}
+
+fn when_to_resolve(reason: Reason, actions: &[AttentionAction], language: Language) -> Option<&'static str> {
+    Some(match reason {
+        Reason::Undecided => return None,
+        Reason::RefundFailed => language.choose(
+            "If you pay the customer back yourself, mark this as resolved.",
+            "如果已自行退款给顾客，请标记为已处理。",
+        ),
+        Reason::UnknownOrder | Reason::OlderThanOrder => language.choose(
+            "If it belongs to an earlier order or another system, mark this as resolved.",
+            "如果它属于更早的订单或其他系统，请标记为已处理。",
+        ),
+        _ if actions == [AttentionAction::Resolve] => language.choose(
+            "Once it is settled, mark this as resolved.",
+            "处理完毕后，请标记为已处理。",
+        ),
+        _ => language.choose(
+            "If you have settled it in another way, mark this as resolved.",
+            "如果已通过其他方式解决，请标记为已处理。",
+        ),
+    })
+}
