@@ -362,7 +362,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'Payments need an operator'
-              description: '1 payments or refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
+              description: '1 payments or refunds are blocked until an operator decides. Run `overdue attention`.'
   - interval: 1m
     input_series:
       - series: 'overdue_database_pool_connections{state="used",pool="worker",instance="a"}'

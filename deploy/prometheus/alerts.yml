@@ -165,7 +165,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Payments need an operator'
-          description: '{{ $value }} payments or refunds are blocked until an operator decides. Run `overdue refunds list --state needs_person`.'
+          description: '{{ $value }} payments or refunds are blocked until an operator decides. Run `overdue attention`.'
       - alert: OverduePaidOrdersWithoutPayment
         expr: 'max by (gateway) (overdue_paid_orders_without_payment > 2 and (overdue_paid_orders_without_payment_ratio{gateway!="none"} > 0.05 or overdue_paid_orders_without_payment_ratio > 0.5))'
         for: 5m

@@ -22,6 +22,13 @@ const STATE_WITHOUT_CODES: &[&str] = &[
     "sweep: no process sweeps",
 ];
 
+/// Lines that a release with codes, but without `overdue attention`, stores for that refund.
+const REFUND_WITH_CODES: [&str; 3] = [
+    r#"["audit_rule_violated","audit","refunds_arrive"]"#,
+    r#"["entry","first","refund","refund_failed"]"#,
+    r#"["refunds_need_operator","refunds",null]"#,
+];
+
 /// Runs `overdue notify` in a temporary directory, which keeps its state file between runs.
 struct Notifier {
     world: World,
@@ -75,15 +82,24 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
 
     let message = notifier.message(&[], &[]).await.unwrap();
     assert!(
-        message.contains("refunds: 1 needs an operator") && message.contains("audit: the rule"),
+        message.contains("Order A-1: The refund of 0.01 CNY at WeChat Pay has failed."),
         "{message}"
     );
+    assert!(
+        !message.contains("refunds: 1") && !message.contains("audit: the rule"),
+        "{message}"
+    );
+
+    // The parked message of the same order is no new problem.
+    let park = "insert into parked (reason, orders, routing_key, body, fingerprint)
+                values ('payment_mismatch', '{A-1}', 'now.payment', '', '')";
+    notifier.world.execute(park).await;
     assert_eq!(notifier.message(&[], &[]).await, None);
 
     // A different refund is reported although the count is unchanged.
     notifier.world.execute("delete from refunds").await;
     notifier.add_refund("second").await;
-    assert!(notifier.message(&[], &[]).await.unwrap().contains("refund second"));
+    assert!(notifier.message(&[], &[]).await.unwrap().contains("retry second"));
 
     notifier.world.execute("delete from refunds").await;
     assert!(!notifier.message(&[], &[]).await.unwrap().contains("an operator"));
@@ -91,7 +107,7 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
 }
 
 #[tokio::test]
-async fn a_state_file_without_codes_is_converted_without_a_message() {
+async fn state_files_of_earlier_releases_are_converted_without_a_message() {
     let notifier = Notifier::new().await;
     notifier.add_refund("first").await;
     let file = notifier.folder.path().join("state/notified");
@@ -101,7 +117,13 @@ async fn a_state_file_without_codes_is_converted_without_a_message() {
     assert_eq!(notifier.message(&[], &[]).await, None);
 
     let converted = std::fs::read_to_string(&file).unwrap();
-    assert!(converted.contains("refunds_need_operator"), "{converted}");
+    let (entries, mut with_codes): (Vec<&str>, _) = converted.lines().skip(1).partition(|line| line.contains("first"));
+    assert_eq!(entries, [r#"["entry","refund_failed","first","first",null]"#]);
+
+    with_codes.extend(REFUND_WITH_CODES);
+    with_codes.sort_unstable();
+    std::fs::write(&file, with_codes.join("\n")).unwrap();
+    assert_eq!(notifier.message(&[], &[]).await, None);
     notifier.world.close().await;
 }
 

@@ -12,6 +12,8 @@
 //! - `outbox` has events, and timeouts (rows without an `event`).
 
 mod accounts;
+mod attention_actions;
+mod attention_list;
 mod balance_period;
 mod closing;
 mod copies;

@@ -36,6 +36,33 @@ async fn wait_for_outcome(stage: &Stage, id: u32, outcome: &str, reason: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_check_in_the_console_ends_the_entry_of_an_order_that_staff_have_marked_as_paid() {
+    let stage = Stage::open(World::new().await).await;
+    let process = stage.run().await;
+    place_missed(&stage, 1, 1999).await;
+    stage.wait_for_row("refunds").await;
+    let number: String = sqlx::query_scalar("select refund_no from refunds")
+        .fetch_one(&stage.world.pool)
+        .await
+        .unwrap();
+
+    let postpone = "update payments set ask_at = now() + interval '1 hour';
+                    update refunds set next_attempt_at = now() + interval '1 hour'";
+    stage.world.execute(postpone).await;
+    stage.execute(r#"update "Order" set "orderStatus" = 'PAID'"#).await;
+
+    let url = format!("{}/console/act/payment-check", process.http_base().await);
+    let request = reqwest::Client::new().post(url).body(format!("refund_no={number}"));
+    request.send().await.unwrap().error_for_status().unwrap();
+    stage.wait_for_row("operator_actions where state = 'done'").await;
+    stage.wait_for_row("refunds where resolution is not null").await;
+
+    process.stop().await;
+    assert!(stage.ledger().refunds().is_empty());
+    stage.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_accepted_payment_stays_listed_until_the_shop_records_it() {
     let stage = Stage::open(World::new().await).await;
     let process = stage.run().await;

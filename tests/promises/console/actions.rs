@@ -411,7 +411,7 @@ async fn remainder_of_a_partly_refunded_payment_can_be_accepted() {
     let console = TestConsole::start(&world).await;
 
     let page = console.page("/console/refunds").await;
-    assert!(page.contains("Amount that was not refunded"), "{page}");
+    assert!(page.contains("Amount that is left, in CNY"), "{page}");
     assert!(!page.contains("payment-return"), "{page}");
 
     let form = [

@@ -69,7 +69,7 @@ impl ProxiedBrowser<'_> {
             match method {
                 Method::POST => {
                     let slug = url.path().rsplit('/').next().unwrap();
-                    let is_action = Action::ALL.iter().any(|action| action.slug() == slug);
+                    let is_action = slug == "confirm" || Action::ALL.iter().any(|action| action.slug() == slug);
                     assert!(is_action && status == StatusCode::FORBIDDEN, "{url}: {status}");
                 }
                 // An unknown order has an error status, but its page comes from the console.

@@ -2,6 +2,7 @@
 
 mod access;
 mod actions;
+mod attention;
 mod below_a_path;
 mod charts;
 pub(crate) mod chinese;

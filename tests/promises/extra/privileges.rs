@@ -40,6 +40,7 @@ async fn every_process_works_with_only_its_database_role() {
     run_as_operator(&roles, &["audit"]).await;
     run_as_operator(&roles, &["order", "show", "A-1"]).await;
     run_as_operator(&roles, &["refunds", "list"]).await;
+    run_as_operator(&roles, &["attention"]).await;
 
     for process in [relay, worker, api, webhooks, console] {
         let log = process.log_text();
