@@ -51,6 +51,7 @@ mod remote_orders;
 mod remote_statuses;
 mod reopened_stock;
 mod replaced_orders;
+mod results;
 mod returned_payments;
 mod row_security;
 mod rows;

@@ -1,4 +1,4 @@
-//! `monitoring/*.sql`: the counts on the start page of the console, and the totals per minute.
+//! `monitoring/*.sql`: the counts of the console, and the totals per minute.
 
 use database::Purpose;
 use store::Overview;
@@ -48,21 +48,21 @@ async fn the_overview_counts_timers_that_are_due_soon_and_overdue_ones_that_had_
 }
 
 #[tokio::test]
-async fn the_overview_counts_refunds_that_their_gateway_has_not_accepted_for_an_hour() {
+async fn overdue_orders_await_an_operator_if_each_has_an_open_entry_or_a_parked_message() {
     let world = World::without_broker().await;
+    insert_orders(&world, "entry parked", "pending", "-1 hour").await;
     let rows = "
-        insert into refunds (refund_no, state, created_at, retried_at, order_id, trade_no,
-                             transaction_id, gateway, amount_minor,
-                             currency, reason)
-        select *, refund_no, refund_no, refund_no, 'wechat', 1999, 'CNY', 'late' from (values
-            ('waiting', 'requested', now() - interval '2 hours', null),
-            ('accepted', 'processing', now() - interval '2 hours', null),
-            ('new', 'requested', now(), null),
-            ('retried', 'requested', now() - interval '2 hours', now())
-        ) cases (refund_no, state, created_at, retried_at)";
+        insert into refunds (refund_no, state, order_id, trade_no, transaction_id, gateway, amount_minor, currency,
+                             reason)
+        values ('1', 'needs_person', 'entry', '1', '1', 'wechat', 1500, 'CNY', 'wrong');
+        insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
+        values ('not_closed', '{parked}', '', '', '', now(), now())";
     arrange(&world, rows).await;
+    assert!(overview(&world).await.overdue_await_operator);
 
-    assert_eq!(overview(&world).await.refunds_waiting.count.number, 1);
+    arrange(&world, "update refunds set state = 'requested'").await;
+
+    assert!(!overview(&world).await.overdue_await_operator);
     world.close().await;
 }
 

@@ -25,10 +25,7 @@ const showOffline = (isOffline) => {
   if (banner) banner.hidden = !isOffline;
 };
 document.addEventListener("htmx:error", () => showOffline(true));
-document.addEventListener("htmx:after:swap", () => {
-  showOffline(false);
-  decorate();
-});
+document.addEventListener("htmx:after:swap", () => showOffline(false));
 
 // A hidden page is refreshed as soon as it is visible again.
 document.addEventListener("visibilitychange", () => {
@@ -36,16 +33,22 @@ document.addEventListener("visibilitychange", () => {
   if (!document.hidden && live && live.hasAttribute("hx-get")) live.dispatchEvent(new Event("every"));
 });
 
-const zone = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23", timeZoneName: "short" });
-const isUtc = new Date().getTimezoneOffset() === 0;
+// The server formats all times, so it gets the browser's zone in a cookie. Returns true if the cookie has changed.
+function storeZone(zone) {
+  const cookie = `overdue_zone=${zone}`;
+  const isStored = () => document.cookie.split("; ").includes(cookie);
+  const wasStored = isStored();
 
-function decorate() {
-  if (isUtc) return;
-  for (const time of document.querySelectorAll("time[datetime]")) {
-    const local = zone.format(new Date(time.dateTime));
-    if (time.dataset.local !== local) time.dataset.local = local;
-  }
+  // The console's root is above the folder of this script, wherever a proxy serves it.
+  const root = new URL("..", document.currentScript.src).pathname.slice(0, -1) || "/";
+  document.cookie = `${cookie}; Path=${root}; Max-Age=31536000; SameSite=Lax`;
+  return !wasStored && isStored();
 }
+
+// Only a changed cookie causes a reload, so blocked cookies or a zone that the server lacks cause no loop.
+const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+const page = document.body.dataset;
+if (zone && storeZone(zone) && zone !== page.zone && !("posted" in page)) location.reload();
 
 // A checkbox with `data-all` selects all checkboxes of that name.
 document.addEventListener("change", (event) => {
@@ -66,4 +69,3 @@ document.addEventListener("keydown", (event) => {
 
 // Templates may hide that checkbox, because it does not work without this script.
 for (const box of document.querySelectorAll("input[data-all]")) box.hidden = false;
-decorate();

@@ -8,19 +8,21 @@ use async_trait::async_trait;
 use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
-use helpdesk::{ActionError, Helpdesk};
+use helpdesk::{ActionError, AttentionPage, Helpdesk};
 use order::Lanes;
 use reconcile::OrderSource;
 use remote::ShopService;
+use store::{Results, StatementProgress, Totals};
+use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use worker::PassiveClose;
 
 use crate::access::Access;
+use crate::query_cache::QueryCache;
 use crate::rejection_limiter::RejectionLimiter;
 use crate::report_cache::ReportCache;
 use crate::snapshot::{Queues, Snapshots};
-use crate::totals_cache::TotalsCache;
 
 /// Connections and settings that the console needs from its process.
 pub struct Context {
@@ -83,7 +85,13 @@ pub(crate) struct Console {
     pub(crate) snapshots: Arc<Snapshots>,
     pub(crate) rejection_limiter: RejectionLimiter,
     pub(crate) watch_report: ReportCache,
-    pub(crate) totals: TotalsCache,
+    /// Totals of the charts by length of interval, with the database's time at which they were read.
+    pub(crate) totals: QueryCache<Duration, (Vec<Totals>, OffsetDateTime)>,
+    /// First items that need attention. The key is the number of all items, so that list and count change together.
+    pub(crate) attention: QueryCache<Option<i64>, AttentionPage>,
+    /// Results of today and of 30 days, by the starts of these periods.
+    pub(crate) results: QueryCache<[OffsetDateTime; 2], [Results; 2]>,
+    pub(crate) statements: QueryCache<(), Vec<StatementProgress>>,
     pub(crate) warnings: trace::Throttle,
 }
 
@@ -100,11 +108,15 @@ impl Console {
         };
 
         Self {
-            snapshots: Arc::new(Snapshots::new(context.client.clone(), queues)),
+            snapshots: Arc::new(Snapshots::new(context.helpdesk.clone(), queues)),
             context,
             rejection_limiter: RejectionLimiter::default(),
             watch_report: ReportCache::default(),
-            totals: TotalsCache::default(),
+            // The totals of a month take the database a quarter of a second.
+            totals: QueryCache::new(Duration::from_mins(1)),
+            attention: QueryCache::new(Duration::from_secs(5)),
+            results: QueryCache::new(Duration::from_secs(5)),
+            statements: QueryCache::new(Duration::from_secs(15)),
             warnings: trace::Throttle::default(),
         }
     }

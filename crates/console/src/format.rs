@@ -1,4 +1,4 @@
-//! Formatting of times, numbers, amounts, paths and untrusted strings for the pages.
+//! Formatting of durations, numbers, amounts, paths and untrusted strings for the pages.
 
 use std::time::Duration;
 
@@ -6,45 +6,12 @@ use order::Money;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use store::Count;
 use support::text;
-use time::OffsetDateTime;
-use time::format_description::FormatItem;
-use time::format_description::well_known::Rfc3339;
-use time::macros::format_description;
 
 use crate::snapshot::GROUP_MAX;
 use crate::text::{Language, Texts, fill};
 
 /// Characters that are percent-encoded: all but the unreserved (<https://www.rfc-editor.org/rfc/rfc3986#section-2.3>).
 const ENCODED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-
-const DATE_TIME: &[FormatItem<'_>] = format_description!("[year]-[month]-[day] [hour]:[minute]:[second]");
-
-/// `Moment` is a time in UTC, in the forms that pages and their scripts need.
-pub(crate) struct Moment {
-    /// RFC 3339, to the millisecond.
-    pub(crate) rfc3339: String,
-    /// `2026-12-01 05:58:02`.
-    pub(crate) utc: String,
-    /// Time between the moment and now.
-    pub(crate) distance: Duration,
-    /// True if the moment is in the future.
-    pub(crate) is_future: bool,
-}
-
-impl Moment {
-    pub(crate) fn of(at: OffsetDateTime, now: OffsetDateTime) -> Self {
-        let at = at.to_offset(time::UtcOffset::UTC);
-        let truncated = at.replace_millisecond(at.millisecond()).unwrap_or(at);
-        let distance = Duration::try_from((now - at).abs()).unwrap_or_default();
-
-        Self {
-            rfc3339: truncated.format(&Rfc3339).unwrap_or_default(),
-            utc: at.format(DATE_TIME).unwrap_or_default(),
-            distance,
-            is_future: at > now,
-        }
-    }
-}
 
 /// Returns a duration in its largest fitting unit: `950 ms`, `12 s`, `3 min`, `5 h`, `4 d`.
 #[must_use]
@@ -140,6 +107,15 @@ pub(crate) fn count(count: Count, texts: &Texts) -> String {
     } else {
         counted
     }
+}
+
+/// Adds up counts that may be capped.
+pub(crate) fn sum(counts: impl IntoIterator<Item = Count>) -> Count {
+    let add = |sum: Count, count: Count| Count {
+        number: sum.number + count.number,
+        is_more: sum.is_more || count.is_more,
+    };
+    counts.into_iter().fold(Count::default(), add)
 }
 
 /// Converts the counted messages of one reason for parking into a `Count`. A number above `GROUP_MAX` only means "more
@@ -270,18 +246,6 @@ mod tests {
             ["/console/orders?order=.", "/console/orders?order=.."]
         );
         assert_eq!(order_path("订单 1"), "/console/orders/%E8%AE%A2%E5%8D%95%201");
-    }
-
-    #[test]
-    fn moments_are_in_utc_with_their_distance() {
-        let now = OffsetDateTime::UNIX_EPOCH + Duration::from_millis(1_700_000_000_123);
-        let past = Moment::of(now - Duration::from_secs(200), now);
-
-        assert_eq!(past.utc, "2023-11-14 22:10:00");
-        assert_eq!(duration(past.distance), "3 min");
-        assert!(!past.is_future);
-        assert_eq!(past.rfc3339, "2023-11-14T22:10:00.123Z");
-        assert!(Moment::of(now + Duration::from_secs(1), now).is_future);
     }
 
     #[test]

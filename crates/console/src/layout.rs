@@ -13,7 +13,8 @@ use store::Mode;
 use time::OffsetDateTime;
 
 use crate::console::Console;
-use crate::format::{Moment, encode, plain};
+use crate::format::{encode, plain};
+use crate::menu::Menu;
 use crate::notice::Notice;
 use crate::page_request::{PageRequest, REFRESH_INTERVALS};
 use crate::snapshot::{LastResponse, Snapshot};
@@ -28,16 +29,11 @@ pub(crate) struct Layout {
     pub(crate) snapshot: Snapshot,
     /// The database's time, or this machine's while the database has not responded.
     pub(crate) now: OffsetDateTime,
+    /// Language and time zone. The zone is the browser's, or else the shop's or this machine's.
+    pub(crate) locale: Locale,
     pub(crate) notice: Option<Notice>,
     /// False for pages with forms to fill in: a refresh would empty them.
     pub(crate) refreshes: bool,
-}
-
-/// Link in the menu, or among the choices of a page.
-pub(crate) struct MenuEntry {
-    pub(crate) href: String,
-    pub(crate) text: &'static str,
-    pub(crate) is_current: bool,
 }
 
 /// Link in the footer that selects a language or a refresh interval.
@@ -51,9 +47,9 @@ pub(crate) struct FooterLink<T> {
 pub(crate) struct Outage {
     pub(crate) title: &'static str,
     pub(crate) error: String,
-    pub(crate) since: Moment,
+    pub(crate) since: OffsetDateTime,
     /// Time of the data that the page shows instead; `None` means that there is none.
-    pub(crate) shown: Option<Moment>,
+    pub(crate) shown: Option<OffsetDateTime>,
 }
 
 /// `Layout` is an extractor, so it reads the state of the last action before the handler loads the page's content. In
@@ -71,20 +67,21 @@ impl Layout {
     /// Creates the frame of a page. Its title is that of its entry in the menu.
     pub(crate) async fn new(console: &Console, request: PageRequest) -> Self {
         let snapshot = console.snapshots.latest().await;
+        let now = database_time(&snapshot);
+        let locale = console.context.helpdesk.locale(request.language, now);
+
         let mut layout = Self {
             texts: request.texts(),
-            title: String::new(),
-            now: database_time(&snapshot),
+            title: Menu::new(&request).title.to_owned(),
+            now,
+            locale: locale.in_zone(&request.zone),
             snapshot,
             notice: None,
             refreshes: true,
             request,
         };
 
-        if let Some(entry) = layout.menu().iter().find(|entry| entry.is_current) {
-            layout.title = entry.text.to_owned();
-        }
-        layout.notice = Notice::load(console, &layout.request, &layout.locale()).await;
+        layout.notice = Notice::load(console, &layout.request, &layout.locale).await;
         layout
     }
 
@@ -111,35 +108,25 @@ impl Layout {
 
     /// Returns the language and the time zone of the page.
     pub(crate) fn locale(&self) -> Locale {
-        Locale::of_machine(self.language(), self.now)
+        self.locale.clone()
     }
 
-    pub(crate) fn menu(&self) -> Vec<MenuEntry> {
-        let texts = self.texts;
-        let pages = [
-            ("/console", texts.overview),
-            ("/console/lanes", texts.lanes),
-            ("/console/orders", texts.orders),
-            ("/console/parked", texts.parked),
-            ("/console/refunds", texts.refunds),
-            ("/console/gateways", texts.gateways),
-            ("/console/processes", texts.processes),
-            ("/console/timers", texts.timers),
-            ("/console/doctor", texts.doctor),
-            ("/console/audit", texts.audit),
-            ("/console/watch", texts.watch),
-            ("/console/actions", texts.actions),
-        ];
+    pub(crate) fn menu(&self) -> Menu {
+        Menu::new(&self.request)
+    }
 
-        let path = self.request.path.trim_end_matches('/');
-        let is_current = |page: &str| path == page || (page != "/console" && path.starts_with(&format!("{page}/")));
-        pages
-            .map(|(page, text)| MenuEntry {
-                href: self.request.link(page),
-                text,
-                is_current: is_current(page),
-            })
-            .into()
+    /// Returns the number of items that need attention, unless it is zero or unknown.
+    pub(crate) fn attention_badge(&self) -> Option<String> {
+        let items = self.snapshot.database.value()?.attention;
+        (items.count > 0).then(|| items.to_string())
+    }
+
+    /// Returns the content of the search box.
+    pub(crate) fn search_text(&self) -> String {
+        match self.request.path.as_str() {
+            "/console/orders" => plain(self.request.query.get("id")),
+            _ => String::new(),
+        }
     }
 
     pub(crate) fn languages(&self) -> Vec<FooterLink<Language>> {
@@ -184,19 +171,18 @@ impl Layout {
     /// Returns the outages of PostgreSQL, RabbitMQ and the shop's database.
     pub(crate) fn outages(&self) -> Vec<Outage> {
         let Snapshot { database, queues } = &self.snapshot;
-        // The snapshot notes outages and responses by this machine's clock, so `self.now`, which is the database's
-        // time, does not fit here.
-        let now = OffsetDateTime::now_utc();
+        // The snapshot notes outages and responses by this machine's clock, whereas pages show the database's time.
+        let clock_offset = self.now - OffsetDateTime::now_utc();
 
         let mut outages = Vec::new();
-        outages.extend(server_outage(self.texts.outage_database, database, now));
-        outages.extend(server_outage(self.texts.outage_broker, queues, now));
+        outages.extend(server_outage(self.texts.outage_database, database, clock_offset));
+        outages.extend(server_outage(self.texts.outage_broker, queues, clock_offset));
 
         if let Some(shop) = database.value().and_then(|database| database.shop_outage.as_ref()) {
             outages.push(Outage {
                 title: self.texts.outage_shop,
                 error: plain(&shop.problem),
-                since: Moment::of(shop.since, now),
+                since: shop.since,
                 shown: None,
             });
         }
@@ -229,14 +215,14 @@ impl Layout {
     }
 }
 
-fn server_outage<T>(title: &'static str, response: &LastResponse<T>, now: OffsetDateTime) -> Option<Outage> {
+fn server_outage<T>(title: &'static str, response: &LastResponse<T>, clock_offset: time::Duration) -> Option<Outage> {
     let (since, error) = response.outage.as_ref()?;
 
     Some(Outage {
         title,
         error: plain(error),
-        since: Moment::of(*since, now),
-        shown: response.last.as_ref().map(|(_, at)| Moment::of(*at, now)),
+        since: *since + clock_offset,
+        shown: response.last.as_ref().map(|(_, at)| *at + clock_offset),
     })
 }
 

@@ -15,6 +15,10 @@ use crate::users_file::Role;
 pub(crate) struct PageRequest {
     pub(crate) visitor: Visitor,
     pub(crate) language: Language,
+    /// Name of the browser's time zone, unchecked. It is empty until `console.js` has stored it.
+    pub(crate) zone: String,
+    /// True if reloading the page would submit a form again.
+    pub(crate) is_post: bool,
     /// Path of the page that links to "this page" lead to. It differs from `requested` only after `with_page`.
     pub(crate) path: String,
     /// Path that the browser has requested. All links are relative to it.
@@ -30,6 +34,9 @@ pub(crate) const REFRESH_INTERVALS: [u32; 5] = [2, 5, 15, 60, 0];
 /// Name of the cookie that stores the chosen language.
 pub(crate) const LANGUAGE_COOKIE: &str = "overdue_language";
 
+/// Name of the cookie that stores the browser's time zone.
+const ZONE_COOKIE: &str = "overdue_zone";
+
 impl PageRequest {
     pub(crate) fn new(visitor: Visitor, uri: &Uri, headers: &HeaderMap) -> Self {
         let query = Parameters::parse(uri.query().unwrap_or_default().as_bytes());
@@ -44,6 +51,8 @@ impl PageRequest {
         Self {
             visitor,
             language: language(headers),
+            zone: cookie(headers, ZONE_COOKIE).unwrap_or_default().to_owned(),
+            is_post: false,
             requested: path.clone(),
             path,
             query,
@@ -129,7 +138,7 @@ impl PageRequest {
 
 /// Returns the language that the user has chosen, or else the one that the browser prefers.
 pub(crate) fn language(headers: &HeaderMap) -> Language {
-    if let Some(language) = language_from_cookie(headers) {
+    if let Some(language) = cookie(headers, LANGUAGE_COOKIE).and_then(Language::parse) {
         return language;
     }
 
@@ -137,15 +146,15 @@ pub(crate) fn language(headers: &HeaderMap) -> Language {
     Language::preferred(accepted.unwrap_or_default())
 }
 
-fn language_from_cookie(headers: &HeaderMap) -> Option<Language> {
-    let (_, code) = headers
+fn cookie<'a>(headers: &'a HeaderMap, wanted: &str) -> Option<&'a str> {
+    // Cookies of other applications on the same host may have any encoding.
+    headers
         .get_all(COOKIE)
         .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(|value| value.split(';'))
+        .flat_map(|value| value.as_bytes().split(|byte| *byte == b';'))
+        .filter_map(|cookie| std::str::from_utf8(cookie).ok())
         .filter_map(|cookie| cookie.trim().split_once('='))
-        .find(|(name, _)| *name == LANGUAGE_COOKIE)?;
-    Language::parse(code)
+        .find_map(|(name, value)| (name == wanted).then_some(value))
 }
 
 #[cfg(test)]

@@ -1,63 +1,89 @@
-//! Totals for the charts of a day or a month, shared by all open pages. Those of the hour are part of the snapshot.
+//! Results of queries that only one page needs, shared by all its readers. Data for every page is in the snapshot.
 
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::fmt::Display;
+use std::hash::Hash;
 use std::time::{Duration, Instant};
 
-use database::Client;
-use store::Totals;
-use time::OffsetDateTime;
 use tokio::sync::Mutex;
 
-/// `TotalsCache` queries totals only while a page shows them. It has one entry per length of interval.
-#[derive(Default)]
-pub(crate) struct TotalsCache(Mutex<HashMap<Duration, LastTotals>>);
+use crate::snapshot::{LastResponse, Snapshot, within_timeout};
 
-/// Result of the last queries for one period.
-#[derive(Clone, Default)]
-pub(crate) struct LastTotals {
-    /// Totals, and the database's time at which they were read.
-    pub(crate) last: Option<(Arc<Vec<Totals>>, OffsetDateTime)>,
-    /// Error of the last query.
-    pub(crate) error: Option<String>,
-    fresh_until: Option<Instant>,
+/// `QueryCache` runs a query only while a page shows its result. It has one entry per key.
+pub(crate) struct QueryCache<K, T> {
+    fresh_for: Duration,
+    /// Each response with the time until which it is fresh.
+    entries: Mutex<HashMap<K, (LastResponse<T>, Instant)>>,
 }
-
-/// Time for which the result of a query is shown again. The totals of a month take the database a quarter of a second.
-const FRESH_FOR: Duration = Duration::from_secs(60);
 
 /// Time after which a failed query is repeated.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
-impl TotalsCache {
-    /// Returns the result of [`store::totals`]. `now` is the database's time. Without a client, the last result is
-    /// returned however old it is.
-    pub(crate) async fn get(
-        &self,
-        client: Option<&Client>,
-        interval: Duration,
-        count: u32,
-        now: OffsetDateTime,
-    ) -> LastTotals {
-        // The lock is held during the query, so that simultaneous requests wait for the same result.
-        let mut entries = self.0.lock().await;
-        let entry = entries.entry(interval).or_default();
+/// Time after which an unused entry is removed.
+const RETENTION: Duration = Duration::from_mins(10);
 
-        let is_stale = entry.fresh_until.is_none_or(|until| until <= Instant::now());
-        if is_stale && let Some(client) = client {
-            match store::totals(client, interval, count).await {
-                Ok(totals) => {
-                    entry.last = Some((Arc::new(totals), now));
-                    entry.error = None;
-                    entry.fresh_until = Some(Instant::now() + FRESH_FOR);
-                }
-                Err(error) => {
-                    entry.error = Some(error.to_string());
-                    entry.fresh_until = Some(Instant::now() + RETRY_AFTER);
-                }
-            }
+impl<K: Eq + Hash, T> QueryCache<K, T> {
+    pub(crate) fn new(fresh_for: Duration) -> Self {
+        Self {
+            fresh_for,
+            entries: Mutex::default(),
+        }
+    }
+
+    /// Returns the result for a key, and runs `query` first if that is stale. A database that is down according to the
+    /// snapshot is not queried, so that the page does not wait for it.
+    pub(crate) async fn get<E: Display>(
+        &self,
+        snapshot: &Snapshot,
+        key: K,
+        query: impl Future<Output = Result<T, E>>,
+    ) -> LastResponse<T> {
+        // The lock is held during the query, so that simultaneous requests wait for the same result.
+        let mut entries = self.entries.lock().await;
+        let now = Instant::now();
+
+        let is_up = snapshot.database.outage.is_none();
+        if is_up {
+            entries.retain(|_, (_, fresh_until)| *fresh_until + RETENTION > now);
         }
 
-        entry.clone()
+        let (response, fresh_until) = entries.entry(key).or_insert((LastResponse::default(), now));
+        if is_up && *fresh_until <= now {
+            let result = within_timeout(query).await;
+            *fresh_until = Instant::now() + if result.is_ok() { self.fresh_for } else { RETRY_AFTER };
+            response.update(result);
+        }
+
+        response.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use super::*;
+    use crate::samples::unreachable_server;
+
+    #[tokio::test]
+    async fn a_query_runs_once_per_key_and_not_during_an_outage() {
+        let cache = QueryCache::new(Duration::from_hours(1));
+        let up = Snapshot::default();
+        let down = Snapshot {
+            database: unreachable_server(),
+            ..Snapshot::default()
+        };
+
+        for (snapshot, key, result, expected) in [
+            (&up, "a", Ok(1), Some(&1)),
+            (&up, "a", Ok(2), Some(&1)),
+            (&down, "a", Ok(3), Some(&1)),
+            (&down, "b", Ok(4), None),
+            (&up, "b", Ok(5), Some(&5)),
+            (&up, "c", Err("denied"), None),
+        ] {
+            let response = cache.get(snapshot, key, ready(result)).await;
+            assert_eq!((response.value(), response.error()), (expected, result.err()));
+        }
     }
 }

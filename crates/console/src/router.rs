@@ -19,7 +19,7 @@ use crate::actions::{ActionRequest, new_record};
 use crate::asset;
 use crate::console::{Console, ConsoleState, Context};
 use crate::page::{
-    actions, checks, failure, gateways, lanes, order, orders, overview, parked, processes, refunds, timers, watch,
+    actions, checks, failure, gateways, home, lanes, order, orders, parked, processes, refunds, system, timers, watch,
 };
 use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
@@ -27,8 +27,9 @@ use crate::reference::is_console_path;
 use crate::text::{Language, Texts};
 
 /// Paths of all pages except that of a single parked message, with example parameters. Tests visit them.
-pub const PAGES: [&str; 15] = [
+pub const PAGES: [&str; 16] = [
     "/console",
+    "/console/system",
     "/console/lanes",
     "/console/orders",
     "/console/orders/A-1",
@@ -56,7 +57,8 @@ const FORM_BYTES_MAX: usize = 64 * 1024;
 pub fn router(context: Context) -> Router {
     let console = Arc::new(Console::new(context));
     let pages = Router::new()
-        .route("/console", get(overview::show))
+        .route("/console", get(home::show))
+        .route("/console/system", get(system::show))
         .route("/console/lanes", get(lanes::show))
         .route("/console/orders", get(orders::show))
         .route("/console/orders/{id}", get(order::show))
@@ -75,7 +77,7 @@ pub fn router(context: Context) -> Router {
         .route("/console/actions", get(actions::show))
         .route("/console/language", get(choose_language))
         .route("/console/act/{action}", post(run_action))
-        .route("/console/", get(overview::show))
+        .route("/console/", get(home::show))
         .route("/console/{*rest}", get(not_found))
         // The layer that is added last runs first.
         .layer(from_fn_with_state(Arc::clone(&console), authorize))
@@ -132,7 +134,8 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
     let access = &console.context.access;
     match access.authenticate(request.version(), request.headers(), peer).await {
         Ok(visitor) => {
-            let page_request = PageRequest::new(visitor, request.uri(), request.headers());
+            let mut page_request = PageRequest::new(visitor, request.uri(), request.headers());
+            page_request.is_post = request.method() == Method::POST;
             request.extensions_mut().insert(page_request);
             next.run(request).await
         }

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use axum::http::HeaderMap;
 use broker::QueueState;
+use helpdesk::{AttentionCount, Locale};
 use serde_json::json;
-use store::{Count, Heartbeat, Lateness, Overview, ProcessRow, RecoveryTotals, RegisteredGateway, Totals, Waiting};
+use store::{AmountTotals, Count, Heartbeat, Lateness, Overview, ProcessRow, RegisteredGateway, Totals, Waiting};
 use time::OffsetDateTime;
 
 use crate::access::Visitor;
@@ -76,6 +77,7 @@ pub(crate) fn database() -> DatabaseState {
     let at = now() - Duration::from_secs(30);
 
     DatabaseState {
+        attention: AttentionCount::default(),
         mode: store::Mode::Closing,
         overview: Overview {
             now: now(),
@@ -92,8 +94,7 @@ pub(crate) fn database() -> DatabaseState {
             events: waiting(3, 1),
             timers_overdue: waiting(0, 0),
             timers_due: Count::default(),
-            refunds: waiting(0, 0),
-            refunds_waiting: waiting(0, 0),
+            overdue_await_operator: false,
             is_swept: true,
         },
         processes: vec![process()],
@@ -101,7 +102,7 @@ pub(crate) fn database() -> DatabaseState {
             at,
             lateness,
             paid: Some(3_713),
-            recovered: RecoveryTotals::default(),
+            recovered: AmountTotals::default(),
             parked_messages: None,
             outbox_rows: None,
         }]),
@@ -173,6 +174,7 @@ pub(crate) fn layout(
         title: texts.overview.to_owned(),
         snapshot,
         now: now(),
+        locale: Locale::of_machine(language, now()).in_zone("UTC"),
         notice: None,
         refreshes: true,
     }

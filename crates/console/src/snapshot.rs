@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use broker::{Broker, Management, QueueState, Topology};
-use database::Client;
+use helpdesk::{AttentionCount, Helpdesk, HelpdeskError};
 use parking_lot::Mutex;
 use store::{
     ActionRow, CircuitState, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow, Processes,
-    RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, StoreError, Totals,
+    RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, Totals,
 };
 use time::OffsetDateTime;
 use tokio::time::timeout;
@@ -17,7 +17,7 @@ use tokio::time::timeout;
 /// `Snapshots` caches the state of PostgreSQL and RabbitMQ. Pages call `latest`, and actions call `renew`; both start
 /// `refresh`, which runs the queries.
 pub(crate) struct Snapshots {
-    client: Client,
+    helpdesk: Helpdesk,
     queues: Queues,
     state: Mutex<State>,
     /// Held during a refresh, so that there is one at a time.
@@ -60,6 +60,8 @@ pub(crate) struct LastResponse<T> {
 
 /// `DatabaseState` is everything that the pages share from the database.
 pub(crate) struct DatabaseState {
+    /// Number of items that need attention.
+    pub(crate) attention: AttentionCount,
     pub(crate) mode: Mode,
     pub(crate) overview: Overview,
     pub(crate) processes: Vec<ProcessRow>,
@@ -78,6 +80,9 @@ pub(crate) struct DatabaseState {
 
 /// Maximum age of a snapshot. It is just below the shortest refresh interval of a page.
 const FRESH_FOR: Duration = Duration::from_millis(1_900);
+
+/// Age up to which a snapshot is shown during its refresh. It is above the longest refresh interval of a page.
+const USABLE_FOR: Duration = Duration::from_secs(90);
 
 /// Maximum age of the queues' figures, which RabbitMQ itself updates every five seconds.
 const QUEUES_FRESH_FOR: Duration = Duration::from_secs(5);
@@ -120,7 +125,17 @@ impl<T> LastResponse<T> {
         self.last.as_ref().map(|(value, _)| value.as_ref())
     }
 
-    fn update(&mut self, response: Result<T, String>) {
+    /// Returns true if the last query has succeeded.
+    pub(crate) fn is_current(&self) -> bool {
+        self.last.is_some() && self.outage.is_none()
+    }
+
+    /// Returns the error of the last query, if that has failed.
+    pub(crate) fn error(&self) -> Option<&str> {
+        self.outage.as_ref().map(|(_, error)| error.as_str())
+    }
+
+    pub(crate) fn update(&mut self, response: Result<T, String>) {
         match response {
             Ok(value) => {
                 self.last = Some((Arc::new(value), OffsetDateTime::now_utc()));
@@ -150,9 +165,9 @@ impl DatabaseState {
 }
 
 impl Snapshots {
-    pub(crate) fn new(client: Client, queues: Queues) -> Self {
+    pub(crate) fn new(helpdesk: Helpdesk, queues: Queues) -> Self {
         Self {
-            client,
+            helpdesk,
             queues,
             state: Mutex::default(),
             refreshing: tokio::sync::Mutex::default(),
@@ -170,15 +185,15 @@ impl Snapshots {
     }
 
     /// Returns the latest snapshot, and starts a refresh if it is stale. After `REFRESH_WAIT` the caller gets the stale
-    /// snapshot, unless there is none yet or `renew` has invalidated it.
+    /// snapshot, unless there is none yet, it is older than `USABLE_FOR`, or `renew` has invalidated it.
     pub(crate) async fn latest(self: &Arc<Self>) -> Snapshot {
         let refreshed_at = self.state.lock().refreshed_at;
         if is_stale(refreshed_at, FRESH_FOR) {
             let refresh = tokio::spawn(Arc::clone(self).refresh());
-            let wait = if refreshed_at.is_some() {
-                REFRESH_WAIT
-            } else {
+            let wait = if is_stale(refreshed_at, USABLE_FOR) {
                 2 * RESPONSE_TIMEOUT
+            } else {
+                REFRESH_WAIT
             };
             // A refresh that takes longer goes on in its task.
             let _ = timeout(wait, refresh).await;
@@ -216,7 +231,7 @@ impl Snapshots {
                 None
             }
         };
-        let (database, queues) = tokio::join!(within_timeout(load_database_state(&self.client)), queues);
+        let (database, queues) = tokio::join!(within_timeout(load_database_state(&self.helpdesk)), queues);
 
         let mut state = self.state.lock();
         state.snapshot.database.update(database);
@@ -249,15 +264,21 @@ impl Queues {
     }
 }
 
-async fn within_timeout<T, E: std::fmt::Display>(query: impl Future<Output = Result<T, E>>) -> Result<T, String> {
+/// Runs a query with the time limit for a response.
+pub(crate) async fn within_timeout<T, E: std::fmt::Display>(
+    query: impl Future<Output = Result<T, E>>,
+) -> Result<T, String> {
     match timeout(RESPONSE_TIMEOUT, query).await {
         Ok(response) => response.map_err(|error| error.to_string()),
         Err(_) => Err(format!("no response within {} s", RESPONSE_TIMEOUT.as_secs())),
     }
 }
 
-async fn load_database_state(client: &Client) -> Result<DatabaseState, StoreError> {
+async fn load_database_state(helpdesk: &Helpdesk) -> Result<DatabaseState, HelpdeskError> {
+    let client = &helpdesk.client;
+
     Ok(DatabaseState {
+        attention: helpdesk.attention_count().await?,
         mode: Mode::of(client).await?,
         overview: store::overview(client).await?,
         processes: Processes::new(client.clone()).all().await?,

@@ -5,9 +5,10 @@ use std::fmt::Display;
 use helpdesk::{ActionState, park_reason_name};
 use store::ActionRow;
 use time::OffsetDateTime;
+use time::format_description::well_known::Rfc3339;
 
 use crate::asset;
-use crate::format::{Moment, duration_in, money, number, order_path, plain};
+use crate::format::{duration_in, money, number, order_path, plain};
 use crate::layout::Layout;
 use crate::notice::action_tone;
 use crate::text::fill;
@@ -87,35 +88,37 @@ impl Layout {
     /// Returns a time as HTML, with its distance from now. Templates may insert it unescaped, because it contains no
     /// untrusted text.
     pub(crate) fn time(&self, at: &OffsetDateTime) -> String {
-        self.time_of(&Moment::of(*at, self.now))
-    }
+        let distance = duration_in((self.now - *at).unsigned_abs(), self.language());
+        let label = if *at > self.now {
+            self.texts.in_time
+        } else {
+            self.texts.ago
+        };
 
-    pub(crate) fn time_of(&self, moment: &Moment) -> String {
-        let Moment {
-            rfc3339,
-            utc,
-            distance,
-            is_future,
-        } = moment;
-        let distance = duration_in(*distance, self.request.language);
-        let distance = fill(
-            if *is_future { self.texts.in_time } else { self.texts.ago },
-            &[&distance],
-        );
-
-        format!("<time datetime=\"{rfc3339}\">{utc} UTC</time> <span class=\"ago\">{distance}</span>")
+        format!(
+            "{} <span class=\"ago\">{}</span>",
+            self.time_only(at),
+            fill(label, &[&distance])
+        )
     }
 
     /// Returns a time as HTML, without its distance from now.
     pub(crate) fn time_only(&self, at: &OffsetDateTime) -> String {
-        let Moment { rfc3339, utc, .. } = Moment::of(*at, self.now);
-        format!("<time datetime=\"{rfc3339}\">{utc} UTC</time>")
+        self.time_element(*at, "")
     }
 
     /// Returns a time as HTML, to the millisecond.
     pub(crate) fn time_exact(&self, at: &OffsetDateTime) -> String {
-        let Moment { rfc3339, utc, .. } = Moment::of(*at, self.now);
-        format!("<time datetime=\"{rfc3339}\">{utc}.{:03} UTC</time>", at.millisecond())
+        self.time_element(*at, &format!(".{:03}", at.millisecond()))
+    }
+
+    fn time_element(&self, at: OffsetDateTime, fraction: &str) -> String {
+        // HTML allows at most three decimals.
+        let truncated = at.replace_millisecond(at.millisecond()).unwrap_or(at);
+        let rfc3339 = truncated.format(&Rfc3339).unwrap_or_default();
+        let local = self.locale.format(at, "%Y-%m-%d %H:%M:%S");
+
+        format!("<time datetime=\"{rfc3339}\">{local}{fraction}</time>")
     }
 
     /// Inserts one untrusted value into a label.

@@ -1,4 +1,4 @@
-//! The charts on the overview page, and the totals per minute that they show.
+//! The charts on the system page, and the totals per minute that they show.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ async fn charts_show_closes_payments_and_backlogs_of_all_processes() {
 
     let console = TestConsole::start_console_only(&world).await;
     eventually("the backlogs are shown, although only a console runs", async || {
-        chart_rows(&console.page("/console").await)
+        chart_rows(&console.page("/console/system").await)
             .iter()
             .any(|row| row[PARKED] == parked_rows && row[OUTBOX] == outbox_rows)
     })
@@ -57,12 +57,15 @@ async fn charts_show_closes_payments_and_backlogs_of_all_processes() {
 
     let processes = ["relay", "worker", "worker"].map(|role| world.start(&["run", "--only", role]));
     eventually("the closes and payments are shown", async || {
-        let rows = chart_rows(&console.page("/console").await);
+        let rows = chart_rows(&console.page("/console/system").await);
         let covers_an_hour = rows.len() == 61;
         let shows_lateness = rows.iter().any(|row| row[P99] != "–");
         column_sum(&rows, CLOSED) == 7 && column_sum(&rows, PAID) == 3 && covers_an_hour && shows_lateness
     })
     .await;
+
+    console.wait_for_text("/console", "class=\"figure\">7<").await;
+    assert!(!console.page("/console").await.contains("older version"));
 
     for process in processes {
         process.kill().await;
@@ -96,7 +99,7 @@ async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
     let console = TestConsole::start_console_only(&world).await;
 
     // The day has a row per ten minutes.
-    let day = chart_rows(&console.page("/console?period=day").await);
+    let day = chart_rows(&console.page("/console/system?period=day").await);
     assert_eq!(day.len(), 145);
     let start = day.iter().position(|row| row[PARKED] == "19").unwrap();
     let second_ten_minutes = &day[start];
@@ -113,11 +116,11 @@ async fn day_and_month_charts_aggregate_minutes_which_are_kept_for_31_days() {
     assert_eq!(without_data.concat(), "–".repeat(7));
 
     // The month has a row per six hours, in which 3,600 payments average 10 per minute.
-    let month = chart_rows(&console.page("/console?period=month").await);
+    let month = chart_rows(&console.page("/console/system?period=month").await);
     assert_eq!(month.iter().filter(|row| row[PAID] == "10").count(), 1, "{month:?}");
 
     // Recovered payments are summed up per currency over the 21 minutes of the month.
-    let page = console.page("/console?period=month").await;
+    let page = console.page("/console/system?period=month").await;
     assert!(page.contains("84 (31.50 CNY + 3,150 JPY)"), "{page}");
     console.stop().await;
 

@@ -7,6 +7,7 @@ mod below_a_path;
 mod charts;
 pub(crate) mod chinese;
 mod extra;
+mod home;
 mod order_list;
 mod order_page;
 mod pages;

@@ -147,7 +147,7 @@ async fn overview_diagram_links_each_part_to_its_page() {
     let world = World::new().await;
     let console = TestConsole::start(&world).await;
 
-    let page = console.page("/console").await;
+    let page = console.page("/console/system").await;
     let diagram = between(&page, "<svg", "</svg>");
 
     for (part, path) in [
@@ -158,7 +158,7 @@ async fn overview_diagram_links_each_part_to_its_page() {
         ("Paid", "/console/gateways"),
         ("Parked", "/console/parked"),
     ] {
-        let link = format!("<a href=\"{}\"", path.trim_start_matches('/'));
+        let link = format!("<a href=\"{}\"", path.trim_start_matches("/console/"));
         let is_linked = diagram
             .split("</a>")
             .any(|card| card.contains(&link) && card.contains(&format!(">{part}<")));
@@ -192,6 +192,7 @@ async fn untrusted_text_is_escaped() {
     let message_path = format!("/console/parked/{}", world.query_i64("select id from parked").await);
     for path in [
         "/console",
+        "/console/system",
         "/console/parked",
         "/console/parked/list",
         &message_path,
@@ -265,16 +266,17 @@ async fn database_outage_is_shown_with_its_start_and_the_last_known_state() {
     world.database_url = direct;
 
     park_messages(&world, 2, "k").await;
-    console.wait_for_text("/console", "Parked messages: 2 (not_json)").await;
+    console.wait_for_text("/console/system", "Parked messages: 6").await;
 
     proxy.cut();
     console.wait_for_text("/console", "No response from the database").await;
-    let page = console.page("/console").await;
+    let page = console.page("/console/system").await;
     assert!(
-        page.contains("Parked messages: 2 (not_json)") && page.contains("since <time"),
+        page.contains("Parked messages: 6") && page.contains("since <time"),
         "the last known state is shown: {page}"
     );
     assert!(!page.contains("No problems"), "the current state is unknown");
+    assert!(console.page("/console").await.contains("problems may be missing"));
     assert!(
         !console.page("/console/orders/A-1").await.contains("None: the order"),
         "the order's next step is unknown"
@@ -311,7 +313,7 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     }
     console.wait_for_text("/console/gateways", "circuit breaker open").await;
     console
-        .wait_for_text("/console", "Circuit breaker open for endpoint shop: HTTP 503")
+        .wait_for_text("/console", "Events do not reach the webhook shop")
         .await;
 
     // The endpoint recovers. Without the operator, the next probe would be a minute later.
@@ -338,7 +340,7 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     .await;
     world.create_order("tea", Duration::from_millis(300)).await;
     console.wait_for_text("/console", "overdue.v1.webhook.shop").await;
-    assert!(!console.page("/console").await.contains("No problems"));
+    assert!(!console.page("/console").await.contains("Nothing needs attention"));
 
     console.stop().await;
     world.close().await;

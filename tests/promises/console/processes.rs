@@ -230,7 +230,7 @@ async fn stopped_process_deregisters_and_killed_process_is_reported() {
 
     let mut relay = world.start(&["run", "--only", "relay"]);
     let worker = world.start(&["run", "--only", "worker"]);
-    console.wait_for_text("/console", "No problems").await;
+    console.wait_for_text("/console", "Nothing needs attention").await;
 
     for _ in 0..20 {
         world.create_order("tea", Duration::from_millis(500)).await;
@@ -239,7 +239,7 @@ async fn stopped_process_deregisters_and_killed_process_is_reported() {
     let closed = "select coalesce(sum((select sum(n) from unnest(late) n)), 0)::bigint from process_minutes";
     eventually("the closes are counted", async || world.query_i64(closed).await == 20).await;
     console
-        .wait_for_text("/console", "<td class=\"n\" data-label=\"Closed\">20</td>")
+        .wait_for_text("/console/system", "<td class=\"n\" data-label=\"Closed\">20</td>")
         .await;
 
     relay.terminate().await;

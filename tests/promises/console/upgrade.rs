@@ -58,6 +58,10 @@ async fn charts_include_closes_from_before_the_upgrade() {
     world.execute(insert_closes).await;
 
     migrate(&world).await;
+    // Migration 45 was not reverted, so it has not added its column again.
+    world
+        .execute("alter table minute_totals add column has_close_totals boolean")
+        .await;
 
     // Aggregate, then delete the source rows, so that the totals can only come from the new table.
     let client = world.client(1, Purpose::Shop);

@@ -9,7 +9,7 @@ use crate::console::Console;
 use crate::layout::{Layout, render_with_status};
 use crate::page_request::PageRequest;
 use crate::reference::to_root;
-use crate::text::Language;
+use crate::text::{Language, Texts};
 
 #[derive(Template)]
 #[template(path = "failure.html")]
@@ -28,6 +28,7 @@ struct NoAccessPage<'a> {
     /// Relative URL of the console's root, from which the page loads its style sheet.
     root: String,
     status: StatusCode,
+    title: &'static str,
     reason: &'a str,
     detail: Option<&'a str>,
 }
@@ -44,6 +45,7 @@ pub(crate) fn no_access(
         language,
         root: to_root(path),
         status,
+        title: Texts::of(language).denied_title,
         reason,
         detail,
     };

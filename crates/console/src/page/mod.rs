@@ -6,15 +6,16 @@ pub(crate) mod checks;
 pub(crate) mod failure;
 mod flow;
 pub(crate) mod gateways;
+pub(crate) mod home;
 pub(crate) mod lanes;
 pub(crate) mod order;
 mod order_numbers;
 pub(crate) mod orders;
-pub(crate) mod overview;
 pub(crate) mod parked;
 mod problems;
 pub(crate) mod processes;
 pub(crate) mod refunds;
+pub(crate) mod system;
 pub(crate) mod timers;
 pub(crate) mod watch;
 

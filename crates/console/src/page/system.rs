@@ -1,4 +1,4 @@
-//! The overview page: whether anything is wrong, how orders flow now and over time, and how late they close.
+//! The system page: whether anything is wrong, how orders flow now and over time, and how late they close.
 
 use askama::Template;
 use axum::response::Response;
@@ -6,16 +6,16 @@ use store::{Lateness, Totals};
 use time::OffsetDateTime;
 
 use crate::console::ConsoleState;
-use crate::format::{count, duration, number};
+use crate::format::{count, duration_in, number};
 use crate::layout::{Layout, render};
 use crate::page::charts::Charts;
 use crate::page::flow::{FlowDiagram, FlowFacts};
-use crate::page::problems::{Problem, problems};
+use crate::page::problems::{Listing, Problem, problems};
 use crate::snapshot::{DatabaseState, MINUTES};
 
 #[derive(Template)]
-#[template(path = "overview.html")]
-struct OverviewPage {
+#[template(path = "system.html")]
+struct SystemPage {
     layout: Layout,
     problems: Vec<Problem>,
     flow: FlowDiagram,
@@ -48,7 +48,7 @@ struct PendingCount {
 }
 
 pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
-    let problems = problems(&layout);
+    let mut problems = problems(&layout);
     let database = layout.snapshot.database.value();
 
     let latencies = database.map_or_else(Vec::new, |database| latencies(database, &layout));
@@ -56,14 +56,15 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let paid_per_second = database.map(|database| paid_per_second(database, layout.now));
     let facts = FlowFacts {
         has_broker: console.snapshots.has_broker(),
-        has_remote_orders: console.has_remote_orders(),
+        has_order_service: console.context.service.is_some(),
         closed_per_second,
         paid_per_second,
     };
     let flow = FlowDiagram::new(&layout, &problems, &facts);
+    problems.retain(|problem| problem.listing != Listing::DiagramOnly);
     let charts = Charts::load(&console, &layout).await.to_string();
 
-    render(&OverviewPage {
+    render(&SystemPage {
         has_data: database.is_some(),
         charts,
         pending: database.map_or_else(Vec::new, |database| pending(database, &layout)),
@@ -81,18 +82,19 @@ fn latencies(database: &DatabaseState, layout: &Layout) -> Vec<Latency> {
         (layout.texts.span_60, i64::from(MINUTES)),
     ];
     periods
-        .map(|(period, minutes)| latency(database, layout.now, period, minutes))
+        .map(|(period, minutes)| latency(database, layout, period, minutes))
         .into()
 }
 
 /// Returns the latency in the last `minutes` full minutes and in the current one so far.
-fn latency(database: &DatabaseState, now: OffsetDateTime, period: &'static str, minutes: i64) -> Latency {
-    let (totals, seconds) = recent(database, now, minutes);
+fn latency(database: &DatabaseState, layout: &Layout, period: &'static str, minutes: i64) -> Latency {
+    let (totals, seconds) = recent(database, layout.now, minutes);
     let mut lateness = Lateness::default();
     for minute in totals {
         lateness.add(&minute.lateness);
     }
 
+    let duration = |span| duration_in(span, layout.language());
     let quantile = |fraction| lateness.bound_of(fraction).map_or("–".to_owned(), duration);
     Latency {
         period,

@@ -1,4 +1,4 @@
-//! Texts of the charts on the overview page.
+//! Texts of the charts on the system page.
 
 texts! {
     title: "Over time", "趋势";
@@ -12,15 +12,15 @@ texts! {
     delay: "Delay after the deadline", "关单延迟";
     parked: "Parked messages", "异常消息";
     outbox: "Rows in the outbox", "发件箱行数";
-    highest: "{}: at most {}, at {} UTC", "{}：最高 {}，时间 {} UTC";
-    help_of_minutes: "One point per minute; times are in UTC.", "每分钟一个点，时间为 UTC。";
+    highest: "{}: at most {}, at {}", "{}：最高 {}，时间 {}";
+    help_of_minutes: "One point per minute.", "每分钟一个点。";
     help_of_intervals:
-        "One point per {}, with the average of the orders and the largest backlogs; times are in UTC.",
-        "每 {}一个点，订单数取平均值，积压取最大值，时间为 UTC。";
+        "One point per {}, with the average of the orders and the largest backlogs.",
+        "每 {}一个点，订单数取平均值，积压取最大值。";
     help_of_marks: "A ring is an incomplete value. Grey means no data.", "圆圈表示尚未统计完的数值，灰色表示没有数据。";
     help_of_paid:
-        "Payments that your shop records itself count only with the event order.paid.",
-        "商城自行记录的支付，仅在写入 order.paid 事件时计入。";
+        "Payments that your shop records itself count only with the event `order.paid`.",
+        "商城自行记录的支付，仅在写入 `order.paid` 事件时计入。";
     recovered:
         "Payments recovered by a gateway query in this period: {} ({}).",
         "此期间通过主动查单补回的支付：{} 笔（{}）。";

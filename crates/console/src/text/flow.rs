@@ -1,24 +1,24 @@
-//! Texts of the diagram on the overview page.
+//! Texts of the diagram on the system page.
 
 texts! {
     title: "Order flow", "订单流转";
 
     // Parts of the diagram, each with the unit of its figure.
     outbox: "Outbox", "发件箱";
-    outbox_unit: "rows to be sent", "行待发送";
+    outbox_unit: "to be sent", "行待发送";
     lanes: "Lanes", "延迟队列";
-    lanes_unit: "messages, by waiting time", "条消息，按等待时长";
+    lanes_unit: "queued, by waiting time", "条消息，按等待时长";
     memory: "Buffered in memory", "内存中等待";
-    memory_unit: "orders until they are due", "个订单等待到期";
+    memory_unit: "waiting for the deadline", "个订单等待到期";
     paid: "Paid", "已支付";
     parked: "Parked", "异常消息";
-    parked_unit: "messages that need an operator", "条消息待人工处理";
+    parked_unit: "waiting for an operator", "条消息待人工处理";
     per_second: "per second, last minute or two", "每秒，最近一两分钟";
 
     // Notes below a figure.
-    outbox_kinds: "{} timeouts, {} event rows", "超时消息 {}，事件行 {}";
+    outbox_kinds: "timeouts: {}, event rows: {}", "超时消息 {}，事件行 {}";
     oldest: "oldest: {}", "最早：{}前";
-    due: "due queue: {} messages", "到期队列：{} 条消息";
+    due: "in the due queue: {}", "到期队列：{} 条消息";
     outdated: "old figure: no response now", "旧数据：当前无响应";
 
     // Longest wait in the lanes of a bar.

@@ -8,7 +8,9 @@ mod texts;
 pub(crate) mod attention;
 pub(crate) mod charts;
 pub(crate) mod flow;
+pub(crate) mod home;
 pub(crate) mod names;
+pub(crate) mod problems;
 pub(crate) mod search;
 pub(crate) mod watch;
 
@@ -66,6 +68,8 @@ mod tests {
         assert_translated(charts::EN.all(), charts::ZH.all());
         assert_translated(flow::EN.all(), flow::ZH.all());
         assert_translated(search::EN.all(), search::ZH.all());
+        assert_translated(home::EN.all(), home::ZH.all());
+        assert_translated(problems::EN.all(), problems::ZH.all());
         assert_translated(watch::EN.all(), watch::ZH.all());
     }
 

@@ -32,6 +32,10 @@ macro_rules! texts {
 
 texts! {
     // Frame of every page.
+    home: "Home", "首页";
+    attention: "Needs attention", "待处理";
+    reports: "Reports", "报告";
+    system: "System", "系统";
     overview: "Overview", "概览";
     lanes: "Queues", "队列";
     orders: "Orders", "订单";
@@ -41,10 +45,15 @@ texts! {
     processes: "Processes", "进程";
     timers: "Timers", "定时器";
     doctor: "Doctor", "诊断";
-    audit: "Audit", "对账";
+    audit: "Audit", "数据校验";
     actions: "Operator actions", "操作记录";
     skip: "Skip to content", "跳到正文";
     navigation: "Pages", "页面";
+    subpages: "Pages of this section", "本栏目的页面";
+    find_order: "Find an order", "查找订单";
+    find_by: "Order, transaction or refund number", "订单号、交易号或退款单号";
+    find_button: "Search", "搜索";
+    time_zone: "Time zone: {}", "时区：{}";
     language: "Language", "语言";
     refresh: "Refresh", "刷新";
     refresh_every: "Refresh every", "刷新间隔";
@@ -101,27 +110,10 @@ texts! {
     operator: "Operator", "操作人";
     object: "Object", "对象";
 
-    // Overview.
-    no_problems: "No problems", "一切正常";
+    // System.
+    no_problems: "No problems in the system", "系统运行正常";
     problem_count: "Problems: {}", "发现 {} 个问题";
     unknown_now: "State unknown", "状态未知";
-    problem_overdue: "Orders past their deadline, still pending: {}", "超时未关闭的订单：{}";
-    problem_parked: "Parked messages: {} ({})", "异常消息：{}（{}）";
-    problem_refunds: "Payments that need an operator: {}", "待人工处理的付款：{}";
-    problem_refunds_waiting:
-        "Refunds that the gateway has not accepted for an hour or more: {}",
-        "支付网关超过一小时未受理的退款：{}";
-    problem_gateway: "Circuit breaker open for gateway {}: {}", "支付网关 {} 已熔断：{}";
-    problem_endpoint: "Circuit breaker open for endpoint {}: {}", "Webhook 端点 {} 已熔断：{}";
-    problem_stopped: "Endpoint {} stopped by {}: {}", "Webhook 端点 {} 已被 {} 停用：{}";
-    problem_outbox: "Backlog in the outbox: {} rows", "发件箱积压：{} 行";
-    problem_timers: "Timers that are due but have not fired: {}", "到期未触发的定时器：{}";
-    problem_not_swept:
-        "No sweep is running: orders whose message is lost stay pending",
-        "兜底扫描未运行：消息丢失的订单不会关闭";
-    problem_stuck: "Queue {}: {} expired messages are stuck", "队列 {} 有 {} 条过期消息滞留";
-    problem_no_consumer: "Queue {} has messages but no consumer", "队列 {} 有消息但没有消费者";
-    problem_abandoned: "Action of {} with unknown result: {}", "{} 的操作结果未知：{}";
     lateness: "Lateness", "关单延迟";
     lateness_help:
         "Time from an order's deadline to its close, by the database's clock. p50 and p99 are upper bounds.",
@@ -135,7 +127,7 @@ texts! {
     p50: "p50", "p50";
     p99: "p99", "p99";
     max: "Max", "最大值";
-    work: "Pending", "待处理";
+    work: "Pending", "等待中的任务";
     due_in_minutes: "Orders due within 5 minutes", "5 分钟内到期的订单";
     due_in_an_hour: "Orders due within an hour", "一小时内到期的订单";
     timers_due: "Timers due within an hour", "一小时内到期的定时器";

@@ -1,6 +1,6 @@
-//! Data for the console and the metrics: running processes (`processes`), the state of all orders, timers and refunds
-//! (`overview`), work per minute (`totals`), steps of single orders (`step_log`), and actions of operators. No order
-//! depends on it.
+//! Data for the console and the metrics: running processes (`processes`), the state of all orders and timers
+//! (`overview`), work per minute (`totals`) and per period (`results`), steps of single orders (`step_log`), and
+//! actions of operators. No order depends on it.
 
 mod circuit_state;
 mod delayed_loop;
@@ -9,6 +9,7 @@ mod operator_actions;
 mod overview;
 mod processes;
 mod recoveries;
+mod results;
 mod step_log;
 mod totals;
 
@@ -18,6 +19,7 @@ pub use self::lateness::{LATENESS_BOUNDS_S, Lateness};
 pub use self::operator_actions::{ACTION_DEAD_AFTER, ActionEnd, ActionRow, ActionStart, NewAction, OperatorActions};
 pub use self::overview::{COUNT_MAX, Count, OutboxCounts, Overview, Waiting, overview, waiting_in_outbox};
 pub use self::processes::{HEARTBEAT_EVERY, Heartbeat, ProbeRequest, ProcessRow, Processes, SILENT_AFTER};
-pub use self::recoveries::{RecoveredPayment, RecoveryTotals, recovered_payments};
+pub use self::recoveries::{RecoveredPayment, recovered_payments};
+pub use self::results::{AmountTotals, PeriodResult, Results, results_since};
 pub use self::step_log::{OrderStep, OrderStepRow, StepLog, StepLogWriter, delete_old_steps, order_steps};
 pub use self::totals::{TOTALS_RETENTION, Totals, record_minute, totals};

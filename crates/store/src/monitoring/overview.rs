@@ -1,4 +1,4 @@
-//! Counts for the start page of the console. The page is loaded often, so each count stops at a maximum.
+//! Counts for the console. Its pages are loaded often, so each count stops at a maximum.
 
 use database::Client;
 use time::OffsetDateTime;
@@ -25,13 +25,15 @@ pub struct Waiting {
     pub oldest: Option<OffsetDateTime>,
 }
 
-/// State of orders, timers, refunds and the outbox.
+/// State of orders, timers and the outbox.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Overview {
     /// Time of the database.
     pub now: OffsetDateTime,
     /// Orders that are overdue by more than [`REPORTING_GRACE`]. `oldest` is the earliest deadline.
     pub overdue: Waiting,
+    /// True if few orders are overdue, and each has a parked message or a payment that needs an operator.
+    pub overdue_await_operator: bool,
     /// Orders that are pending and due in the next hour.
     pub due_in_an_hour: Count,
     /// Orders that are pending and due in the next five minutes.
@@ -44,10 +46,6 @@ pub struct Overview {
     pub timers_overdue: Waiting,
     /// Timers that are armed and due in the next hour.
     pub timers_due: Count,
-    /// Refunds that need an operator.
-    pub refunds: Waiting,
-    /// Refunds that their gateway has not accepted for an hour or more.
-    pub refunds_waiting: Waiting,
     /// True if a process leads the sweep.
     pub is_swept: bool,
 }
@@ -76,14 +74,13 @@ pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
     Ok(Overview {
         now: row.try_get("now")?,
         overdue: read_waiting(&row, "overdue")?,
+        overdue_await_operator: row.try_get("overdue_await_operator")?,
         due_in_an_hour: read_count(&row, "due_in_an_hour")?,
         due_in_minutes: read_count(&row, "due_in_minutes")?,
         timeouts: read_waiting(&row, "timeouts")?,
         events: read_waiting(&row, "events")?,
         timers_overdue: read_waiting(&row, "timers_overdue")?,
         timers_due: read_count(&row, "timers_due")?,
-        refunds: read_waiting(&row, "refunds")?,
-        refunds_waiting: read_waiting(&row, "refunds_waiting")?,
         is_swept: has_sweep_leader(client).await?,
     })
 }

@@ -1,4 +1,4 @@
--- Returns the counts for the console's start page (`Overview` in overview.rs). Each subquery returns one row with a
+-- Returns the counts for the console (`Overview` in overview.rs). Each subquery returns one row with a
 -- count and the time of its oldest item.
 --
 -- $1: `COUNT_MAX + 1`, which limits the index entries that each subquery reads.
@@ -11,12 +11,19 @@ select clock_timestamp() as now,
     events.count as events_count, events.oldest as events_oldest,
     timers_overdue.count as timers_overdue_count, timers_overdue.oldest as timers_overdue_oldest,
     timers_due.count as timers_due_count, timers_due.oldest as timers_due_oldest,
-    refunds.count as refunds_count, refunds.oldest as refunds_oldest,
-    refunds_waiting.count as refunds_waiting_count, refunds_waiting.oldest as refunds_waiting_oldest
+    -- A longer backlog is a problem of its own, so its orders are not looked up.
+    case when overdue.count between 1 and 100 then not exists (
+        select from unnest(overdue.ids) as late (id)
+        where not exists (select from refunds r
+                          where r.order_id = late.id collate "C" and (r.state = 'needs_person') is true offset 0)
+          and not exists (select from (select state from parked
+                                       where orders @> array[(select late.id collate "default")] offset 0) p
+                          where p.state = 'held'))
+        else false end as overdue_await_operator
 from
     -- Overdue orders. `sql/overdue_orders.sql` precedes this file.
-    (select count(*) as count, min(at) as oldest from (
-        select greatest(payment_deadline, '2000-01-01Z') as at from overdue_orders
+    (select count(*) as count, min(at) as oldest, array_agg(id::text) as ids from (
+        select id, greatest(payment_deadline, '2000-01-01Z') as at from overdue_orders
         where payment_deadline < statement_timestamp() - $2 * interval '1 second'
         order by payment_deadline limit $1) each_one) overdue,
 
@@ -46,16 +53,4 @@ from
     (select count(*) as count, min(at) as oldest from (
         select null::timestamptz as at from timers
         where state = 'armed' and due_at >= statement_timestamp() and due_at < statement_timestamp() + interval '1 hour'
-        order by timers.due_at limit $1) each_one) timers_due,
-
-    -- Refunds that need an operator.
-    (select count(*) as count, min(at) as oldest from (
-        select created_at as at from refunds where state = 'needs_person'
-        order by created_at limit $1) each_one) refunds,
-
-    -- Stuck refunds. The first condition on `state` selects the partial index `refunds_to_follow_up`.
-    (select count(*) as count, min(at) as oldest from (
-        select coalesce(retried_at, created_at) as at from refunds
-        where state in ('requested', 'processing') and state = 'requested'
-          and coalesce(retried_at, created_at) < statement_timestamp() - interval '1 hour'
-        limit $1) each_one) refunds_waiting
+        order by timers.due_at limit $1) each_one) timers_due

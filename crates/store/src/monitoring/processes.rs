@@ -90,12 +90,6 @@ pub const HEARTBEAT_EVERY: Duration = Duration::from_secs(5);
 /// Time without a heartbeat after which a process counts as silent.
 pub const SILENT_AFTER: Duration = Duration::from_secs(15);
 
-/// Retention of the row of a process that has died.
-const RETENTION: &str = "1 hour";
-
-/// Retention of the totals per minute and process.
-const MINUTES_RETENTION: &str = "25 hours";
-
 const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, follows_mode, sweep_leader,
     held_orders, counters::text as counters, circuits::text as circuits, late, paid, fired, rescued,
     delayed_loops::text as delayed_loops,
@@ -198,20 +192,11 @@ impl Processes {
         Ok(())
     }
 
-    /// Deletes old rows.
+    /// Deletes old rows, and merges the totals of closed orders.
     pub async fn tidy(&self) -> Result<(), StoreError> {
-        let tidied = self.client.with_connection(async |client| {
-            let delete = format!(
-                "delete from processes where seen_at < statement_timestamp() - interval '{RETENTION}';
-                 delete from process_minutes where minute < statement_timestamp() - interval '{MINUTES_RETENTION}';
-                 delete from minute_totals where minute < statement_timestamp() - interval '{totals_s} s';
-                 delete from recovery_totals where minute < statement_timestamp() - interval '{totals_s} s'",
-                totals_s = TOTALS_RETENTION.as_secs()
-            );
-            client.batch_execute(&delete).await
-        });
-
-        Ok(tidied.await?)
+        let retention_s = TOTALS_RETENTION.as_secs_f64();
+        self.client.execute(include_str!("tidy.sql"), &[&retention_s]).await?;
+        Ok(())
     }
 }
 

@@ -52,8 +52,8 @@ increase as (
 
 -- Adds the increase to this minute. `late` is a histogram, so its buckets are added one by one.
 minute as (
-    insert into process_minutes as m (minute, process, late, late_max_ms, fired, rescued, paid)
-    select date_trunc('minute', clock_timestamp()), $1::text::uuid, late, $12, fired, rescued, paid
+    insert into process_minutes as m (minute, process, late, late_max_ms, fired, rescued, paid, has_close_totals)
+    select date_trunc('minute', clock_timestamp()), $1::text::uuid, late, $12, fired, rescued, paid, true
     from increase
     where fired > 0 or rescued > 0 or paid > 0 or 0 < any (late)
     on conflict (minute, process) do update

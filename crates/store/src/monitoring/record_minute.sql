@@ -32,18 +32,20 @@ histograms as (
 ),
 
 recorded as (
-    insert into minute_totals as t (minute, late, late_max_ms, paid, parked_messages, outbox_rows)
-    select minute, coalesce(h.late, '{}'), max(w.late_max_ms), sum(w.paid), null, null
+    insert into minute_totals as t (minute, late, late_max_ms, paid, has_close_totals, parked_messages, outbox_rows)
+    select minute, coalesce(h.late, '{}'), max(w.late_max_ms), sum(w.paid), bool_and(w.has_close_totals), null, null
     from work w left join histograms h using (minute)
     group by minute, h.late
     union all
     -- Parked messages are read in the order of the index `parked_held`, which lacks those that are done.
-    select minute, '{}', 0, 0,
+    select minute, '{}', 0, 0, false,
            (select count(*) from (select from parked where state = 'held' order by reason, id limit $1) each_one),
            (select count(*) from (select from outbox limit $1) each_one)
     from unrecorded
     order by minute
-    on conflict (minute) do update set late = excluded.late, late_max_ms = excluded.late_max_ms, paid = excluded.paid
+    on conflict (minute) do update
+    set late = excluded.late, late_max_ms = excluded.late_max_ms, paid = excluded.paid,
+        has_close_totals = excluded.has_close_totals
 )
 
 select date_part('epoch', minute + interval '1 minute' - clock_timestamp()) from this

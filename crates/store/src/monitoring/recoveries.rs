@@ -1,33 +1,10 @@
 //! Recovered payments: those that a query has found, and with which Overdue has paid a waiting order.
 
-use std::collections::BTreeMap;
-
 use database::Client;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
 use crate::StoreError;
-
-/// Number and sums of the payments that were recovered in a period.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct RecoveryTotals {
-    /// Number of payments.
-    pub payments: u64,
-    /// Sum per currency, in its smallest unit.
-    pub amounts_minor: BTreeMap<String, i64>,
-}
-
-impl RecoveryTotals {
-    /// Adds the totals of another period.
-    pub fn add(&mut self, other: &Self) {
-        self.payments += other.payments;
-
-        for (currency, minor) in &other.amounts_minor {
-            let sum = self.amounts_minor.entry(currency.clone()).or_default();
-            *sum = sum.saturating_add(*minor);
-        }
-    }
-}
 
 /// Payment that Overdue has recovered.
 #[derive(Debug, Clone, PartialEq, Eq)]

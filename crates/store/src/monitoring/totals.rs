@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 
 use crate::sql::{bigint, seconds, unsigned};
-use crate::{Count, Lateness, RecoveryTotals, StoreError};
+use crate::{AmountTotals, Count, Lateness, StoreError};
 
 /// Work of all processes in an interval, and the largest backlogs in it. `None` means a value that no process has
 /// counted.
@@ -22,7 +22,7 @@ pub struct Totals {
     /// Number of paid orders.
     pub paid: Option<u64>,
     /// Recovered payments.
-    pub recovered: RecoveryTotals,
+    pub recovered: AmountTotals,
     /// Number of messages that waited for an operator.
     pub parked_messages: Option<Count>,
     /// Number of rows in the outbox.
@@ -72,8 +72,8 @@ fn totals_of(row: &Row) -> Result<Totals, StoreError> {
 
     let currencies: Vec<String> = row.try_get("currencies")?;
     let amounts_minor: Vec<i64> = row.try_get("amounts_minor")?;
-    let recovered = RecoveryTotals {
-        payments: unsigned(row.try_get("recovered")?),
+    let recovered = AmountTotals {
+        count: unsigned(row.try_get("recovered")?),
         amounts_minor: currencies.into_iter().zip(amounts_minor).collect(),
     };
 

@@ -107,7 +107,7 @@ impl Day {
     }
 }
 
-async fn status(client: &Client, gateway: &str) -> Result<StatementStatus, StoreError> {
+pub(super) async fn status(client: &Client, gateway: &str) -> Result<StatementStatus, StoreError> {
     if gateway == GatewayName::Http.as_str() {
         return Ok(StatementStatus::Unsupported);
     }

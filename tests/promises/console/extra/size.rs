@@ -113,13 +113,14 @@ async fn scanned_rows_by_table(client: &Client) -> Vec<(&'static str, i64)> {
 /// Loads each page ten times, and prints its latency.
 async fn load_all_pages(world: &World) {
     let console = TestConsole::start_console_only(world).await;
-    let overview = console.page("/console").await;
+    let overview = console.page("/console/system").await;
     assert!(overview.contains("10,000 or more"), "a capped count is marked");
 
     let pages = [
         "/console",
-        "/console?period=day",
-        "/console?period=month",
+        "/console/system",
+        "/console/system?period=day",
+        "/console/system?period=month",
         "/console/orders",
         "/console/orders?show=closed&sort=earliest",
         "/console/orders?show=cancelled",

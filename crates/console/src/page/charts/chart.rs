@@ -1,11 +1,13 @@
 //! Geometry of one line chart. Vertical coordinates are in pixels. Horizontal ones are in intervals for lines, which
 //! stretch with the page, and in percent for labels and dots, which keep their size.
 
+use helpdesk::Locale;
+
 use super::axis::{Axis, Unit};
 use super::period::Period;
 use super::point::Point;
 use crate::layout::Layout;
-use crate::text::{Language, charts, fill};
+use crate::text::{charts, fill};
 
 /// Data for one line of a chart.
 pub(super) struct Series {
@@ -66,14 +68,14 @@ impl Chart {
         let labels = Labels {
             unit,
             period,
-            language: layout.language(),
+            locale: layout.locale(),
         };
 
         let mut time_ticks = Vec::new();
         let mut tooltips = Vec::new();
         for (index, point) in points.iter().enumerate() {
-            if let Some(label) = period.tick(point.at) {
-                time_ticks.push((x_percent(index as f64, points), label));
+            if let Some((position, label)) = period.tick(point.at, &labels.locale) {
+                time_ticks.push((x_percent(index as f64 + position, points), label));
             }
             if let Some(tooltip) = labels.tooltip(series, point) {
                 tooltips.push((index, tooltip));
@@ -103,12 +105,12 @@ impl Chart {
 struct Labels {
     unit: Unit,
     period: Period,
-    language: Language,
+    locale: Locale,
 }
 
 impl Labels {
     fn value(&self, value: f64) -> String {
-        self.unit.format(value, self.language)
+        self.unit.format(value, self.locale.language)
     }
 
     /// Lists the time and values of a point, unless it has no values.
@@ -123,8 +125,8 @@ impl Labels {
             return None;
         }
 
-        let time = self.period.short_time(point.at);
-        Some(format!("{time} UTC\n{}", values.join("\n")))
+        let time = self.period.short_time(point.at, &self.locale);
+        Some(format!("{time}\n{}", values.join("\n")))
     }
 
     /// Describes the highest value of a series.
@@ -134,8 +136,8 @@ impl Labels {
             .filter_map(|point| Some((series.value_at(point)?, point.at)))
             .max_by(|(a, _), (b, _)| a.total_cmp(b))?;
 
-        let template = charts::Texts::of(self.language).highest;
-        let time = self.period.short_time(at);
+        let template = charts::Texts::of(self.locale.language).highest;
+        let time = self.period.short_time(at, &self.locale);
         Some(fill(template, &[&series.name, &self.value(value), &time]))
     }
 }

@@ -1,4 +1,4 @@
-//! Charts on the overview page, drawn as SVG without a script. `period.rs` has the periods that a reader can choose,
+//! Charts on the system page, drawn as SVG without a script. `period.rs` has the periods that a reader can choose,
 //! `point.rs` turns their totals into values, and `chart.rs` computes the drawing with the scales of `axis.rs`. A
 //! table below the charts has every value as text.
 
@@ -9,11 +9,10 @@ mod point;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use askama::Template;
-use store::{Count, RecoveryTotals, Totals};
+use store::{AmountTotals, Count, Totals};
 use time::OffsetDateTime;
 
 use self::axis::Unit;
@@ -22,10 +21,11 @@ use self::period::Period;
 use self::point::Point;
 use crate::console::Console;
 use crate::format::{count, duration_in, money, number};
-use crate::layout::{Layout, MenuEntry};
+use crate::layout::Layout;
+use crate::menu::MenuEntry;
 use crate::text::{charts, fill};
 
-/// Section of the overview page with the charts and their table.
+/// Section of the system page with the charts and their table.
 #[derive(Template)]
 #[template(path = "charts.html")]
 pub(super) struct Charts<'a> {
@@ -36,7 +36,7 @@ pub(super) struct Charts<'a> {
     /// Intervals of the period, the oldest first.
     points: Vec<Point>,
     /// Recovered payments of the whole period.
-    recovered: RecoveryTotals,
+    recovered: AmountTotals,
     /// Reason why the totals are missing or old.
     error: Option<String>,
 }
@@ -52,17 +52,17 @@ impl<'a> Charts<'a> {
             return Self::new(layout, period, &state.minutes, state.overview.now);
         }
 
-        // A database that does not respond is not queried, so that the page does not wait for it.
-        let client = database.outage.is_none().then_some(&console.context.client);
-        let loaded = console
-            .totals
-            .get(client, period.interval(), period.intervals(), layout.now)
-            .await;
+        let query = async {
+            let totals = store::totals(&console.context.client, period.interval(), period.intervals()).await;
+            totals.map(|totals| (totals, layout.now))
+        };
+        let loaded = console.totals.get(&layout.snapshot, period.interval(), query).await;
 
-        let (totals, read_at) = loaded.last.unwrap_or((Arc::default(), layout.now));
+        let empty = (Vec::new(), layout.now);
+        let (totals, read_at) = loaded.value().unwrap_or(&empty);
         Self {
-            error: loaded.error,
-            ..Self::new(layout, period, &totals, read_at)
+            error: loaded.error().map(str::to_owned),
+            ..Self::new(layout, period, totals, *read_at)
         }
     }
 
@@ -85,7 +85,7 @@ impl<'a> Charts<'a> {
             Chart::new(layout, period, &points, texts.outbox, Unit::Number, &[outbox]),
         ];
 
-        let mut recovered = RecoveryTotals::default();
+        let mut recovered = AmountTotals::default();
         for interval in totals {
             recovered.add(&interval.recovered);
         }
@@ -116,7 +116,7 @@ impl<'a> Charts<'a> {
         let sums: Vec<String> = amounts.map(|(currency, minor)| money(*minor, currency)).collect();
         fill(
             self.texts.recovered,
-            &[&number(self.recovered.payments), &sums.join(" + ")],
+            &[&number(self.recovered.count), &sums.join(" + ")],
         )
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use helpdesk::Locale;
 use store::TOTALS_RETENTION;
 use time::OffsetDateTime;
 
@@ -62,34 +63,24 @@ impl Period {
         }
     }
 
-    /// Returns the label on the time axis for an interval that starts at `at`, if it gets one.
-    pub(super) fn tick(self, at: OffsetDateTime) -> Option<String> {
-        let spacing_minutes = match self {
-            Self::Hour => 15,
-            Self::Day => 6 * 60,
-            Self::Month => 7 * 24 * 60,
+    /// Returns the label of a round local time within the interval that starts at `at`, if there is one, and its
+    /// position in the interval, from 0 to 1.
+    pub(super) fn tick(self, at: OffsetDateTime, locale: &Locale) -> Option<(f64, String)> {
+        let (spacing_minutes, pattern) = match self {
+            Self::Hour => (15, "%H:%M"),
+            Self::Day => (6 * 60, "%H:%M"),
+            Self::Month => (7 * 24 * 60, "%m-%d"),
         };
-        if at.unix_timestamp() % (spacing_minutes * 60) != 0 {
-            return None;
-        }
 
-        Some(if self == Self::Month { date(at) } else { clock(at) })
+        let local_s = at.unix_timestamp() + i64::from(locale.offset_s(at));
+        let until_tick = time::Duration::seconds((-local_s).rem_euclid(spacing_minutes * 60));
+        let position = until_tick / self.interval();
+
+        (position < 1.0).then(|| (position, locale.format(at + until_tick, pattern)))
     }
 
     /// Returns the start of an interval in as few characters as identify it within the period.
-    pub(super) fn short_time(self, at: OffsetDateTime) -> String {
-        if self == Self::Hour {
-            clock(at)
-        } else {
-            format!("{} {}", date(at), clock(at))
-        }
+    pub(super) fn short_time(self, at: OffsetDateTime, locale: &Locale) -> String {
+        locale.format(at, if self == Self::Hour { "%H:%M" } else { "%m-%d %H:%M" })
     }
-}
-
-fn date(at: OffsetDateTime) -> String {
-    format!("{:02}-{:02}", u8::from(at.month()), at.day())
-}
-
-fn clock(at: OffsetDateTime) -> String {
-    format!("{:02}:{:02}", at.hour(), at.minute())
 }

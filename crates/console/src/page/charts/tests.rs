@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use store::{Count, Lateness, RecoveryTotals, Totals};
+use store::{AmountTotals, Count, Lateness, Totals};
 
 use super::axis::{Axis, Unit};
 use super::{Charts, Period};
@@ -18,7 +18,7 @@ fn totals(minutes_ago: u64, closed: u64) -> Totals {
             max: Duration::from_millis(30),
         },
         paid: Some(3),
-        recovered: RecoveryTotals::default(),
+        recovered: AmountTotals::default(),
         parked_messages: Some(Count {
             number: 100_000,
             is_more: true,
@@ -57,7 +57,7 @@ fn line_falls_to_zero_without_closes_and_breaks_without_data() {
 
     assert_eq!(
         orders.summary,
-        "Orders per minute. Closed: at most 30, at 05:00 UTC. Paid: at most 3, at 06:00 UTC"
+        "Orders per minute. Closed: at most 30, at 05:00. Paid: at most 3, at 06:00"
     );
     let times: Vec<&str> = orders.time_ticks.iter().map(|(_, text)| text.as_str()).collect();
     assert_eq!(times, ["05:00", "05:15", "05:30", "05:45", "06:00"]);
@@ -67,7 +67,7 @@ fn line_falls_to_zero_without_closes_and_breaks_without_data() {
         2,
         "a minute without closes has no delay"
     );
-    assert_eq!(delay.tooltips[0], (0, "05:00 UTC\np50: 25 ms\np99: 25 ms".to_owned()));
+    assert_eq!(delay.tooltips[0], (0, "05:00\np50: 25 ms\np99: 25 ms".to_owned()));
     assert!(!parked.lines[0].path.is_empty());
     assert!(outbox.lines[0].path.is_empty());
 
@@ -106,6 +106,25 @@ fn every_period_is_drawn_in_both_languages_with_and_without_data() {
                 assert!((4..=5).contains(&charts.charts[0].time_ticks.len()), "{period:?}");
             }
         }
+    }
+}
+
+#[test]
+fn the_time_axis_has_round_times_of_the_readers_zone() {
+    let mut layout = layout(Language::English, responding(database()), responding(queues()));
+    layout.locale = layout.locale().in_zone("Asia/Kathmandu");
+
+    for (period, expected) in [
+        (Period::Hour, "10:45 11:00 11:15 11:30 11:45"),
+        (Period::Day, "12:00 18:00 00:00 06:00"),
+        (Period::Month, "11-05 11-12 11-19 11-26"),
+    ] {
+        let charts = Charts::new(&layout, period, &[totals(0, 5)], now());
+        let orders = &charts.charts[0];
+
+        let times: Vec<&str> = orders.time_ticks.iter().map(|(_, text)| text.as_str()).collect();
+        assert_eq!(times.join(" "), expected);
+        assert!(orders.summary.ends_with("11:45"), "{}", orders.summary);
     }
 }
 

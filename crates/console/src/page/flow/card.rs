@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use store::Count;
 
-use crate::format::{count, duration_in, group_size, number, rate, short_number};
+use crate::format::{count, duration_in, group_size, number, rate, short_number, sum};
 use crate::layout::Layout;
 use crate::page::lanes::ttl_by_name;
 use crate::page::problems::{DUE_QUEUES, Part, Problem, Severity};
@@ -46,8 +46,8 @@ pub(super) struct Bar {
 pub(crate) struct FlowFacts {
     /// True if the process can query RabbitMQ.
     pub(crate) has_broker: bool,
-    /// True if the orders are in the shop's service, so that their number is unknown here.
-    pub(crate) has_remote_orders: bool,
+    /// True if the orders are in the shop's service, which has its own outbox for their timeouts.
+    pub(crate) has_order_service: bool,
     /// Orders closed per second since the last full minute began; `None` means that the database has not responded yet.
     pub(crate) closed_per_second: Option<f64>,
     /// Orders paid per second in the same time.
@@ -91,7 +91,7 @@ impl CardBuilder<'_> {
         let timeouts = database.overview.timeouts;
         let events = database.overview.events;
         let rows = sum([timeouts.count, events.count]);
-        let mut card = if self.facts.has_remote_orders {
+        let mut card = if self.facts.has_order_service {
             card.without_figure(self.texts.in_shop)
                 .with_note(fill(self.texts.in_shop_rows, &[&count(rows, self.layout.texts)]))
         } else {
@@ -264,11 +264,10 @@ impl CardBuilder<'_> {
         }
 
         for problem in self.problems {
-            let Some(mark) = problem.mark.as_ref().filter(|mark| mark.part == part) else {
-                continue;
-            };
-            if !marks.iter().any(|(_, text)| *text == mark.text) {
-                marks.push((problem.severity, mark.text.clone()));
+            for mark in problem.marks.iter().filter(|mark| mark.part == part) {
+                if !marks.iter().any(|(_, text)| *text == mark.text) {
+                    marks.push((problem.severity, mark.text.clone()));
+                }
             }
         }
 
@@ -349,12 +348,4 @@ impl Card {
         self.notes.push(note);
         self
     }
-}
-
-fn sum(counts: impl IntoIterator<Item = Count>) -> Count {
-    let add = |sum: Count, count: Count| Count {
-        number: sum.number + count.number,
-        is_more: sum.is_more || count.is_more,
-    };
-    counts.into_iter().fold(Count::default(), add)
 }

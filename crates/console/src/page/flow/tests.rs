@@ -15,7 +15,7 @@ use crate::text::Language;
 
 const FACTS: FlowFacts = FlowFacts {
     has_broker: true,
-    has_remote_orders: false,
+    has_order_service: false,
     closed_per_second: Some(12.0),
     paid_per_second: Some(41.26),
 };
@@ -112,7 +112,7 @@ fn healthy_cards_link_to_their_pages_and_have_no_marks() {
 
     assert!(cards.iter().all(|card| card.class == "fine" && card.signs.is_empty()));
     assert!(
-        cards[0].label.starts_with("Outbox: 15 rows to be sent"),
+        cards[0].label.starts_with("Outbox: 15 to be sent"),
         "{}",
         cards[0].label
     );
@@ -169,11 +169,11 @@ fn all_figures_are_unknown_while_the_servers_are_unreachable() {
 }
 
 #[test]
-fn outbox_and_lanes_are_unknown_with_remote_orders_and_no_broker() {
+fn outbox_and_lanes_are_unknown_with_an_order_service_and_no_broker() {
     let layout = layout(Language::English, responding(database()), unreachable_server());
     let facts = FlowFacts {
         has_broker: false,
-        has_remote_orders: true,
+        has_order_service: true,
         ..FACTS
     };
 

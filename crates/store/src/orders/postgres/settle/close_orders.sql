@@ -1,5 +1,5 @@
--- Closes orders, with stock, idempotency keys, log, events and the next query of their trades. Returns the closed
--- orders, or a row without an ID if the clocks differ. locks/lock_orders.sql has locked the orders in the same
+-- Closes orders, with stock, idempotency keys, totals, log, events and the next query of their trades. Returns the
+-- closed orders, or a row without an ID if the clocks differ. locks/lock_orders.sql has locked the orders in the same
 -- transaction.
 --
 -- $1  text[]         order IDs, each once
@@ -117,6 +117,21 @@ settled as (
 recorded as (
     insert into idempotency_keys (key, order_id, outcome, created_at)
     select key, id, 'closed', closed_at from closed where is_first
+),
+
+-- Each session adds to rows of its own, so that closes do not wait for each other. A view may lack the amount or have
+-- any text as its currency, which must not fail the close.
+totalled as (
+    insert into close_totals as t (minute, backend_pid, currency, orders, amount_minor)
+    select date_trunc('minute', (select now from clock)), pg_backend_pid(),
+           case when amount_minor is not null and octet_length(currency::text) = 3
+               then upper(currency::text collate "C") else 'XXX' end,
+           count(*), coalesce(sum(amount_minor), 0)
+    from closed
+    where is_first
+    group by 3
+    on conflict (minute, currency, backend_pid) do update
+    set orders = t.orders + excluded.orders, amount_minor = t.amount_minor + excluded.amount_minor
 ),
 
 missing_skus as (
