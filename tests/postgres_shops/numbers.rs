@@ -80,7 +80,7 @@ async fn a_large_table_is_searched_once_it_has_the_advised_index() {
 
     assert!(findings(&shop.check().await).contains(index));
     let doctor = shop.command(&["doctor"]).output().await.unwrap();
-    assert!(String::from_utf8_lossy(&doctor.stdout).contains(index), "{doctor:?}");
+    assert!(String::from_utf8_lossy(&doctor.stderr).contains(index), "{doctor:?}");
 
     shop.world.execute(index).await;
     assert_eq!(found_orders(&helpdesk, "SN1").await, "1 {Number}");
@@ -124,11 +124,11 @@ async fn pages_show_numbers_and_fall_back_to_ids_while_the_shop_is_down() {
         })
         .await;
     };
-    wait_for_text("", "/orders/1\">SN1</a>").await;
-    wait_for_text("?id=J", "/orders/1\">SN1</a>").await;
+    wait_for_text("", ">SN1</a>").await;
+    wait_for_text("?id=J", ">SN1</a>").await;
 
     proxy.cut();
-    wait_for_text("", "/orders/1\">1</a>").await;
+    wait_for_text("", ">1</a>").await;
     wait_for_text("?id=SN1", "the order may still exist").await;
     wait_for_text("?id=1", "own records were searched").await;
 

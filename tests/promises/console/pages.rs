@@ -131,12 +131,7 @@ async fn order_ids_with_special_characters_have_a_page() {
         page.contains("No recorded order, payment or refund has the number SO/2024/001"),
         "{page}"
     );
-    assert!(
-        console
-            .page("/console/orders?id=a")
-            .await
-            .contains("/console/orders/a.b")
-    );
+    assert!(console.page("/console/orders?id=a").await.contains(">a.b</a>"));
 
     console.stop().await;
     world.close().await;

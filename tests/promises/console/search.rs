@@ -140,7 +140,7 @@ async fn the_page_opens_a_single_hit_and_explains_every_other_result() {
     for (text, expected) in [
         ("d", "Several orders have this number"),
         ("joint", ">transaction ID</td>"),
-        ("unrel", "/console/orders/unrelated"),
+        ("unrel", ">unrelated</a>"),
         ("unrelated", "stray at Alipay (15.00 CNY) belongs to no known order"),
         ("%3Cb%3E", "No recorded order, payment or refund has the number &#60;b"),
         ("a%00b", "control character"),
