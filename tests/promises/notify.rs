@@ -102,7 +102,7 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
     assert!(notifier.message(&[], &[]).await.unwrap().contains("retry second"));
 
     notifier.world.execute("delete from refunds").await;
-    assert!(!notifier.message(&[], &[]).await.unwrap().contains("an operator"));
+    assert!(!notifier.message(&[], &[]).await.unwrap().contains("Order A-1"));
     notifier.world.close().await;
 }
 

@@ -4,7 +4,7 @@
 use anyhow::{Context, Result};
 use askama::Template;
 use axum::response::Response;
-use helpdesk::{ActionError, AttentionAction, AttentionItem};
+use helpdesk::{ActionError, AttentionAction, AttentionItem, SearchText};
 use order::{Money, minor_digits};
 
 use super::action_request::ActionRequest;
@@ -85,8 +85,14 @@ async fn page(request: &ActionRequest, back: &str) -> Result<ConfirmPage> {
 
 async fn assignment(request: &ActionRequest, layout: &Layout, item: &AttentionItem) -> Result<Details> {
     let helpdesk = &request.console.context.helpdesk;
-    let text = request.form.optional("order").context(ActionError::OrderRequired)?;
-    let order = find_order(request, text).await?;
+    let text = SearchText::parse(request.field("order"))
+        .ok()
+        .context(ActionError::OrderRequired)?;
+    let found = helpdesk.search(&text).await?;
+
+    // Without a single match, the text counts as an ID.
+    let id = found.certain_hit().map_or(text.as_str(), |hit| &hit.order.id);
+    let order = find_order(request, id).await?;
     let label = helpdesk.numbers(&[&order.id]).await.remove(&order.id);
 
     let mut facts = payment_facts(layout, item, item.amount());

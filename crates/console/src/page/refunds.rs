@@ -1,16 +1,15 @@
 //! Page of the problems that need an operator, with the recent refunds below them.
 
-use std::collections::HashMap;
-
 use askama::Template;
 use axum::response::Response;
 use helpdesk::{AttentionCursor, AttentionPage, HelpdeskError, refund_cause, refund_error};
 use store::{RecordStatus, RefundRecord, Refunds, StoreError};
 
 use crate::console::{Console, ConsoleState};
-use crate::format::{encode, money, plain};
+use crate::format::{encode, money};
 use crate::layout::{Layout, render};
 use crate::page::ROWS;
+use crate::page::order_numbers::OrderNumbers;
 
 /// Maximum number of problems on a page.
 const ITEMS_MAX: usize = 50;
@@ -26,8 +25,7 @@ struct RefundsPage {
 
 struct RecentRefunds {
     rows: Vec<RefundRecord>,
-    /// Customers' numbers by order ID.
-    numbers: HashMap<String, String>,
+    numbers: OrderNumbers,
 }
 
 pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
@@ -48,12 +46,8 @@ impl RecentRefunds {
         let rows = Refunds::new(console.client()).recent(ROWS).await?;
 
         let ids: Vec<&str> = rows.iter().map(|row| row.order_id.as_str()).collect();
-        let numbers = console.context.helpdesk.numbers(&ids).await;
+        let numbers = OrderNumbers::load(console, &ids).await;
         Ok(Self { rows, numbers })
-    }
-
-    fn order_label(&self, refund: &RefundRecord) -> String {
-        plain(self.numbers.get(&refund.order_id).unwrap_or(&refund.order_id))
     }
 }
 

@@ -193,7 +193,7 @@ fn complication(reason: Option<Reason>, language: Language) -> &'static str {
     match reason {
         Some(Reason::SharedTransaction) => language.choose(
             "but the same transaction is on record for another trade",
-            "但同一流水号已记在另一笔交易上",
+            "但同一交易号已记在另一笔交易上",
         ),
         Some(Reason::InvalidReport) => language.choose(
             "according to a report that is incomplete, disputed or for another account",
