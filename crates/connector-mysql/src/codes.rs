@@ -26,6 +26,7 @@ pub(crate) const SYNTAX_ERROR: u16 = 1064;
 pub(crate) const UPDATED_TABLE_IN_SUBQUERY: u16 = 1093;
 pub(crate) const WRONG_VALUE_FOR_VARIABLE: u16 = 1231;
 pub(crate) const ILLEGAL_MIX_OF_COLLATIONS: u16 = 1267;
+pub(crate) const CANNOT_CONVERT_STRING: u16 = 3854;
 pub(crate) const IMPOSSIBLE_STRING_CONVERSION: u16 = 3988;
 pub(crate) const NEEDS_ROW_BASED_BINLOG: u16 = 1665;
 

@@ -58,7 +58,9 @@ fn cause(code: u16) -> Cause {
         codes::SPECIFIC_ACCESS_DENIED | codes::ROUTINE_ACCESS_DENIED => Cause::OtherPrivilege,
         codes::MARIADB_STATEMENT_TIMEOUT | codes::MYSQL_STATEMENT_TIMEOUT => Cause::Timeout,
         codes::UNKNOWN_COLUMN => Cause::UnknownColumn,
-        codes::ILLEGAL_MIX_OF_COLLATIONS | codes::IMPOSSIBLE_STRING_CONVERSION => Cause::CharacterSet,
+        codes::ILLEGAL_MIX_OF_COLLATIONS | codes::CANNOT_CONVERT_STRING | codes::IMPOSSIBLE_STRING_CONVERSION => {
+            Cause::CharacterSet
+        }
         _ => Cause::Server,
     }
 }

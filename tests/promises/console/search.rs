@@ -143,7 +143,8 @@ async fn the_page_opens_a_single_hit_and_explains_every_other_result() {
         ("unrel", ">unrelated</a>"),
         ("unrelated", "stray at Alipay (15.00 CNY) belongs to no known order"),
         ("%3Cb%3E", "No recorded order, payment or refund has the number &#60;b"),
-        ("a%00b", "control character"),
+        ("a%00b", "has the number ab"),
+        ("a%0Ab", "control character"),
         (&"1".repeat(300), "too long"),
         ("%E2%80%8B", "Orders by deadline"),
     ] {
