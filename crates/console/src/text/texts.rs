@@ -40,7 +40,6 @@ texts! {
     lanes: "Queues", "队列";
     orders: "Orders", "订单";
     parked: "Parked messages", "异常消息";
-    refunds: "Refunds", "退款";
     gateways: "Gateways and webhooks", "支付网关与 Webhook";
     processes: "Processes", "进程";
     timers: "Timers", "定时器";
