@@ -115,7 +115,7 @@ impl Console {
             // The totals of a month take the database a quarter of a second.
             totals: QueryCache::new(Duration::from_mins(1)),
             attention: QueryCache::new(Duration::from_secs(5)),
-            results: QueryCache::new(Duration::from_secs(5)),
+            results: QueryCache::new(Duration::from_secs(10)),
             statements: QueryCache::new(Duration::from_secs(15)),
             warnings: trace::Throttle::default(),
         }

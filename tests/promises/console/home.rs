@@ -18,7 +18,7 @@ async fn start_page_shows_open_items_results_and_the_last_reconciled_day() {
         on conflict (is_only) do update
         set pruned_before = excluded.pruned_before, reconciles_since = excluded.reconciles_since;
 
-        insert into gateways (name) values ('alipay');
+        insert into gateways (name, account) values ('alipay', '2088');
         insert into statement_days (day, gateway, ends_at, problem) values
             ('2024-01-01', 'alipay', '2024-01-02', null),
             (current_date - 9, 'alipay', current_date - 8, 'no statement');

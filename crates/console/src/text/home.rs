@@ -18,10 +18,10 @@ texts! {
     closed: "Orders closed", "已关闭订单";
     closed_help: "Unpaid orders that Overdue closed.", "由 Overdue 关闭的未支付订单。";
     recovered: "Payments recovered", "已补回支付";
-    recovered_help: "Missed payments that Overdue found and recorded.", "由 Overdue 主动查到并补记的漏单支付。";
+    recovered_help: "Missed payments that Overdue recorded.", "由 Overdue 主动查到并补记的漏单支付。";
     refunded: "Refunds", "已退款";
     refunded_help: "Completed refunds that Overdue requested.", "由 Overdue 发起且已完成的退款。";
-    uncounted: "Incomplete before {}, when an older version ran.", "{} 之前运行过旧版本，统计不完整。";
+    uncounted: "May be incomplete before {}, when an older version ran.", "{} 之前运行过旧版本，统计可能不完整。";
     pruned: "May be incomplete before {}, because old orders are deleted.", "旧订单会被清理，{} 之前的统计可能不完整。";
     results: "Results", "处理结果";
     dry_run:

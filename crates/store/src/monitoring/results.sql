@@ -13,20 +13,20 @@ with sums (kind, currency, count, amount_minor) as (
 ),
 
 -- Minutes with work by a program that does not write `close_totals`: before an upgrade, during it, or after a rollback.
-older_work as (
-    select minute + interval '1 minute' as ended_at, late, paid
+older_work as not materialized (
+    select minute, late, paid
     from (select minute, late, paid, has_close_totals from minute_totals
           union all
           select minute, late, paid, has_close_totals from process_minutes) each_one
-    where minute between $1 and statement_timestamp() and not has_close_totals and late <> '{}'
+    where minute between $1 and statement_timestamp() and not has_close_totals
 ),
 
 -- Recovered payments are counted since migration 42.
 gaps (kind, incomplete_before) as (
-    select 'closed', max(ended_at) from older_work where 0 < any (late)
+    select 'closed', max(minute) + interval '1 minute' from older_work where 0 < any (late)
     union all
-    select 'recovered', max(ended_at) from older_work
-    where paid is distinct from 0 and ended_at < (select installed_on from overdue_migrations where version = 42)
+    select 'recovered', max(minute) + interval '1 minute' from older_work
+    where paid is distinct from 0 and minute < (select installed_on from overdue_migrations where version = 42)
     union all
     select 'refunded', max(pruned_before) from order_policy where pruned_before > $1
 )
