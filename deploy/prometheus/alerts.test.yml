@@ -25,7 +25,7 @@ tests:
           - exp_labels: { severity: critical }
             exp_annotations:
               summary: 'Orders are pending past their deadline'
-              description: '7 orders are still pending minutes after their deadline: neither the workers nor the sweep closed them. Run `overdue doctor` to find the cause, and `overdue order show ID` to see a single order.'
+              description: 'Orders are still pending minutes after their deadline: neither the workers nor the sweep closed them. Count: 7. Run `overdue doctor` to find the cause, and `overdue order show ID` to see a single order.'
   - interval: 1m
     input_series:
       - series: 'overdue_close_lateness_seconds_bucket{le="5.0"}'
@@ -53,7 +53,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'The sweep settled orders whose messages did not arrive'
-              description: '3 orders were closed or marked as paid by the sweep, because no message arrived in time. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
+              description: 'Orders were closed or marked as paid by the sweep, because no message arrived in time. Count: 3. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
   - interval: 1m
     input_series:
       - series: 'overdue_timers_past_due'
@@ -68,7 +68,7 @@ tests:
           - exp_labels: { severity: critical }
             exp_annotations:
               summary: 'Timers have not fired'
-              description: '7 timers are still armed minutes after they were due: neither the workers nor the sweep fired them. Run `overdue doctor` to find the cause, and `overdue timer list --state armed` to list the timers.'
+              description: 'Timers are still armed minutes after they were due: neither the workers nor the sweep fired them. Count: 7. Run `overdue doctor` to find the cause, and `overdue timer list --state armed` to list the timers.'
   - interval: 1m
     input_series:
       - series: 'overdue_timer_lateness_seconds_bucket{kind="sms",le="5.0"}'
@@ -96,7 +96,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'The sweep fired timers whose messages did not arrive'
-              description: '3 timers were fired by the sweep, because no message arrived in time. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
+              description: 'Timers were fired by the sweep, because no message arrived in time. Count: 3. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
   - interval: 1m
     input_series:
       - series: 'overdue_webhook_endpoint_stopped{endpoint="shop"}'
@@ -126,7 +126,7 @@ tests:
           - exp_labels: { severity: warning, endpoint: shop }
             exp_annotations:
               summary: 'Events for a webhook endpoint were parked'
-              description: '3 events for shop were parked after failed deliveries. `overdue parked list --endpoint shop` shows the reasons. `overdue parked requeue --endpoint shop` sends the events again.'
+              description: 'Events for shop were parked after failed deliveries. Count: 3. `overdue parked list --endpoint shop` shows the reasons. `overdue parked requeue --endpoint shop` sends the events again.'
   - interval: 1m
     input_series:
       - series: 'overdue_queue_messages{queue="overdue.v1.webhook.shop"}'
@@ -143,7 +143,7 @@ tests:
           - exp_labels: { severity: warning, queue: overdue.v1.webhook.shop }
             exp_annotations:
               summary: 'Events for a webhook endpoint are not delivered'
-              description: '12 events wait in overdue.v1.webhook.shop, which has had no consumer for an hour: no process has the role webhooks, or the endpoint is stopped or unavailable. Waiting events fill the broker''s disk. Run `overdue webhook list`.'
+              description: 'Events wait in overdue.v1.webhook.shop, which has had no consumer for an hour: no process has the role webhooks, or the endpoint is stopped or unavailable. Count: 12. Waiting events fill the broker''s disk. Run `overdue webhook list`.'
   - interval: 1m
     input_series:
       - series: 'overdue_early_total'
@@ -155,7 +155,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'Messages leave their lanes early'
-              description: '4 messages left their lanes early and wait in the outbox. `overdue topology verify` names the policy or the binding that causes this.'
+              description: 'Messages left their lanes early and wait in the outbox. Count: 4. `overdue topology verify` names the policy or the binding that causes this.'
   - interval: 1m
     input_series:
       - series: 'overdue_parked_total'
@@ -167,7 +167,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'Messages were parked'
-              description: '1 messages were parked, because Overdue could not process or deliver them. `overdue parked list` shows the reasons. `overdue parked requeue NUMBER` publishes a message again.'
+              description: 'Messages were parked, because Overdue could not process or deliver them. Count: 1. `overdue parked list` shows the reasons. `overdue parked requeue NUMBER` publishes a message again.'
   - interval: 1m
     input_series:
       - series: 'overdue_parked_messages'
@@ -179,7 +179,7 @@ tests:
           - exp_labels: { severity: info }
             exp_annotations:
               summary: 'Parked messages need an operator'
-              description: '2 messages are parked, and the list has not been empty for an hour. `overdue parked groups` counts them by reason, with advice for each.'
+              description: 'Messages are parked, and the list has not been empty for an hour. Count: 2. `overdue parked groups` counts them by reason, with advice for each.'
   - interval: 1m
     input_series:
       - series: 'overdue_outbox_oldest_age_seconds'
@@ -203,7 +203,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'The broker does not accept messages from the relay'
-              description: '5 messages were rejected, returned or not confirmed in five minutes. They stay in the outbox. Run `overdue doctor`, which names the queue.'
+              description: 'Messages were rejected, returned or not confirmed in five minutes. Count: 5. They stay in the outbox. Run `overdue doctor`, which names the queue.'
   - interval: 1m
     input_series:
       - series: 'overdue_queue_letters_held{queue="overdue.v1.delay.30m"}'
@@ -215,7 +215,7 @@ tests:
           - exp_labels: { severity: critical, queue: overdue.v1.delay.30m }
             exp_annotations:
               summary: 'A queue cannot dead-letter its expired messages'
-              description: 'overdue.v1.delay.30m holds 4 expired messages, because no queue is bound to receive them. Run `overdue topology verify`, then `overdue topology declare`.'
+              description: 'overdue.v1.delay.30m holds expired messages, because no queue is bound to receive them. Count: 4. Run `overdue topology verify`, then `overdue topology declare`.'
   - interval: 1m
     input_series:
       - series: 'overdue_queue_consumers{queue="overdue.v1.due.payment"}'
@@ -255,7 +255,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'The sweep cannot settle some orders'
-              description: '5 orders are past their deadline, but the sweep can neither close them nor mark them as paid: their payment gateway does not answer, or the database rejects the change. The log names some of them.'
+              description: 'Orders are past their deadline, but the sweep can neither close them nor mark them as paid: their payment gateway does not answer, or the database rejects the change. Count: 5. The log names some of them.'
   - interval: 1m
     input_series:
       - series: 'overdue_loop_delay_seconds{instance="a",loop="refunds"}'
@@ -322,7 +322,7 @@ tests:
           - exp_labels: { severity: critical, gateway: wechat }
             exp_annotations:
               summary: 'Paid orders have no payment at their gateway'
-              description: '12 recent paid orders have no payment (gateway: wechat). If the shop has changed its trade numbers, paid orders can close. Run `overdue doctor`.'
+              description: 'Recent paid orders have no payment (gateway: wechat). Count: 12. If the shop has changed its trade numbers, paid orders can close. Run `overdue doctor`.'
   - interval: 1m
     input_series:
       - series: 'overdue_shop_time_offset_seconds{fitting_time_zone="+08:00"}'
@@ -362,7 +362,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'Payments need an operator'
-              description: '1 payments or refunds are blocked until an operator decides. Run `overdue attention`.'
+              description: 'Payments or refunds are blocked until an operator decides. Count: 1. Run `overdue attention`.'
   - interval: 1m
     input_series:
       - series: 'overdue_database_pool_connections{state="used",pool="worker",instance="a"}'

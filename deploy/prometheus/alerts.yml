@@ -16,7 +16,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Orders are pending past their deadline'
-          description: '{{ $value }} orders are still pending minutes after their deadline: neither the workers nor the sweep closed them. Run `overdue doctor` to find the cause, and `overdue order show ID` to see a single order.'
+          description: 'Orders are still pending minutes after their deadline: neither the workers nor the sweep closed them. Count: {{ $value }}. Run `overdue doctor` to find the cause, and `overdue order show ID` to see a single order.'
       - alert: OverdueClosesLate
         expr: 'histogram_quantile(0.99, sum by (le) (rate(overdue_close_lateness_seconds_bucket[5m]))) > 5'
         for: 5m
@@ -29,14 +29,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The sweep settled orders whose messages did not arrive'
-          description: '{{ $value | humanize }} orders were closed or marked as paid by the sweep, because no message arrived in time. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
+          description: 'Orders were closed or marked as paid by the sweep, because no message arrived in time. Count: {{ $value | humanize }}. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
       - alert: OverdueTimersPastDue
         expr: 'max(overdue_timers_past_due) > 0'
         for: 3m
         labels: { severity: critical }
         annotations:
           summary: 'Timers have not fired'
-          description: '{{ $value }} timers are still armed minutes after they were due: neither the workers nor the sweep fired them. Run `overdue doctor` to find the cause, and `overdue timer list --state armed` to list the timers.'
+          description: 'Timers are still armed minutes after they were due: neither the workers nor the sweep fired them. Count: {{ $value }}. Run `overdue doctor` to find the cause, and `overdue timer list --state armed` to list the timers.'
       - alert: OverdueTimersFireLate
         expr: 'histogram_quantile(0.99, sum by (le, kind) (rate(overdue_timer_lateness_seconds_bucket[5m]))) > 5'
         for: 5m
@@ -49,26 +49,26 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The sweep fired timers whose messages did not arrive'
-          description: '{{ $value | humanize }} timers were fired by the sweep, because no message arrived in time. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
+          description: 'Timers were fired by the sweep, because no message arrived in time. Count: {{ $value | humanize }}. Check the logs of the relay, the broker and the workers, and run `overdue doctor`.'
       - alert: OverdueComesEarly
         expr: 'sum(increase(overdue_early_total[10m])) > 0'
         labels: { severity: warning }
         annotations:
           summary: 'Messages leave their lanes early'
-          description: '{{ $value | humanize }} messages left their lanes early and wait in the outbox. `overdue topology verify` names the policy or the binding that causes this.'
+          description: 'Messages left their lanes early and wait in the outbox. Count: {{ $value | humanize }}. `overdue topology verify` names the policy or the binding that causes this.'
       - alert: OverdueParked
         expr: 'sum(increase(overdue_parked_total[10m])) > 0'
         labels: { severity: warning }
         annotations:
           summary: 'Messages were parked'
-          description: '{{ $value | humanize }} messages were parked, because Overdue could not process or deliver them. `overdue parked list` shows the reasons. `overdue parked requeue NUMBER` publishes a message again.'
+          description: 'Messages were parked, because Overdue could not process or deliver them. Count: {{ $value | humanize }}. `overdue parked list` shows the reasons. `overdue parked requeue NUMBER` publishes a message again.'
       - alert: OverdueParkedUnattended
         expr: 'max(overdue_parked_messages) > 0'
         for: 1h
         labels: { severity: info }
         annotations:
           summary: 'Parked messages need an operator'
-          description: '{{ $value }} messages are parked, and the list has not been empty for an hour. `overdue parked groups` counts them by reason, with advice for each.'
+          description: 'Messages are parked, and the list has not been empty for an hour. Count: {{ $value }}. `overdue parked groups` counts them by reason, with advice for each.'
       - alert: OverdueOutboxStuck
         expr: 'max(overdue_outbox_oldest_age_seconds) > 60'
         for: 2m
@@ -82,14 +82,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The broker does not accept messages from the relay'
-          description: '{{ $value | humanize }} messages were rejected, returned or not confirmed in five minutes. They stay in the outbox. Run `overdue doctor`, which names the queue.'
+          description: 'Messages were rejected, returned or not confirmed in five minutes. Count: {{ $value | humanize }}. They stay in the outbox. Run `overdue doctor`, which names the queue.'
       - alert: OverdueLettersHeld
         expr: 'max by (queue) (overdue_queue_letters_held) > 0'
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: 'A queue cannot dead-letter its expired messages'
-          description: '{{ $labels.queue }} holds {{ $value }} expired messages, because no queue is bound to receive them. Run `overdue topology verify`, then `overdue topology declare`.'
+          description: '{{ $labels.queue }} holds expired messages, because no queue is bound to receive them. Count: {{ $value }}. Run `overdue topology verify`, then `overdue topology declare`.'
       - alert: OverdueNoConsumer
         expr: 'max by (queue) (overdue_queue_consumers{queue=~"overdue[.]v1[.](due[.].*|commands)"}) == 0'
         for: 2m
@@ -110,7 +110,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'The sweep cannot settle some orders'
-          description: '{{ $value }} orders are past their deadline, but the sweep can neither close them nor mark them as paid: their payment gateway does not answer, or the database rejects the change. The log names some of them.'
+          description: 'Orders are past their deadline, but the sweep can neither close them nor mark them as paid: their payment gateway does not answer, or the database rejects the change. Count: {{ $value }}. The log names some of them.'
       - alert: OverdueLoopStopped
         expr: 'overdue_loop_delay_seconds > 300'
         for: 1m
@@ -152,27 +152,27 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Events for a webhook endpoint are not delivered'
-          description: '{{ $value }} events wait in {{ $labels.queue }}, which has had no consumer for an hour: no process has the role webhooks, or the endpoint is stopped or unavailable. Waiting events fill the broker''s disk. Run `overdue webhook list`.'
+          description: 'Events wait in {{ $labels.queue }}, which has had no consumer for an hour: no process has the role webhooks, or the endpoint is stopped or unavailable. Count: {{ $value }}. Waiting events fill the broker''s disk. Run `overdue webhook list`.'
       - alert: OverdueWebhookGivenUp
         expr: 'sum by (endpoint) (increase(overdue_webhook_deliveries_total{outcome=~"exhausted|refused"}[10m])) > 0'
         labels: { severity: warning }
         annotations:
           summary: 'Events for a webhook endpoint were parked'
-          description: '{{ $value | humanize }} events for {{ $labels.endpoint }} were parked after failed deliveries. `overdue parked list --endpoint {{ $labels.endpoint }}` shows the reasons. `overdue parked requeue --endpoint {{ $labels.endpoint }}` sends the events again.'
+          description: 'Events for {{ $labels.endpoint }} were parked after failed deliveries. Count: {{ $value | humanize }}. `overdue parked list --endpoint {{ $labels.endpoint }}` shows the reasons. `overdue parked requeue --endpoint {{ $labels.endpoint }}` sends the events again.'
       - alert: OverdueRefundsNeedPerson
         expr: 'max(overdue_refunds_needing_person) > 0'
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: 'Payments need an operator'
-          description: '{{ $value }} payments or refunds are blocked until an operator decides. Run `overdue attention`.'
+          description: 'Payments or refunds are blocked until an operator decides. Count: {{ $value }}. Run `overdue attention`.'
       - alert: OverduePaidOrdersWithoutPayment
         expr: 'max by (gateway) (overdue_paid_orders_without_payment > 2 and (overdue_paid_orders_without_payment_ratio{gateway!="none"} > 0.05 or overdue_paid_orders_without_payment_ratio > 0.5))'
         for: 5m
         labels: { severity: critical }
         annotations:
           summary: 'Paid orders have no payment at their gateway'
-          description: '{{ $value }} recent paid orders have no payment (gateway: {{ $labels.gateway }}). If the shop has changed its trade numbers, paid orders can close. Run `overdue doctor`.'
+          description: 'Recent paid orders have no payment (gateway: {{ $labels.gateway }}). Count: {{ $value }}. If the shop has changed its trade numbers, paid orders can close. Run `overdue doctor`.'
       - alert: OverdueShopTimeZoneWrong
         expr: 'max by (fitting_time_zone) (abs(overdue_shop_time_offset_seconds)) > 0'
         for: 1m

@@ -155,3 +155,16 @@ async fn orders_close_behind_a_long_run_of_failing_ones() {
     assert_eq!(closed, (1..=80).map(|number| number > 70).collect::<Vec<_>>());
     shop.finish().await;
 }
+
+#[tokio::test]
+async fn the_timeout_of_an_idle_transaction_is_explained() {
+    let shop = Shop::open().await;
+    shop.execute("create function late() returns bool language plpgsql as $$ begin raise sqlstate '25P03'; end $$")
+        .await;
+    shop.edit_file(r#"'"placedAt"'"#, r#"'case when late() then "placedAt" end'"#);
+
+    let result = format!("{:?}", shop.connector().load(&[id("1")]).await);
+
+    assert!(result.contains("took too long between two statements"), "{result}");
+    shop.finish().await;
+}

@@ -2,6 +2,7 @@
 
 mod figures;
 mod links;
+mod plurals;
 mod translations;
 
 use std::cell::RefCell;

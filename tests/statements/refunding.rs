@@ -2,6 +2,7 @@
 
 use database::Purpose;
 use store::{OperatorReason, RefundOrigin, RefundProgress, RefundStep, Refunds, Retry};
+use support::rejection::Rejection;
 use tests::World;
 
 use crate::rows::{HOUR, arrange, assert_rows, insert_orders};
@@ -207,5 +208,25 @@ async fn refund_that_needs_an_operator_can_only_succeed_and_success_is_final() {
     assert!(!try_record(&retry).await);
 
     assert_rows(&world, "select event from outbox", &["payment.refunded"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_refund_has_the_rejection_of_its_last_attempt() {
+    let world = World::without_broker().await;
+    let refunds = insert_refunds(&world, "refund").await;
+
+    for rejection in Rejection::ALL.map(Some).into_iter().chain([None]) {
+        let retry = RefundProgress::Again {
+            step: RefundStep::Request,
+            attempts: 1,
+            problem: None,
+            rejection,
+            wait: HOUR,
+        };
+        refunds.record("refund", &retry).await.unwrap();
+
+        assert_eq!(refunds.get("refund").await.unwrap().unwrap().rejection, rejection);
+    }
     world.close().await;
 }

@@ -203,3 +203,23 @@ async fn payment_is_written_only_if_it_is_new_or_may_have_restarted() {
     assert_table(&world, &written, &expected).await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn a_deadline_from_the_shop_is_not_logged_as_moved_by_hand() {
+    let world = World::without_broker().await;
+    let client = world.client(1, Purpose::Settle);
+    let conflict = store::register_order_location(&client, store::OrderLocation::ShopService).await;
+    assert_eq!(conflict.unwrap(), None);
+    insert_orders(&world, "reported edited", "pending", "1 hour").await;
+
+    upsert(&world, &[with_later_deadline(report(&world, "reported", &[]).await)]).await;
+    world
+        .execute("update orders set payment_deadline = now() where id = 'edited'")
+        .await;
+
+    let by_shop = "select order_id from order_log where actor = 'shop' and reason like 'deadline updated%'";
+    assert_rows(&world, by_shop, &["reported"]).await;
+    let by_hand = "select order_id from order_log where reason like '%by hand%'";
+    assert_rows(&world, by_hand, &["edited"]).await;
+    world.close().await;
+}

@@ -32,6 +32,9 @@ async fn a_missed_payment_is_one_entry_which_ends_when_the_shop_records_it() {
     stage
         .wait_for_row("refunds where cause = 'missed_by_shop' and state = 'needs_person'")
         .await;
+    stage
+        .wait_for_row("refunds where problem like '%Overdue is not set up to mark orders as paid%'")
+        .await;
 
     stage.set_status(1, "PAID").await;
     stage.wait_for_row("refunds where resolution = 'matched'").await;

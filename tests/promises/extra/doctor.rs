@@ -59,7 +59,9 @@ async fn database_problems_are_reported() {
 
         insert into outbox (order_id, due_at, created_at) values ('o-0', now(), now() - interval '1 hour');
         insert into orders (id, amount_minor, currency, payment_deadline)
-        values ('o-0', 1, 'CNY', now() - interval '1 hour');
+        values ('o-0', 1, 'CNY', now() - interval '1 hour'), ('o-1', 1, 'CNY', now() - interval '1 hour');
+        select set_config('overdue.keeps_attempt', 'on', true);
+        insert into payments (order_id, gateway, trade_no) values ('o-1', 'alipay', 'o-1');
 
         insert into refunds
             (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state)
@@ -73,6 +75,7 @@ async fn database_problems_are_reported() {
         ("trigger order_ended", "disabled"),
         ("outbox", "1 timeout and 0 events, the oldest for 60 min"),
         ("orders", "1 is pending"),
+        ("orders at a gateway", "1 is pending ten minutes after its deadline"),
         ("refunds", "1 needs an operator"),
     ] {
         assert_finding(&found, object, problem);

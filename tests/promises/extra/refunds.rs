@@ -241,7 +241,7 @@ async fn a_refund_is_retried_until_it_succeeds_or_needs_an_operator() {
     let flaky = create_order_paid_late(&world, &simulator, &plan).await;
 
     let plan: Vec<_> = (1..=60)
-        .map(|call| (Refund(call), InjectedFault::Error(400, "RULE_LIMIT".to_owned())))
+        .map(|call| (Refund(call), InjectedFault::Error(400, "TRADE_OVERDUE".to_owned())))
         .collect();
     let rejected = create_order_paid_late(&world, &simulator, &plan).await;
 
@@ -254,6 +254,10 @@ async fn a_refund_is_retried_until_it_succeeds_or_needs_an_operator() {
     wait_for_refund_state(&world, &flaky.id, "succeeded").await;
     wait_for_refund_state(&world, &abnormal.id, "needs_person").await;
     wait_for_refund_state(&world, &rejected.id, "needs_person").await;
+
+    let explained = "select count(*) from refunds
+                     where rejection = 'period_over' and problem like '%period for refunds has ended%TRADE_OVERDUE%'";
+    assert_eq!(world.query_i64(explained).await, 1);
 
     let listed = world
         .run_cli(&["refunds", "list", "--state", "needs_person", "--json"])

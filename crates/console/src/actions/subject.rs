@@ -3,6 +3,7 @@
 
 use helpdesk::Action;
 use store::NewAction;
+use support::plural::counted;
 
 use crate::access::Visitor;
 use crate::format::{encode, order_path};
@@ -87,7 +88,7 @@ fn parked_subject(form: &Parameters) -> String {
     match form.numbers("id").as_slice() {
         [] => sanitize(form.get("reason")),
         [id] => format!("#{id}"),
-        ids => format!("{} messages", ids.len()),
+        ids => counted(ids.len(), "message"),
     }
 }
 

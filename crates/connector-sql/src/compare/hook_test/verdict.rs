@@ -3,6 +3,7 @@
 use connector::{HookAction, HookResponse, HookTest, HookTestChanges, HookTestReport, HookTestResult, ShopStatus};
 use shop_file::{ShopFile, TableName};
 use support::finding::{Code, Finding};
+use support::plural::counted;
 
 use super::limits::limits;
 use super::plan::{NAME_SHARED_STATUS, PAID_AND_CANCELLED, Plan};
@@ -187,7 +188,8 @@ impl Judge<'_> {
         let tables = self.scope.tables.len().saturating_sub(unread.len());
         let seconds = run.wait.as_secs_f64();
         Ok(format!(
-            "the call for order {id} changed none of {tables} tables within {seconds:.1}s"
+            "the call for order {id} changed nothing in {} within {seconds:.1}s",
+            counted(tables, "table")
         ))
     }
 }
