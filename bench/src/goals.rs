@@ -1,7 +1,7 @@
 //! Performance goals. A goal is evaluated only if the measurements that it needs were run.
 
 use crate::results::{Goal, Measurement};
-use crate::{backlog, bursts, flows, gateway, idle, reconciliation, recovery, shops};
+use crate::{backlog, bursts, console, flows, gateway, idle, reconciliation, recovery, shops};
 
 pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     let mut goals = Goals {
@@ -20,6 +20,7 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     goals.check_idle();
     goals.check_shops();
     goals.check_reconciliation();
+    goals.check_console();
     goals.check_backlog();
 
     goals.evaluated
@@ -203,6 +204,16 @@ impl<'a> Goals<'a> {
 
                 let description = format!("{shop} in {server}: customers' additional deadlocks during closes");
                 self.at_most(0.0, &description, customers.extra(shops::DEADLOCKS));
+            }
+        }
+    }
+
+    fn check_console(&mut self) {
+        for name in [console::OWN_TABLES, console::SHOP_FILE] {
+            let Some(measured) = self.find(name) else { continue };
+
+            for label in [console::START_PAGE, console::SLOWEST_SEARCH] {
+                self.at_most(300.0, &format!("{name}: {label}"), measured.extra(label));
             }
         }
     }

@@ -11,6 +11,7 @@ mod background;
 mod backlog;
 mod bursts;
 mod calibration;
+mod console;
 mod flows;
 mod gateway;
 mod goals;

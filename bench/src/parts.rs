@@ -11,8 +11,8 @@ use crate::servers::Servers;
 use crate::sizes::{CATCH_UP_PER_SECOND, ODD_PER_SECOND, STEADY_PER_SECOND, Sizes, WEBHOOKS_PER_SECOND};
 use crate::stage::{Orders, Stage};
 use crate::{
-    alternatives, anatomy, arming, backlog, flows, gateway, hops, idle, limits, one_order_per_message, pruning, reads,
-    reconciliation, recovery, shops, timers, webhooks,
+    alternatives, anatomy, arming, backlog, console, flows, gateway, hops, idle, limits, one_order_per_message,
+    pruning, reads, reconciliation, recovery, shops, timers, webhooks,
 };
 
 /// A value of `--only`. The parts marked "(more)" belong to `make bench-more`.
@@ -86,6 +86,8 @@ pub(crate) enum Part {
     ShopPostgres,
     /// `overdue reconcile` with a large statement, for a shop in PostgreSQL and in MariaDB (more)
     ShopReconcile,
+    /// The console's start page and search, with a million orders (more)
+    Console,
 }
 
 impl Part {
@@ -183,6 +185,7 @@ pub(crate) async fn measure(
         Part::ShopPostgres => shops::postgres::measure(servers, calibration, runs, steady_s).await?,
         Part::ShopCompare => shops::comparisons(calibration, runs).await?,
         Part::ShopReconcile => reconciliation::measure(calibration, sizes.reconciled, runs).await?,
+        Part::Console => console::measure(calibration, sizes.searched, runs).await?,
         Part::Anatomy => anatomy::measure(servers, sizes.scale, runs).await?,
     };
 

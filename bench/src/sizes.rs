@@ -47,6 +47,8 @@ pub(crate) struct Sizes {
     pub(crate) reads: u32,
     /// Payments in the reconciled statement, and orders in its shop.
     pub(crate) reconciled: u32,
+    /// Orders among which the console searches.
+    pub(crate) searched: u32,
     /// Duration of the flows in the parts `hops`, `alternatives` and `reads`.
     pub(crate) short_s: u32,
 }
@@ -72,6 +74,7 @@ pub(crate) const FULL: Sizes = Sizes {
     alternatives: 3_000,
     reads: 1_000_000,
     reconciled: 1_000_000,
+    searched: 1_000_000,
     short_s: 4,
 };
 
@@ -95,5 +98,6 @@ pub(crate) const QUICK: Sizes = Sizes {
     alternatives: 2_000,
     reads: 50_000,
     reconciled: 50_000,
+    searched: 50_000,
     ..FULL
 };
