@@ -35,6 +35,8 @@ const watch = () => {
 const open = async (browser, options = {}) => {
   const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, locale: "en-GB", timezoneId: "Asia/Shanghai", httpCredentials: credentials, ...options });
   if (options.javaScriptEnabled !== false) await context.addInitScript(watch);
+  // Without the zone, the first page would reload itself.
+  await context.addCookies([{ name: "overdue_zone", value: "Asia/Shanghai", domain: new URL(base).hostname, path: "/console" }]);
   context.setDefaultTimeout(15_000);
   // Sixty tabs that renew themselves keep a small machine busy while the next one loads.
   context.setDefaultNavigationTimeout(120_000);
@@ -44,7 +46,9 @@ const open = async (browser, options = {}) => {
 const scenarios = {
   // Every page in both themes, wide and narrow: nothing kept out, nothing that a screen reader stumbles over, nothing cut off.
   async look(browser) {
-    for (const [colorScheme, width, locale] of [["light", 1280, "en-GB"], ["dark", 360, "zh-CN"], ["dark", 1280, "en-GB"], ["light", 360, "zh-CN"]]) {
+    const views = [["light", 1280, "en-GB"], ["dark", 360, "zh-CN"]];
+    if (process.env.OVERDUE_TEST_CONSOLE === "all") views.push(["dark", 1280, "zh-CN"], ["light", 360, "en-GB"]);
+    for (const [colorScheme, width, locale] of views) {
       const context = await open(browser, { colorScheme, locale, viewport: { width, height: 800 } });
       const page = await context.newPage();
       const errors = [];
@@ -60,7 +64,7 @@ const scenarios = {
         const { violations } = await page.evaluate(() => window.axe.run(document, { resultTypes: ["violations"] }));
         const found = violations.map((v) => `${v.id}: ${v.nodes.map((n) => n.target.join(" ")).join(", ")}`);
         must(kept.length === 0 && wide <= width && found.length === 0, `${name}${kept.length ? ` policy: ${kept}` : ""}${wide > width ? ` is ${wide} wide` : ""}${found.length ? ` axe: ${found.join("; ")}` : ""}`);
-        for (const between of colorScheme === "light" ? [800, 961, 1101] : []) {
+        for (const between of [360, 800, 961, 1101]) {
           await page.setViewportSize({ width: between, height: 800 });
           const needed = await page.evaluate(() => document.documentElement.scrollWidth);
           must(needed <= between, `${path} ${locale} fits ${between} px: it is ${needed} wide`);
@@ -81,16 +85,17 @@ const scenarios = {
     await page.getByRole("link", { name: "Orders", exact: true }).click();
     await page.getByRole("link", { name: "due within a day" }).click();
     must(await page.getByRole("link", { name: process.env.CONSOLE_ORDER }).isVisible(), "a filter lists the order");
-    await page.getByLabel(/Order ID/).fill(process.env.CONSOLE_ORDER);
+    await page.getByRole("searchbox").fill(process.env.CONSOLE_ORDER);
     await page.getByRole("button", { name: "Search" }).click();
     must(page.url().endsWith(`/console/orders/${process.env.CONSOLE_ORDER}`), `the search leads to the story: ${page.url()}`);
     await page.getByLabel("Reason").fill("the customer called");
     await page.getByRole("button", { name: "Close now" }).click();
-    must(await page.getByText("order.close").first().isVisible(), "the close is told of");
-    for (let tries = 0; tries < 50 && !(await page.locator(".facts .tag", { hasText: "closed" }).count()); tries++) await page.reload();
-    must((await page.locator(".facts .tag", { hasText: "closed" }).count()) === 1, "the order is closed");
-    must(await page.getByRole("button", { name: "Close now" }).isDisabled(), "it cannot be closed twice");
-    await page.getByRole("link", { name: "Parked messages" }).click();
+    must(await page.getByText("Close order").first().isVisible(), "the close is told of");
+    for (let tries = 0; tries < 50 && !(await page.locator(".headline", { hasText: "was closed" }).count()); tries++) await page.reload();
+    must((await page.locator(".headline", { hasText: "was closed" }).count()) === 1, "the order is closed");
+    must((await page.getByRole("button", { name: "Close now" }).count()) === 0, "it cannot be closed twice");
+    await page.getByRole("link", { name: "System", exact: true }).click();
+    await page.locator(".submenu").getByRole("link", { name: "Parked messages" }).click();
     const row = page.locator("tr", { hasText: "not_json" });
     await row.getByRole("link", { name: "Drop" }).click();
     must(await page.getByText(/Messages to drop/).isVisible(), "it asks before it drops");
@@ -118,8 +123,9 @@ const scenarios = {
     await page.bringToFront();
     await page.locator("tr", { hasText: "delivery_limit" }).waitFor({ state: "detached" });
     must(renewals > 0, "what was dropped elsewhere goes away by itself");
-    const time = page.locator(".asof time");
-    must(/UTC/.test(await time.textContent()) && /GMT\+8/.test((await time.getAttribute("data-local")) ?? (await page.locator("#live time").first().getAttribute("data-local"))), "times are told in UTC and in the reader's zone");
+    const [instant, shown] = await page.locator(".asof time").evaluate((time) => [time.dateTime, time.textContent]);
+    const local = new Date(instant).toLocaleTimeString("en-GB", { timeZone: "Asia/Shanghai" });
+    must(shown.includes(local), "times are in the reader's zone");
     await page.evaluate(() => Object.defineProperty(document, "hidden", { value: true, configurable: true }));
     await page.waitForTimeout(2_500);
     const before = renewals;
@@ -137,7 +143,7 @@ const scenarios = {
     must((await page.evaluate(() => document.activeElement.className)) === "skip", "the first key leads past the menu");
     await page.keyboard.press("Enter");
     must((await page.evaluate(() => document.activeElement.id)) === "main", "to the content");
-    await page.goto(`${base}/console`);
+    await page.goto(`${base}/console/system`);
     must((await page.locator(".chart path").first().evaluate((path) => path.getBBox().width)) > 0, "the curves are drawn");
     await page.getByRole("link", { name: "last day" }).click();
     await page.getByText("Values as a table").click();
@@ -163,18 +169,18 @@ const scenarios = {
     const context = await open(browser);
     const page = await context.newPage();
     await page.goto(`${base}/console`);
-    await page.locator(".verdict").waitFor();
+    await page.locator("#results").waitFor();
     const offline = page.locator("#offline");
     must(!(await offline.isVisible()), "all answers");
     await context.route("**/console*", (route) => route.abort());
     await offline.waitFor({ state: "visible" });
     must(true, "a page whose server is gone says that it is old");
-    must(await page.locator(".verdict").isVisible(), "and what it knew stays");
+    must(await page.locator("#results").isVisible(), "and what it knew stays");
     await context.unroute("**/console*");
     await offline.waitFor({ state: "hidden" });
     await context.route("**/console*", (route) => route.fulfill({ status: 502, contentType: "text/html", body: "<html><body>Bad gateway</body></html>" }));
     await offline.waitFor({ state: "visible" });
-    must(await page.locator(".verdict").isVisible(), "a proxy's word does not take its place");
+    must(await page.locator("#results").isVisible(), "a proxy's word does not take its place");
     await context.unroute("**/console*");
     await offline.waitFor({ state: "hidden" });
     must(true, "and that it is not, once it is back");
@@ -189,13 +195,13 @@ const scenarios = {
     const tabs = [];
     for (let count = 0; count < 60; count++) {
       const page = await context.newPage();
-      await page.goto(`${base}/console?period=${["hour", "day", "month"][count % 3]}`);
+      await page.goto(`${base}/console${["", "/system?period=day", "/system?period=month"][count % 3]}`);
       tabs.push(page);
     }
     const before = renewals;
     await tabs[0].waitForTimeout(10_000);
     let shown = 0;
-    for (const page of tabs) shown += await page.locator(".verdict").count();
+    for (const page of tabs) shown += await page.locator("#results, .chart").first().count();
     must(shown === 60, `sixty tabs are there (${shown})`);
     must(renewals - before > 60, `and renew themselves (${renewals - before} times in ten seconds)`);
     await context.close();
@@ -203,7 +209,7 @@ const scenarios = {
 
   // Pictures for the manual. A name may end in a locale, as in `overview.zh-CN`.
   async pictures(browser) {
-    const heights = { overview: 1236, orders: 640, order: 2000 };
+    const heights = { overview: 2000, attention: 640, orders: 520, order: 2000, system: 1200 };
     for (const [name, path] of Object.entries(JSON.parse(process.env.CONSOLE_SHOTS))) {
       const [subject, locale = "en-GB"] = name.split(".");
       const context = await open(browser, { colorScheme: "light", locale });

@@ -6,7 +6,7 @@ use std::time::Duration;
 use console::PAGES;
 use gateway_sim::Simulator;
 use serde_json::json;
-use tests::{World, env, eventually, repository, simulator};
+use tests::{World, env, repository, simulator};
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -14,12 +14,23 @@ use super::size::{insert_large_data_set, is_full_run};
 use crate::console::stage::{OPERATOR, TestConsole, User, VIEWER, park_messages};
 
 /// Runs these scenarios of `browser.mjs`, which reads its parameters from environment variables.
-async fn browse(console: &TestConsole, user: User, scenarios: &[&str], variables: &[(&str, String)]) {
-    let script = repository("tests/promises/console/extra/browser.mjs");
+pub(super) async fn browse(console: &TestConsole, user: User, scenarios: &[&str], variables: &[(&str, String)]) {
+    run_script("browser.mjs", console, user, scenarios, variables).await;
+}
+
+/// Runs a script of this folder, and panics if it fails.
+pub(super) async fn run_script(
+    name: &str,
+    console: &TestConsole,
+    user: User,
+    arguments: &[&str],
+    variables: &[(&str, String)],
+) {
+    let script = repository(&format!("tests/promises/console/extra/{name}"));
     let mut command = Command::new("node");
     command
         .arg(script)
-        .args(scenarios)
+        .args(arguments)
         .env("CONSOLE_URL", &console.base)
         .env("CONSOLE_USER", user.name)
         .env("CONSOLE_PASSWORD", user.password)
@@ -64,7 +75,7 @@ const REFUND_FOR_OPERATOR: &str = "
             now() - interval '5 hours')";
 
 /// Starts a console that has data on every page.
-async fn start_with_sample_data(world: &World) -> (TestConsole, Simulator) {
+pub(super) async fn start_with_sample_data(world: &World) -> (TestConsole, Simulator) {
     let simulator = simulator().await;
     let environment = tests::wechat_environment(&simulator);
     let environment: Vec<(&str, &str)> = environment
@@ -148,8 +159,10 @@ async fn pages_render_readably_without_policy_violations() {
             "/console/nowhere",
             "/console/timers?subject=A-1",
             refunded.as_str(),
-            "/console?period=day",
-            "/console?period=month",
+            "/console/system?period=day",
+            "/console/system?period=month",
+            "/console/orders/A-0",
+            "/console/orders?id=nothing",
             "/console/orders?show=parked",
         ])
         .collect();
@@ -234,35 +247,6 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
     println!("transactions while sixty tabs refreshed: {cost}");
     // The tabs refresh 300 times in ten seconds. Without sharing, each refresh would cost about ten statements.
     assert!(cost < 1_500, "{cost} transactions");
-
-    console.stop().await;
-    world.close().await;
-}
-
-/// Regenerates the screenshots in `docs/console.md` and both READMEs. `make test-console` runs it.
-#[tokio::test(flavor = "multi_thread")]
-async fn screenshots_for_the_manual_are_generated() {
-    if !is_full_run() {
-        return;
-    }
-
-    let world = World::new().await;
-    let (console, _simulator) = start_with_sample_data(&world).await;
-    let paid = "select coalesce(sum(paid), 0)::bigint from process_minutes";
-    eventually("the orders are counted", async || world.query_i64(paid).await == 3).await;
-
-    let shots = json!({
-        "order": refunded_order_path(&world).await,
-        "overview": "/console",
-        "overview.zh-CN": "/console",
-        "orders": "/console/orders",
-    });
-    let folder = repository("docs/console");
-    let variables = [
-        ("CONSOLE_SHOTS", shots.to_string()),
-        ("CONSOLE_PICTURES", folder.to_str().unwrap().to_owned()),
-    ];
-    browse(&console, OPERATOR, &["pictures"], &variables).await;
 
     console.stop().await;
     world.close().await;
