@@ -122,7 +122,7 @@ grant select, delete, update (old_before, old_orders) on order_book to overdue_o
 grant select on missing_stock, unreserved_orders to overdue_operator;
 grant execute on function overdue_close_held, overdue_prune to overdue_operator;
 grant select, insert, update on order_policy to overdue_operator;
-grant select on order_options to overdue_operator;
+grant select on order_options, order_checks to overdue_operator;
 grant select, insert, delete on webhook_endpoints to overdue_operator;
 grant insert on outbox to overdue_operator;
 

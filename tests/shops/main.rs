@@ -27,6 +27,7 @@ mod identity;
 mod listing;
 mod locks;
 mod numbers;
+mod order_states;
 mod paid_orders;
 mod payment_outcomes;
 mod payments;

@@ -16,6 +16,7 @@ mod heavy;
 pub mod manual;
 mod mysql_server;
 pub mod order_sources;
+pub mod order_states;
 mod pgbouncer;
 mod pika;
 mod process;

@@ -13,6 +13,19 @@ document.addEventListener("htmx:before:request", (event) => {
 // A refresh leaves open what the user has opened.
 htmx.config.morphIgnore.push("open");
 
+// A refresh keeps what the user has entered, in the fields that still exist.
+const entered = new Map();
+const FIELDS = "#live input:not([type]), #live select";
+const keyOf = (field) => `${field.closest("[id]").id} ${field.name}`;
+document.addEventListener("input", ({ target }) => {
+  if (target.matches(FIELDS)) entered.set(keyOf(target), target.value);
+});
+document.addEventListener("htmx:after:swap", () => {
+  for (const field of document.querySelectorAll(FIELDS)) {
+    if (entered.has(keyOf(field))) field.value = entered.get(keyOf(field));
+  }
+});
+
 // A response that is not a page of the console, such as a proxy's error page, must not replace the content.
 document.addEventListener("htmx:before:swap", (event) => {
   const isPage = (event.detail.ctx.text ?? "").includes('id="live"');

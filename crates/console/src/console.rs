@@ -16,7 +16,7 @@ use store::{Results, StatementProgress, Totals};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use worker::PassiveClose;
+use worker::{OrderChecker, PassiveClose};
 
 use crate::access::Access;
 use crate::query_cache::QueryCache;
@@ -40,6 +40,8 @@ pub struct Context {
     pub confirm_timeout: Duration,
     /// Settles an order in this process when an operator closes it. With `None`, a worker settles the order.
     pub passive: Option<PassiveClose>,
+    /// Queries the gateway when an operator checks an order. With `None`, the order is passed to a worker.
+    pub checker: Option<OrderChecker>,
     /// Name of the shop's own service or database, if the orders are stored there. The console cannot change such
     /// orders.
     pub shop: Option<String>,

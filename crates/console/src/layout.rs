@@ -34,6 +34,8 @@ pub(crate) struct Layout {
     pub(crate) notice: Option<Notice>,
     /// False for pages with forms to fill in: a refresh would empty them.
     pub(crate) refreshes: bool,
+    /// Shortest refresh interval, for pages that are expensive to load.
+    pub(crate) refresh_s_min: u32,
 }
 
 /// Link in the footer that selects a language or a refresh interval.
@@ -78,6 +80,7 @@ impl Layout {
             snapshot,
             notice: None,
             refreshes: true,
+            refresh_s_min: 0,
             request,
         };
 
@@ -99,7 +102,10 @@ impl Layout {
 
     /// Returns the refresh interval in seconds; 0 means never.
     pub(crate) fn refresh_s(&self) -> u32 {
-        if self.refreshes { self.request.refresh_s } else { 0 }
+        match self.request.refresh_s {
+            seconds @ 1.. if self.refreshes => seconds.max(self.refresh_s_min),
+            _ => 0,
+        }
     }
 
     pub(crate) fn language(&self) -> Language {

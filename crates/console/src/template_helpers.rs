@@ -141,26 +141,7 @@ impl Layout {
         if self.may_act() { "" } else { " disabled" }
     }
 
-    /// Returns the attribute that disables a button for users with the role `look`, or for everybody if there is
-    /// a reason.
-    pub(crate) fn disabled_if(&self, disabled_reason: &Option<String>) -> &'static str {
-        if disabled_reason.is_some() {
-            " disabled"
-        } else {
-            self.disabled()
-        }
-    }
-
-    /// Returns the help text below a button: the reason why the button is disabled, or `otherwise` if it is enabled.
-    pub(crate) fn hint<'a>(&'a self, disabled_reason: &'a Option<String>, otherwise: &'a str) -> &'a str {
-        if self.may_act() {
-            disabled_reason.as_deref().unwrap_or(otherwise)
-        } else {
-            self.texts.why_disabled
-        }
-    }
-
-    /// As `hint`, for a button that only the user's role can disable.
+    /// Returns the help text below a button: `otherwise`, or the reason why the user's role disables it.
     pub(crate) fn role_hint<'a>(&'a self, otherwise: &'a str) -> &'a str {
         if self.may_act() {
             otherwise

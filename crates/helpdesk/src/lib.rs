@@ -8,6 +8,7 @@ mod language;
 mod locale;
 mod numbers;
 mod operator_action;
+mod order_state;
 mod park_reason;
 mod parked_advice;
 mod search;
@@ -21,6 +22,10 @@ pub use self::helpdesk::{Helpdesk, ShopAccess};
 pub use self::language::Language;
 pub use self::locale::Locale;
 pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState};
+pub use self::order_state::{
+    Controls, CurrentOrder, Delay, Event, Fate, OrderPayment, OrderState, OrderTrade, Phase, Remark, Situation,
+    StaleData, Standing, Step, StoryLine,
+};
 pub use self::park_reason::park_reason_name;
 pub use self::parked_advice::ParkedAdvice;
 pub use self::search::{BadSearchText, SearchGap, SearchHit, SearchResult, SearchText, describe_orphan};

@@ -196,14 +196,11 @@ async fn order_actions_take_effect_and_record_the_operator() {
         .await;
     assert!(page.contains("failed"));
 
-    // Have a worker check a pending order.
+    // Check a pending order.
     let page = console
         .perform("order-look", &[("order", pending_order.id.as_str())])
         .await;
-    assert!(page.contains("a worker checks the order in a moment"));
-    console
-        .wait_for_text(&format!("/console/orders/{}", pending_order.id), "received by a worker")
-        .await;
+    assert!(page.contains("no trade that Overdue can query"), "{page}");
 
     // Invalid forms and unknown actions are rejected.
     for (action, form) in [

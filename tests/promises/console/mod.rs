@@ -10,6 +10,7 @@ mod extra;
 mod home;
 mod order_list;
 mod order_page;
+mod order_states;
 mod pages;
 mod processes;
 mod search;

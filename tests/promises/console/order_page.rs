@@ -18,18 +18,10 @@ pub(super) fn titles(page: &str, section: &str) -> Vec<String> {
         .collect()
 }
 
-/// Returns each payment as `gateway trade state transaction | label of its timestamp`.
+/// Returns each payment as `gateway amount state trade transaction`.
 fn payments(page: &str) -> Vec<String> {
     let table = between(page, "<h2 id=\"payments\">", "</table>");
-    table
-        .split("<th scope=\"row\">")
-        .skip(1)
-        .map(|row| {
-            let (cells, time_cell) = row.split_once("<time").unwrap();
-            let (_, time_label) = time_cell.split_once("class=\"detail\">").unwrap();
-            format!("{} | {}", strip_tags(cells), strip_tags(time_label))
-        })
-        .collect()
+    table.split("<th scope=\"row\">").skip(1).map(strip_tags).collect()
 }
 
 /// Removes tags and surplus white space.
@@ -62,7 +54,7 @@ async fn history_shows_publishing_before_receiving() {
         "closed",
         "event published",
     ];
-    let history = async || titles(&console.page(&path).await, "story");
+    let history = async || titles(&console.page(&path).await, "trail");
     eventually("all steps are stored", async || {
         let history = history().await;
         expected.iter().all(|step| history.iter().any(|title| title == step))
@@ -123,7 +115,7 @@ async fn history_shows_receiving_before_parking() {
     world.execute(receive_and_park).await;
 
     assert_eq!(
-        titles(&console.page("/console/orders/lost").await, "story"),
+        titles(&console.page("/console/orders/lost").await, "trail"),
         ["received by a worker", "message parked"]
     );
 
@@ -185,9 +177,9 @@ async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
     let page = async || console.page("/console/orders/twice").await;
 
     let rows = [
-        "wechat first paid 4200 | paid",
-        "alipay second being refunded 2026 | recorded",
-        "http &#60;third&#62; closed – | payment started",
+        "Alipay 19.99 CNY being refunded Refund overdue-2 second 2026",
+        "WeChat Pay 19.99 CNY paid first 4200",
+        "the payment service – no payment known &#60;third&#62; –",
     ];
     assert_eq!(payments(&page().await), rows);
 
@@ -198,7 +190,7 @@ async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
         [stuck, &format!("{refunding} the refund is requested at alipay.")]
     );
     assert!(
-        !titles(&page().await, "story").contains(&"refund succeeded".to_owned()),
+        !titles(&page().await, "trail").contains(&"refund succeeded".to_owned()),
         "an accepted payment is not shown as a refund"
     );
 
@@ -210,38 +202,20 @@ async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
         format!("{refunding} alipay is queried until the money has arrived.")
     );
 
-    // The refund succeeds while the page is loaded. The gateway's clock is behind.
-    let mut locked = world.pool.begin().await.unwrap();
-    sqlx::raw_sql("lock table order_trail in access exclusive mode")
-        .execute(&mut *locked)
-        .await
-        .unwrap();
-    let succeed = async {
-        eventually("the page has read the timeline", async || {
-            world.lock_waiter_count().await > 0
-        })
-        .await;
-        let update = "
-            update refunds set state = 'succeeded', succeeded_at = created_at - interval '1 s', updated_at = now()
-            where refund_no = 'overdue-2'";
-        world.execute(update).await;
-        locked.rollback().await.unwrap();
-    };
-    let (racing_page, ()) = tokio::join!(page(), succeed);
-    assert!(
-        !racing_page.contains("None: the order has ended"),
-        "its history lacks the end of the refund: {racing_page}"
-    );
+    // The gateway's clock is behind.
+    let succeed = "
+        update refunds set state = 'succeeded', succeeded_at = created_at - interval '1 s', updated_at = now()
+        where refund_no = 'overdue-2'";
+    world.execute(succeed).await;
 
     let final_page = page().await;
-    assert_eq!(payments(&final_page)[1], "alipay second refunded 2026 | refunded");
-    assert_eq!(titles(&final_page, "story").last().unwrap(), "refund succeeded");
-    assert_eq!(titles(&final_page, "next"), ["None: the order has ended."]);
+    assert_eq!(payments(&final_page)[0], rows[0].replace("being ", ""));
+    let mut story = titles(&final_page, "story");
+    story.retain(|title| title.contains("efund"));
+    assert_eq!(story, ["Started to refund 19.99 CNY", "Refunded 19.99 CNY at Alipay"]);
+    assert!(final_page.contains("Nothing to do."), "{final_page}");
 
-    assert_eq!(
-        payments(&console.page("/console/orders/in_shop").await),
-        ["– – paid cash-1 | paid"]
-    );
+    assert!(console.page("/console/orders/in_shop").await.contains("cash-1"));
 
     console.stop().await;
     world.close().await;

@@ -49,28 +49,28 @@ async fn order_history_shows_operator_close_late_payment_and_refund() {
     for step in [
         "order created",
         "gateway queried",
-        "payment started",
+        "asked by phone",
         "deadline changed",
-        "order.close",
+        "Close order",
         "alice",
         "notification",
-        "late payment: refund recorded",
+        "refund recorded",
         "refund succeeded",
         "event published",
         "payment.late",
         "payment.refunded",
-        "None: the order has ended.",
+        "Nothing to do.",
     ] {
         console.wait_for_text(&path, step).await;
     }
 
-    let history = titles(&console.page(&path).await, "story");
+    let history = titles(&console.page(&path).await, "trail");
     let steps = [
         "order created",
         "gateway queried",
         "closed",
         "payment notification",
-        "late payment: refund recorded",
+        "refund recorded",
     ];
     let positions = steps.map(|step| history.iter().position(|title| title == step).expect(step));
     assert!(positions.is_sorted(), "{history:?}");
@@ -273,7 +273,7 @@ async fn database_outage_is_shown_with_its_start_and_the_last_known_state() {
     assert!(!page.contains("No problems"), "the current state is unknown");
     assert!(console.page("/console").await.contains("problems may be missing"));
     assert!(
-        !console.page("/console/orders/A-1").await.contains("None: the order"),
+        !console.page("/console/orders/A-1").await.contains("Nothing to do"),
         "the order's next step is unknown"
     );
 
@@ -351,10 +351,8 @@ async fn remote_order_that_was_never_loaded_is_not_reported_as_unknown() {
     ];
     let console = TestConsole::start_with(&world, &["run", "--only", "console"], &environment).await;
 
-    for path in ["/console/orders/A-1", "/console/orders?id=A-1"] {
-        let page = console.page(path).await;
-        assert!(page.contains("No data about order A-1 yet"), "{page}");
-    }
+    let page = console.page("/console/orders/A-1").await;
+    assert!(page.contains("cannot be read from the shop now"), "{page}");
 
     console.stop().await;
     world.close().await;

@@ -259,7 +259,7 @@ async fn assert_console_actions_work(world: &World, base: &str) {
     let url = format!("{base}/console/orders/{}", order.id);
     eventually("the history shows the close and the worker's step", async || {
         let history = get_text(&url).await;
-        history.contains("order.close") && history.contains("received by a worker")
+        history.contains("Close order") && history.contains("received by a worker")
     })
     .await;
 }

@@ -1,19 +1,23 @@
-//! Actions on an order: close it now, extend its deadline, or have a worker check it.
+//! Actions on an order: close it now, extend its deadline, or check its payment.
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use helpdesk::{ActionError, ActionResult};
 use order::{Deadline, OrderId};
 use shop::OrderView;
-use store::{Actor, NewAction};
+use store::{Actor, CheckedPayment, NewAction};
+use worker::CheckError;
 
 use super::action_request::{ActionId, ActionRequest};
-use super::errors::invalid_form;
+use super::errors::{explained, invalid_form};
 use crate::console::Console;
 
 /// Maximum time for which the response waits for a close. The close itself continues.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Maximum time for which a check waits for the gateway.
+const CHECK_WAIT_MAX: Duration = Duration::from_secs(10);
 
 /// Maximum extension of a deadline in one step: a year.
 const EXTENSION_MINUTES_MAX: i64 = 525_600;
@@ -85,9 +89,39 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
     request.execute(record, work).await
 }
 
-/// Publishes a timeout message for an order, so that a worker checks it now. The order closes only if it is due.
+/// Queries the gateway about an order, as `overdue order check` does. The order closes only if it is due.
 pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
     let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
+    let Some(checker) = &request.console.context.checker else {
+        return pass_to_worker(request, id).await;
+    };
+
+    let work = async {
+        let report = match checker.check(&id, CHECK_WAIT_MAX).await {
+            Err(CheckError::UnknownOrder(id)) => bail!(ActionError::UnknownOrder(id.to_string())),
+            report => report?,
+        };
+
+        match report.payment {
+            CheckedPayment::Paid | CheckedPayment::NotCredited => Ok(ActionResult::CheckedPaid),
+            CheckedPayment::InProgress => Ok(ActionResult::CheckedInProgress),
+            CheckedPayment::Unpaid => Ok(ActionResult::CheckedUnpaid),
+            CheckedPayment::NoTrade => Ok(ActionResult::CheckedNoTrade),
+            CheckedPayment::Unknown => Err(explained(ActionError::PaymentUnknown, report.detail())),
+        }
+    };
+
+    // A remote order needs no copy.
+    let record = if request.console.has_remote_orders() {
+        request.record()
+    } else {
+        action_record(request, &load(&request.console, &id).await?)
+    };
+    request.execute(record, work).await
+}
+
+/// Publishes a timeout message for an order, in a process that has no access to the gateways.
+async fn pass_to_worker(request: &ActionRequest, id: OrderId) -> Result<ActionId> {
     let order = load(&request.console, &id).await?;
     let record = action_record(request, &order);
 

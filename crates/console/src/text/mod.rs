@@ -10,6 +10,7 @@ pub(crate) mod charts;
 pub(crate) mod flow;
 pub(crate) mod home;
 pub(crate) mod names;
+pub(crate) mod order;
 pub(crate) mod problems;
 pub(crate) mod search;
 pub(crate) mod watch;
@@ -70,6 +71,7 @@ mod tests {
         assert_translated(search::EN.all(), search::ZH.all());
         assert_translated(home::EN.all(), home::ZH.all());
         assert_translated(problems::EN.all(), problems::ZH.all());
+        assert_translated(order::EN.all(), order::ZH.all());
         assert_translated(watch::EN.all(), watch::ZH.all());
     }
 

@@ -201,28 +201,12 @@ texts! {
     cancelled: "cancelled", "已取消";
     unclassified: "unclassified", "未分类";
     order_closed: "closed", "已关闭";
-    unknown_order:
-        "Order {} is not in the database. Other records of this ID are below.",
-        "数据库中没有订单 {}，以下是该订单号的其他记录。";
-    remote_order:
-        "No data about order {} yet. Overdue queries the shop when the order's message is due.",
-        "暂无订单 {} 的数据。超时消息到期时，Overdue 会向商城查询。";
     created_at: "Created", "创建时间";
     items: "Items", "商品";
     payments: "Payments", "支付记录";
     trade_no: "Number", "商户单号";
-    payment_since: "Since", "始于";
-    payment_open: "open", "待支付";
-    payment_refunding: "being refunded", "退款中";
-    payment_refunded: "refunded", "已退款";
-    payment_resolved: "resolved", "已处理";
-    payment_recorded: "recorded", "已登记";
     transaction: "Transaction", "交易号";
     history: "History", "历史记录";
-    history_help:
-        "Under high load, some steps are not recorded. Steps are kept for a week.",
-        "高负载时部分步骤不会记录。步骤保留一周。";
-    next: "Next steps", "后续步骤";
     close_now: "Close now", "立即关闭";
     close_help:
         "Closes the order as at its deadline: its gateway is queried first.",
@@ -232,78 +216,6 @@ texts! {
     minutes: "{} minutes", "{} 分钟";
     hours: "{} hours", "{} 小时";
     check_now: "Check now", "立即检查";
-    check_help:
-        "A worker checks the order immediately, and closes it if it is due and not paid.",
-        "worker 立即检查该订单，到期未支付则关闭。";
-    why_not_pending: "The order is {}.", "订单{}。";
-    why_past: "The deadline has passed: the order is about to close.", "已过支付截止时间，订单即将关闭。";
-    next_outbox:
-        "The relay publishes the timeout message from the outbox within 250 ms.",
-        "relay 在 250 毫秒内从发件箱发布超时消息。";
-    next_outbox_events: "The relay publishes {} events from the outbox.", "relay 从发件箱发布 {} 个事件。";
-    next_lane:
-        "A worker receives the timeout message and buffers the order until its deadline.",
-        "worker 收到超时消息，在内存中等待订单到期。";
-    next_hop: "The timeout message moves to the lane {}.", "超时消息进入延迟队列 {}。";
-    next_due: "The deadline passes: an unpaid order closes.", "支付截止：未支付则关闭订单。";
-    next_sweep: "If the timeout message was lost, the sweep closes the order.", "若超时消息丢失，由兜底扫描关闭订单。";
-    next_past: "The deadline has passed. {}", "已过支付截止时间。{}";
-    next_past_worker:
-        "A worker is closing the order, or the sweep checks it within two minutes.",
-        "worker 正在关闭订单，或由兜底扫描在两分钟内检查。";
-    next_query_at_deadline:
-        "Payment {} at {} is open: the gateway is queried before the order closes.",
-        "支付 {}（{}）尚未完结：关闭订单前先向支付网关查单。";
-    next_no_refunder: "No worker is running, so no refund proceeds.", "没有 worker 在运行，退款不会继续。";
-    next_query: "Payment {} at {} is still open: the gateway is queried again.", "支付 {}（{}）仍未完结，将再次查单。";
-    next_refund_request:
-        "Payment {} is being refunded ({}): the refund is requested at {}.",
-        "支付 {} 正在退款（{}）：将向 {} 申请退款。";
-    next_refund_query:
-        "Payment {} is being refunded ({}): {} is queried until the money has arrived.",
-        "支付 {} 正在退款（{}）：将持续向 {} 查询，直至退款到账。";
-    next_refund_operator: "Payment {} needs an operator.", "付款 {} 待人工处理。";
-    next_parked: "Parked message {} needs an operator: {}.", "异常消息 {} 待人工处理：{}。";
-    next_timer: "Timer {} fires.", "定时器 {} 触发。";
-    next_unclassified:
-        "The order is neither waiting, paid nor cancelled in the shop. Overdue does not close or refund it.",
-        "订单在商城中既非待支付，也非已支付或已取消。Overdue 不会关单，也不会退款。";
-    next_nothing: "None: the order has ended.", "无：订单已结束。";
-    next_no_relay: "No relay is running, so nothing is published.", "没有 relay 在运行，消息不会发布。";
-    next_no_worker:
-        "No worker is running, so only the sweep closes orders.",
-        "没有 worker 在运行，只能由兜底扫描关闭订单。";
-
-    // Entries of an order's history.
-    history_created: "order created", "创建订单";
-    history_relayed: "timeout message published", "发布超时消息";
-    history_announced: "event published", "发布事件";
-    history_received: "received by a worker", "worker 收到超时消息";
-    history_forwarded: "forwarded by a worker", "worker 转发";
-    history_queried: "gateway queried", "向支付网关查单";
-    history_blocked: "postponed", "暂缓处理";
-    history_notified: "payment notification", "支付通知";
-    history_refund: "refund", "退款";
-    history_delivered: "webhook delivered", "Webhook 投递成功";
-    history_undelivered: "webhook failed", "Webhook 投递失败";
-    history_deadline_moved: "deadline changed", "修改截止时间";
-    history_paid: "paid", "已支付";
-    history_cancelled: "cancelled", "已取消";
-    history_closed: "closed", "已关闭";
-    history_pending: "reopened", "重新打开";
-    history_refund_recorded: "late payment: refund recorded", "订单结束后收到付款：已登记退款";
-    history_refund_succeeded: "refund succeeded", "退款成功";
-    history_entry_opened: "payment handed to an operator", "付款已转人工处理";
-    history_resolved: "resolved without a refund by Overdue", "已处理（未由 Overdue 退款）";
-    history_trade_not_found: "trade not found at the gateway", "支付网关查无此交易";
-    history_timer_armed: "timer armed", "设置定时器";
-    history_timer_fired: "timer fired", "定时器已触发";
-    history_timer_cancelled: "timer cancelled", "定时器已取消";
-    history_payment_started: "payment started", "发起支付";
-    history_parked: "message parked", "转为异常消息";
-    history_requeued: "parked message requeued", "异常消息已重新投递";
-    history_dropped: "parked message dropped", "异常消息已丢弃";
-    history_operator: "operator action", "人工操作";
 
     // Parked messages.
     groups: "Reasons", "按原因汇总";

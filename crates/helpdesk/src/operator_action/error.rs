@@ -27,6 +27,8 @@ pub enum ActionError {
     UnknownOrder(String),
     /// The order is pending past its deadline.
     PastDeadline,
+    /// The check of an order got no usable response from the gateway, or followed another too soon.
+    PaymentUnknown,
     /// The extension is not between 1 and this number of minutes.
     InvalidExtension(i64),
     /// The new deadline is beyond the limit.
@@ -117,6 +119,11 @@ impl ActionError {
                 "Overdue 没有订单 {id} 的记录"
             ),
             Self::PastDeadline => localized!(language, "the order's deadline has passed", "订单已过支付截止时间"),
+            Self::PaymentUnknown => localized!(
+                language,
+                "the gateway could not be queried; try again in a few seconds",
+                "暂未从支付网关查到结果，请几秒后重试"
+            ),
             Self::InvalidExtension(max) => {
                 localized!(language, "extend by 1 to {max} minutes", "延长时长须为 1 至 {max} 分钟")
             }

@@ -24,6 +24,14 @@ pub enum ActionResult {
     },
     /// A timeout message for the order is in the outbox.
     CheckRequested,
+    /// A check has found that the order is paid, or that a gateway has money for it.
+    CheckedPaid,
+    /// A check has found a payment that is not complete.
+    CheckedInProgress,
+    /// A check has found all trades of the order unpaid.
+    CheckedUnpaid,
+    /// A check had no trade to query.
+    CheckedNoTrade,
     /// This number of parked messages was published again.
     Requeued(u64),
     /// This number of parked messages was dropped.
@@ -101,6 +109,18 @@ impl ActionResult {
                 )
             }
             Self::CheckRequested => localized!(language, "a worker checks the order in a moment", "已安排检查该订单"),
+            Self::CheckedPaid => localized!(language, "a payment was found", "已查到付款"),
+            Self::CheckedInProgress => localized!(
+                language,
+                "a payment has started, but is not complete",
+                "付款已发起，尚未完成"
+            ),
+            Self::CheckedUnpaid => localized!(language, "the gateway reports no payment", "支付网关显示未付款"),
+            Self::CheckedNoTrade => localized!(
+                language,
+                "the order has no trade that Overdue can query",
+                "该订单没有可供 Overdue 查询的交易"
+            ),
             Self::Requeued(count) => localized!(language, "{count} requeued", "已重新投递 {count} 条"),
             Self::Dropped(count) => localized!(language, "{count} dropped", "已丢弃 {count} 条"),
             Self::Restored(count) => localized!(language, "{count} restored", "已恢复 {count} 条"),

@@ -1,13 +1,15 @@
-//! The history on an order's page. It merges the order's timeline (log, refunds, timers), its payments, operators'
+//! The recorded steps in the technical details of an order. They merge its timeline (log, refunds, timers), operators'
 //! actions, parked messages, and the trail: the steps that relay, worker and webhooks have recorded in the step log.
 
+use helpdesk::ActionDescription;
 use store::{ActionRow, ParkedEntry};
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;
 use crate::format::plain;
 use crate::layout::Layout;
-use crate::text::Texts;
+use crate::page::parked::selection::operator_of;
+use crate::text::order::Texts;
 
 /// A past event of an order.
 pub(super) struct HistoryEntry {
@@ -17,12 +19,11 @@ pub(super) struct HistoryEntry {
     pub(super) actor: String,
     /// CSS class for the colour: `good`, `warn`, `bad` or `plain`.
     pub(super) tone: &'static str,
-    pub(super) href: Option<String>,
 }
 
 /// Returns all past events of an order, the oldest first.
 pub(super) fn history(records: &OrderRecords, layout: &Layout) -> Vec<HistoryEntry> {
-    let texts = layout.texts;
+    let texts = Texts::of(layout.language());
     let mut entries = Vec::new();
 
     for entry in &records.timeline {
@@ -35,26 +36,13 @@ pub(super) fn history(records: &OrderRecords, layout: &Layout) -> Vec<HistoryEnt
         entries.push(HistoryEntry::new(entry.at, title, detail, &actor, tone));
     }
 
-    // `prepay` is `none` as long as the gateway has not been called to create the trade.
-    let payments = records.order.iter().flat_map(|order| &order.payments);
-    for payment in payments.filter(|payment| payment.prepay != "none") {
-        let title = texts.history_payment_started;
-        entries.push(HistoryEntry::new(
-            payment.begun_at,
-            title,
-            &payment.trade_no,
-            &payment.gateway,
-            "plain",
-        ));
-    }
-
     for row in &records.steps {
         let (title, tone) = trail_title(&row.step, texts);
         entries.push(HistoryEntry::new(row.at, title, &row.detail, &row.actor, tone));
     }
 
     entries.extend(records.actions.iter().map(|row| action_entry(row, layout)));
-    entries.extend(records.parked.iter().flat_map(|row| parked_entries(row, layout)));
+    entries.extend(records.parked.iter().flat_map(|row| parked_entries(row, texts)));
 
     // The sort is stable, so entries of the same time keep their order.
     entries.sort_by_key(|entry| entry.at);
@@ -65,67 +53,46 @@ impl HistoryEntry {
     fn new(at: OffsetDateTime, title: &str, detail: &str, actor: &str, tone: &'static str) -> Self {
         Self {
             at,
-            title: title.to_owned(),
+            title: plain(title),
             detail: plain(detail),
             actor: plain(actor),
             tone,
-            href: None,
         }
     }
 }
 
 fn action_entry(row: &ActionRow, layout: &Layout) -> HistoryEntry {
-    let (tone, state) = layout.action_state(row);
+    let (tone, _) = layout.action_state(row);
+    let description = ActionDescription::of(row, &layout.locale());
+    let detail = description.detail.as_deref().unwrap_or_default();
 
-    let mut detail = format!("{} {state}", row.action.action);
-    if let Some(after) = &row.after {
-        detail += &format!(": {after}");
-    }
-    if let Some(note) = &row.action.note {
-        detail += &format!(" ({note})");
-    }
-
-    HistoryEntry::new(
-        row.at,
-        layout.texts.history_operator,
-        &detail,
-        &row.action.operator,
-        tone,
-    )
+    HistoryEntry::new(row.at, &description.summary(), detail, &row.action.operator, tone)
 }
 
 /// Returns when a message was parked and, if an operator has handled it, when and how.
-fn parked_entries(row: &ParkedEntry, layout: &Layout) -> Vec<HistoryEntry> {
-    let href = Some(layout.link(&format!("/console/parked/{}", row.id)));
+fn parked_entries(row: &ParkedEntry, texts: &Texts) -> Vec<HistoryEntry> {
     let detail = match &row.detail {
-        Some(detail) => format!("{}: {detail}", row.reason),
-        None => row.reason.clone(),
+        Some(detail) => format!("#{} {}: {detail}", row.id, row.reason),
+        None => format!("#{} {}", row.id, row.reason),
     };
 
     // `first_at` is the timestamp of the message, which has only whole seconds, and so may precede the steps that led
     // to it. `last_at` is exact, but moves if the message is parked again.
     let at = row.last_at.min(row.first_at.saturating_add(time::Duration::SECOND));
-    let parked = HistoryEntry::new(at, layout.texts.history_parked, &detail, "", "bad");
-    let mut entries = vec![HistoryEntry {
-        href: href.clone(),
-        ..parked
-    }];
+    let mut entries = vec![HistoryEntry::new(at, texts.history_parked, &detail, "", "bad")];
 
     // A message in the state `held` is still waiting for an operator.
     if row.state != "held"
         && let Some(at) = row.changed_at
     {
         let title = if row.state == "dropped" {
-            layout.texts.history_dropped
+            texts.history_dropped
         } else {
-            layout.texts.history_requeued
+            texts.history_requeued
         };
         let note = row.note.as_deref().unwrap_or_default();
-        let operator = row.changed_by.as_deref().unwrap_or_default();
-        entries.push(HistoryEntry {
-            href,
-            ..HistoryEntry::new(at, title, note, operator, "plain")
-        });
+        let operator = operator_of(row.changed_by.as_deref().unwrap_or_default());
+        entries.push(HistoryEntry::new(at, title, note, operator, "plain"));
     }
     entries
 }
@@ -137,7 +104,7 @@ fn timeline_title<'a>(event: &'a str, texts: &Texts) -> (&'a str, &'static str) 
         "deadline moved" => (texts.history_deadline_moved, "plain"),
         "paid" => (texts.history_paid, "good"),
         "cancelled" => (texts.history_cancelled, "plain"),
-        "unclassified" => (texts.unclassified, "plain"),
+        "unclassified" => (texts.history_unclassified, "plain"),
         "closed" => (texts.history_closed, "plain"),
         "pending" => (texts.history_pending, "plain"),
         "refund recorded" => (texts.history_refund_recorded, "warn"),

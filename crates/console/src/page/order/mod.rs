@@ -1,44 +1,47 @@
-//! The page of one order: `records.rs` loads its rows, `payments.rs` makes the table of payments, `history.rs` lists
-//! past events, and `next_steps.rs` predicts what comes next.
+//! The page of one order. It shows an [`OrderState`], and folds the technical details away: `records.rs` loads their
+//! rows, `history.rs` lists past steps, and `next_steps.rs` predicts the coming ones.
 
 mod history;
 mod next_steps;
-mod payments;
 mod records;
 
 use askama::Template;
 use axum::extract::Path;
 use axum::response::Response;
+use helpdesk::{Controls, Fate, Locale, OrderState, Remark, Standing, Step};
 use http::StatusCode;
-use shop::{Item, OrderView};
+use order::OrderId;
 
 use self::history::{HistoryEntry, history};
 use self::next_steps::{NextStep, RunningRoles, next_steps};
-use self::payments::{PaymentRow, payments};
-use self::records::OrderRecords;
 use crate::console::{Console, ConsoleState};
-use crate::format::{number, plain};
+use crate::format::{encode, number, plain};
 use crate::layout::{Layout, render_with_status};
-use crate::text::fill;
+use crate::text::order::Texts;
+
+/// Shortest refresh interval for a remote order, because each refresh reads the shop.
+const REMOTE_REFRESH_S_MIN: u32 = 10;
 
 #[derive(Template)]
 #[template(path = "order.html")]
 struct OrderPage {
     layout: Layout,
+    locale: Locale,
+    texts: &'static Texts,
     id: String,
-    /// Text for an order that is not in the database.
-    unknown: &'static str,
-    details: anyhow::Result<OrderDetails>,
+    /// `None` means that the text cannot be an ID.
+    details: anyhow::Result<Option<OrderDetails>>,
 }
 
 struct OrderDetails {
-    order: Option<OrderView>,
-    payments: Vec<PaymentRow>,
+    state: OrderState,
+    /// Actions that can succeed in this process.
+    controls: Controls,
+    /// Status under which Overdue's database has the order, which may be one of the shop's own.
+    own_status: Option<String>,
+    items: Vec<String>,
     history: Vec<HistoryEntry>,
     next: Vec<NextStep>,
-    /// Reasons why a button is disabled, apart from the user's role.
-    close_disabled_reason: Option<String>,
-    extend_disabled_reason: Option<String>,
 }
 
 pub(crate) async fn show(console: ConsoleState, layout: Layout, Path(id): Path<String>) -> Response {
@@ -46,82 +49,123 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout, Path(id): Path<S
 }
 
 /// Returns the page of the order with this ID. The list of orders calls it for IDs that cannot be part of a path.
-pub(crate) async fn page(console: &Console, layout: Layout, id: &str) -> Response {
-    let title = format!("{} {}", layout.texts.order, plain(id));
-    let layout = layout.with_title(title);
+pub(crate) async fn page(console: &Console, mut layout: Layout, id: &str) -> Response {
+    let ids = [id];
+    let (details, numbers) = tokio::join!(details(console, &layout, id), console.context.helpdesk.numbers(&ids));
 
-    let details = records::load(console, id)
-        .await
-        .map(|records| details(records, console, &layout));
+    let status = match &details {
+        Ok(details) if details.as_ref().is_none_or(OrderDetails::is_empty) => StatusCode::NOT_FOUND,
+        _ => StatusCode::OK,
+    };
 
-    let is_unknown = details
-        .as_ref()
-        .is_ok_and(|details| details.order.is_none() && details.history.is_empty());
-    let status = if is_unknown {
-        StatusCode::NOT_FOUND
-    } else {
-        StatusCode::OK
-    };
-    let unknown = if console.has_remote_orders() {
-        layout.texts.remote_order
-    } else {
-        layout.texts.unknown_order
-    };
+    let label = numbers.get(id).map_or(id, String::as_str);
+    layout.title = format!("{} {}", layout.texts.order, plain(label));
+    if console.has_remote_orders() {
+        layout.refresh_s_min = REMOTE_REFRESH_S_MIN;
+    }
 
     let page = OrderPage {
+        locale: layout.locale(),
+        texts: Texts::of(layout.language()),
         id: id.to_owned(),
-        unknown,
         details,
         layout,
     };
     render_with_status(status, &page)
 }
 
-fn details(records: OrderRecords, console: &Console, layout: &Layout) -> OrderDetails {
+async fn details(console: &Console, layout: &Layout, id: &str) -> anyhow::Result<Option<OrderDetails>> {
+    let Ok(id) = OrderId::new(id) else {
+        return Ok(None);
+    };
+    let id = shop::stored_id(&mut *console.context.pool.get().await?, &id).await?;
+
+    let state = console.context.helpdesk.order_state(&id).await?;
+    let records = records::load(console, &id, &state).await?;
+
     let roles = RunningRoles {
         relay: layout.has_role("relay"),
         worker: layout.has_role("worker"),
     };
-    let mut next = next_steps(&records, roles, &console.context.lanes, layout.now, layout.texts);
-    for step in &mut next {
-        step.text = plain(&step.text);
-        step.href = step.href.as_deref().map(|href| layout.link(href));
+    let texts = Texts::of(layout.language());
+
+    // Without a checker, the order goes to a worker, which queries the gateway only if the order is due.
+    let mut controls = state.controls;
+    controls.can_check &=
+        console.context.checker.is_some() || (state.step == Step::AwaitClose && records.order.is_some());
+
+    let stored = records.order.as_ref();
+    let items = stored.iter().flat_map(|order| &order.items);
+    Ok(Some(OrderDetails {
+        controls,
+        own_status: stored.filter(|_| !state.is_remote).map(|order| order.status.clone()),
+        items: items
+            .map(|item| format!("{} × {}", item.sku, number(item.quantity)))
+            .collect(),
+        history: history(&records, layout),
+        next: next_steps(&records, roles, &console.context.lanes, layout.now, texts),
+        state,
+    }))
+}
+
+impl OrderDetails {
+    /// Returns true if the order does not exist, and nothing is recorded under its ID.
+    fn is_empty(&self) -> bool {
+        self.state.is_unknown() && self.state.stale.is_none() && self.history.is_empty()
     }
 
-    let close_disabled_reason = match &records.order {
-        Some(order) if order.status == "pending" => None,
-        Some(order) => Some(fill(
-            layout.texts.why_not_pending,
-            &[&layout.texts.order_status(&order.status)],
-        )),
-        None => Some(layout.texts.none.to_owned()),
-    };
-    let is_overdue = records
-        .order
-        .as_ref()
-        .is_some_and(|order| order.status == "pending" && order.overdue);
-    let extend_disabled_reason = if is_overdue {
-        Some(layout.texts.why_past.to_owned())
-    } else {
-        close_disabled_reason.clone()
-    };
+    fn status(&self) -> Option<&str> {
+        match self.state.order.standing {
+            Standing::Deleted | Standing::Missing | Standing::Unknown => None,
+            standing @ Standing::Unclassified => self.own_status.as_deref().or(Some(standing.into())),
+            standing => Some(standing.into()),
+        }
+    }
 
-    OrderDetails {
-        payments: payments(&records, layout.texts),
-        history: history(&records, layout),
-        order: records.order,
-        next,
-        close_disabled_reason,
-        extend_disabled_reason,
+    /// Returns the transaction that the order names, if no gateway has reported a payment.
+    fn unreported_transaction(&self) -> Option<&str> {
+        self.state
+            .order
+            .transaction_id
+            .as_deref()
+            .filter(|_| self.state.payments.is_empty())
+    }
+
+    /// Returns true if the order waits, and only the shop can close or extend it.
+    fn is_changed_in_shop(&self) -> bool {
+        let is_waiting = matches!(
+            self.state.step,
+            Step::AwaitDeadline | Step::LeaveToShop | Step::ReleaseOldOrders
+        );
+        is_waiting && !self.controls.can_close
     }
 }
 
 impl OrderPage {
-    fn items(&self, items: &[Item]) -> String {
-        let items: Vec<String> = items
-            .iter()
-            .map(|item| format!("{} × {}", item.sku, number(item.quantity)))
-            .collect();
-        plain(&items.join(", "))
+    fn search_link(&self) -> String {
+        self.layout.link(&format!("/console/orders?id={}", encode(&self.id)))
+    }
+
+    /// Returns the link to the page that has the cause of the step, and its label.
+    fn step_link(&self, state: &OrderState) -> Option<(String, &'static str)> {
+        let layout = &self.layout;
+
+        match state.step {
+            Step::Search => Some((self.search_link(), self.texts.search)),
+            Step::OpenParked => Some((layout.message(&state.parked_id?), self.texts.open_parked)),
+            Step::StartWorker => Some((layout.link("/console/processes"), layout.texts.processes)),
+            Step::AwaitGateway => Some((layout.link("/console/gateways"), layout.texts.gateways)),
+            _ => None,
+        }
+    }
+
+    /// Returns the CSS class for the colour of a payment.
+    fn tone(&self, fate: &Fate) -> &'static str {
+        match fate {
+            Fate::Paid => "good",
+            _ if fate.is_problem() => "bad",
+            _ if fate.is_in_progress() => "warn",
+            _ => "plain",
+        }
     }
 }

@@ -11,36 +11,22 @@ use time::OffsetDateTime;
 
 use super::records::OrderRecords;
 use crate::format::money;
-use crate::text::{Texts, fill};
+use crate::text::fill;
+use crate::text::order::Texts;
 
 /// An event that is expected to happen to an order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct NextStep {
-    /// Expected time. `None` means that the step waits for a process or an operator.
+    /// Expected time. `None` means that the step waits for a process.
     pub(super) at: Option<OffsetDateTime>,
     pub(super) text: String,
-    pub(super) href: Option<String>,
 }
 
 impl NextStep {
     fn new(at: Option<OffsetDateTime>, text: impl Into<String>) -> Self {
-        Self {
-            at,
-            text: text.into(),
-            href: None,
-        }
-    }
-
-    /// Returns a step that is blocked until an operator acts on the page at `href`.
-    fn blocked(text: impl Into<String>, href: &str) -> Self {
-        Self {
-            href: Some(href.to_owned()),
-            ..Self::new(None, text)
-        }
+        Self { at, text: text.into() }
     }
 }
-
-const PROCESSES_PAGE: &str = "/console/processes";
 
 /// `RunningRoles` states for each role whether any running process has it. `None` means that the database has not
 /// responded yet.
@@ -57,7 +43,7 @@ const SWEPT_AFTER: time::Duration = time::Duration::seconds(90);
 /// Maximum number of lanes that a message is predicted to pass.
 const HOPS_MAX: usize = 32;
 
-/// Predicts the next steps. Those that wait for a process or an operator come first, the others follow by time.
+/// Predicts the next steps. Those that wait for a process come first, the others follow by time.
 pub(super) fn next_steps(
     records: &OrderRecords,
     roles: RunningRoles,
@@ -66,27 +52,21 @@ pub(super) fn next_steps(
     texts: &Texts,
 ) -> Vec<NextStep> {
     let mut steps = outbox_steps(records, roles, texts);
-    for row in records.parked.iter().filter(|row| row.state == "held") {
-        let text = fill(texts.next_parked, &[&row.id, &row.reason]);
-        steps.push(NextStep::blocked(text, &format!("/console/parked/{}", row.id)));
-    }
 
-    if let Some(order) = &records.order {
-        steps.extend(payment_steps(order, now, texts));
-        if order.status == "pending" {
-            steps.extend(pending_steps(order, records, roles, lanes, now, texts));
-        } else if order.status == "unclassified" {
-            steps.push(NextStep::new(None, texts.next_unclassified));
+    match &records.order {
+        Some(order) if records.awaits_deadline => {
+            steps.extend(payment_steps(order, now, texts));
+            steps.extend(pending_steps(order, records, lanes, now, texts));
         }
+        Some(order) if order.status != "pending" && !records.is_dry_run => {
+            steps.extend(payment_steps(order, now, texts))
+        }
+        _ => {}
     }
 
     steps.extend(refund_steps(&records.refunds, roles, texts));
     for timer in records.timers.iter().filter(|timer| timer.state == TimerState::Armed) {
         steps.push(NextStep::new(Some(timer.due_at), fill(texts.next_timer, &[&timer.id])));
-    }
-
-    if steps.is_empty() && records.order.is_some() {
-        steps.push(NextStep::new(None, texts.next_nothing));
     }
 
     steps.sort_by_key(|step| step.at.unwrap_or(OffsetDateTime::UNIX_EPOCH));
@@ -105,7 +85,7 @@ fn outbox_steps(records: &OrderRecords, roles: RunningRoles, texts: &Texts) -> V
     }
 
     if !steps.is_empty() && roles.relay == Some(false) {
-        steps.push(NextStep::blocked(texts.next_no_relay, PROCESSES_PAGE));
+        steps.push(NextStep::new(None, texts.next_no_relay));
     }
     steps
 }
@@ -136,53 +116,34 @@ fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, texts: &Texts) ->
     let mut steps: Vec<NextStep> = refunds.iter().filter_map(|refund| refund_step(refund, texts)).collect();
 
     if roles.worker == Some(false) && steps.iter().any(|step| step.at.is_some()) {
-        steps.push(NextStep::blocked(texts.next_no_refunder, PROCESSES_PAGE));
+        steps.push(NextStep::new(None, texts.next_no_refunder));
     }
     steps
 }
 
 fn refund_step(refund: &RefundRecord, texts: &Texts) -> Option<NextStep> {
     let template = match refund.status() {
-        RecordStatus::Refunded | RecordStatus::Resolved => return None,
-        RecordStatus::NeedsOperator => {
-            let text = fill(texts.next_refund_operator, &[&refund.trade_no]);
-            return Some(NextStep::blocked(text, "/console/refunds"));
-        }
+        RecordStatus::Refunded | RecordStatus::Resolved | RecordStatus::NeedsOperator => return None,
         RecordStatus::Requested => texts.next_refund_request,
         RecordStatus::Processing => texts.next_refund_query,
     };
 
-    let amount = match (refund.amount_minor, &refund.currency) {
-        (Some(minor), Some(currency)) => money(minor, currency),
-        _ => texts.not_known.to_owned(),
-    };
+    let amount = money(refund.amount_minor?, refund.currency.as_deref()?);
     let text = fill(template, &[&refund.trade_no, &amount, &refund.gateway]);
     Some(NextStep::new(Some(refund.next_attempt_at), text))
 }
 
-/// Returns the steps of a pending order: its remaining lanes, its deadline and the sweep. For an overdue order, it
-/// returns why the order is still pending.
+/// Returns the steps of a pending order: its remaining lanes, its deadline and the sweep.
 fn pending_steps(
     order: &OrderView,
     records: &OrderRecords,
-    roles: RunningRoles,
     lanes: &Lanes,
     now: OffsetDateTime,
     texts: &Texts,
 ) -> Vec<NextStep> {
     let due = order.payment_deadline;
     if due <= now {
-        // If a worker has postponed the order, the last step of the trail has the reason.
-        let reason = match records.steps.last() {
-            Some(row) if row.step == "sent_on" => row.detail.as_str(),
-            _ => texts.next_past_worker,
-        };
-
-        let mut steps = vec![NextStep::new(None, fill(texts.next_past, &[&reason]))];
-        if roles.worker == Some(false) {
-            steps.push(NextStep::blocked(texts.next_no_worker, PROCESSES_PAGE));
-        }
-        return steps;
+        return Vec::new();
     }
 
     let mut steps = Vec::new();

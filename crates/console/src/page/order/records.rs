@@ -1,5 +1,6 @@
-//! Loads everything that the page of one order shows.
+//! Loads the rows for the technical details of an order.
 
+use helpdesk::{OrderState, Step};
 use order::OrderId;
 use outbox::{Timer, TimerFilter};
 use shop::{OrderError, OrderView, TimelineEntry};
@@ -11,6 +12,9 @@ use crate::console::Console;
 #[derive(Default)]
 pub(super) struct OrderRecords {
     pub(super) order: Option<OrderView>,
+    /// True if Overdue will settle the order at its deadline. Its row may be pending without that, as in a dry run.
+    pub(super) awaits_deadline: bool,
+    pub(super) is_dry_run: bool,
     pub(super) timeline: Vec<TimelineEntry>,
     pub(super) timers: Vec<Timer>,
     /// The trail: steps that relay, worker and webhooks have recorded for the order, such as a query to its gateway.
@@ -30,29 +34,33 @@ const STEPS_MAX: i64 = 500;
 /// Maximum number of timers, parked messages and operators' actions that are loaded, each.
 const ROWS_MAX: i64 = 50;
 
-pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRecords> {
-    let order = OrderId::new(id)?;
+pub(super) async fn load(console: &Console, order: &OrderId, state: &OrderState) -> anyhow::Result<OrderRecords> {
+    let id = order.as_str();
     let client = &console.context.client;
     let mut connection = console.context.pool.get().await?;
 
-    let mut view = match shop::show(&mut connection, &order).await {
+    let view = match shop::show(&mut connection, order).await {
         Ok(view) => Some(view),
         Err(OrderError::Unknown(_)) => None,
         Err(error) => return Err(error.into()),
     };
 
-    if let Some(view) = &mut view {
-        console.mark_unclassified([(id, &mut view.status)].into()).await?;
-    }
-
     // Payments, refunds and history are queried in the sequence in which a late payment moves through them. Otherwise
     // the history could show a refund in progress for which the page has no next step.
     let refunds = Refunds::new(client.clone()).of_order(id).await?;
-    let timeline = match shop::timeline(&mut connection, &order).await {
+    let mut timeline = match shop::timeline(&mut connection, order).await {
         Ok(entries) => entries,
         Err(OrderError::Unknown(_)) => Vec::new(),
         Err(error) => return Err(error.into()),
     };
+
+    // Older rows attribute every new deadline of a copy to a database user.
+    for entry in &mut timeline {
+        if state.is_remote && entry.what == "deadline moved" && entry.actor != "shop" {
+            entry.detail.clear();
+            entry.actor.clear();
+        }
+    }
 
     let filter = TimerFilter {
         subject: Some(id.to_owned()),
@@ -68,6 +76,8 @@ pub(super) async fn load(console: &Console, id: &str) -> anyhow::Result<OrderRec
 
     Ok(OrderRecords {
         order: view,
+        awaits_deadline: state.step == Step::AwaitDeadline,
+        is_dry_run: state.is_dry_run,
         timeline,
         timers,
         steps,

@@ -4,8 +4,8 @@ mod check;
 mod close_old;
 mod create;
 mod decide;
+mod explanation;
 mod lookup;
-mod open_reasons;
 mod orders;
 mod show;
 
@@ -18,10 +18,9 @@ use self::create::{CreateArgs, create};
 pub(super) use self::decide::operator;
 use self::decide::{DecideArgs, accept_payment, return_payment};
 use self::orders::Orders;
+use self::show::{ShowArgs, show};
 use crate::failure::Failure;
-use crate::helpdesk_access::HelpdeskSettings;
 use crate::output::print;
-use crate::servers;
 use crate::settings::{DatabaseSettings, HumanDuration, positive};
 
 #[derive(Debug, Subcommand)]
@@ -84,17 +83,7 @@ pub(crate) enum Args {
     /// Query the gateway about an order now; record its payment, or close it if it is due
     Check(Box<CheckArgs>),
     /// Print an order, its items and its history
-    Show {
-        #[command(flatten)]
-        database: DatabaseSettings,
-        /// ID of the order, or its order number, trade number, transaction ID or refund number
-        id: String,
-        /// Output as JSON
-        #[arg(long)]
-        json: bool,
-        #[command(flatten)]
-        shop: Box<HelpdeskSettings>,
-    },
+    Show(Box<ShowArgs>),
 }
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
@@ -132,16 +121,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
         }
         Args::CloseOld { database, stock } => close_old(&database, &stock).await?,
         Args::Check(args) => check(&args).await?,
-        Args::Show {
-            database,
-            id,
-            json,
-            shop,
-        } => {
-            let helpdesk = shop.open(&servers::migrated_client(&database).await?).await;
-            let id = lookup::resolve(&helpdesk, &id).await?;
-            show::show(&database, &id, json).await?;
-        }
+        Args::Show(args) => show(&args).await?,
     }
 
     Ok(())

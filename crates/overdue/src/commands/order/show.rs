@@ -1,72 +1,193 @@
-//! `overdue order show`: prints an order with its payments, items and history.
+//! `overdue order show`: explains an order, then prints its records: payments, items and history.
 
 use database::Client;
-use order::{Deadline, Money, OrderId};
+use helpdesk::{Language, Locale, OrderState, Standing};
+use order::{Deadline, OrderId};
 use serde::Serialize;
+use serde_json::{Value, json};
 use shop::{OrderError, OrderView, TimelineEntry};
-use store::{CurrentOutcome, OperatorReason, RefundRecord, Refunds, ShopStatus};
+use store::CurrentOutcome;
+use time::OffsetDateTime;
 
-use super::open_reasons::open_reasons;
+use super::explanation::Explanation;
+use super::lookup::resolve;
 use crate::failure::Failure;
-use crate::order_location::are_remote;
+use crate::helpdesk_access::HelpdeskSettings;
 use crate::output::{escape, print, print_json};
 use crate::servers;
 use crate::settings::DatabaseSettings;
 
-/// Order with its history, in the form of `GET /orders/{id}` and `GET /orders/{id}/timeline`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct ShowArgs {
+    #[command(flatten)]
+    database: DatabaseSettings,
+    /// ID of the order, or its order number, trade number, transaction ID or refund number
+    id: String,
+    /// Output as JSON
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    helpdesk: HelpdeskSettings,
+}
+
+/// Order with its history, in the form of `GET /orders/{id}` and `GET /orders/{id}/timeline`, and its state.
 #[derive(Serialize)]
-struct OrderWithTimeline {
+struct OrderWithTimeline<'a> {
     #[serde(flatten)]
-    order: OrderView,
+    stored: Option<&'a OrderView>,
+    #[serde(flatten)]
+    uncopied: Option<Value>,
     /// True if the order meets no condition of the shop file. `status` has only four values, and is `cancelled` then.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     unclassified: bool,
-    timeline: Vec<TimelineEntry>,
+    timeline: &'a [TimelineEntry],
+    state: Explanation,
 }
 
-/// Prints an order, its items and its history.
-pub(super) async fn show(database: &DatabaseSettings, id: &OrderId, json: bool) -> Result<(), Failure> {
-    let mut connection = servers::migrated_database(database).await?;
-    let id = shop::stored_id(&mut connection, id).await?;
+/// Line of the text output, with its label.
+type Line = (&'static str, String);
 
-    let mut order = match shop::show(&mut connection, &id).await {
-        Err(error @ OrderError::Unknown(_)) if are_remote(database).await? => {
-            return Err(error.for_remote_orders().into());
-        }
-        order => order?,
+/// Prints an order. Fails if it does not exist, after printing what is left of it, such as a payment.
+pub(super) async fn show(args: &ShowArgs) -> Result<(), Failure> {
+    let mut connection = servers::migrated_database(&args.database).await?;
+    let client = servers::migrated_client(&args.database).await?;
+    let helpdesk = args.helpdesk.open(&client).await;
+    let id = shop::stored_id(&mut connection, &resolve(&helpdesk, &args.id).await?).await?;
+
+    let state = helpdesk.order_state(&id).await?;
+    if state.is_unknown() {
+        return Err(not_found(id, &state));
+    }
+
+    let stored = unless_unknown(shop::show(&mut connection, &id).await)?;
+    let timeline = unless_unknown(shop::timeline(&mut connection, &id).await)?.unwrap_or_default();
+    let unclassified = match stored {
+        Some(_) => !store::unclassified_among(&client, &[id.as_str()]).await?.is_empty(),
+        None => state.order.standing == Standing::Unclassified,
     };
-    let timeline = shop::timeline(&mut connection, &id).await?;
 
-    let client = servers::migrated_client(database).await?;
-    let unclassified = !store::unclassified_among(&client, &[id.as_str()]).await?.is_empty();
-
-    if json {
-        return Ok(print_json(&OrderWithTimeline {
-            order,
+    let locale = helpdesk.locale(Language::English, OffsetDateTime::now_utc());
+    let explanation = Explanation::of(&state, &locale);
+    if args.json {
+        print_json(&OrderWithTimeline {
+            stored: stored.as_ref(),
+            uncopied: stored.is_none().then(|| uncopied_fields(&id, &state)),
             unclassified,
-            timeline,
-        })?);
+            timeline: &timeline,
+            state: explanation,
+        })?;
+    } else {
+        print_lines(explanation.lines(&locale));
+        print("");
+        print_lines(order_lines(&id, &state, stored.as_ref(), unclassified));
+        print_lines(stored.iter().flat_map(trade_lines));
+        print_lines(payment_lines(&client, &id).await?);
+        print_lines(problem_lines(&state, &locale));
+
+        let items = stored.iter().flat_map(|order| &order.items);
+        print_lines(items.map(|item| ("item", format!("{} x {}", item.quantity, item.sku))));
+        print_lines(timeline.iter().map(log_line));
     }
 
-    if unclassified {
-        ShopStatus::Unclassified.as_str().clone_into(&mut order.status);
+    if stored.is_none() && !state.order.exists() {
+        return Err(not_found(id, &state));
     }
-
-    let mut notes = payment_lines(&client, &id).await?;
-    if order.overdue {
-        for reason in open_reasons(&client, &id).await? {
-            notes.push(format!("open      {reason}"));
-        }
-    }
-
-    print_lines(&order, &timeline, &notes);
     Ok(())
 }
 
-/// Returns the received payments with their outcomes, and advice for those that need an operator.
-async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<String>, Failure> {
+fn not_found(id: OrderId, state: &OrderState) -> Failure {
+    match &state.stale {
+        Some(stale) => Failure::negative(escape(&format!(
+            "order {id} has not been seen here, and cannot be read from the shop: {}",
+            stale.error
+        ))),
+        None => OrderError::Unknown(id).into(),
+    }
+}
+
+fn unless_unknown<T>(result: Result<T, OrderError>) -> Result<Option<T>, OrderError> {
+    match result {
+        Err(OrderError::Unknown(_)) => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Returns the fields of [`OrderView`] for an order that has no row in Overdue's database.
+fn uncopied_fields(id: &OrderId, state: &OrderState) -> Value {
+    let order = &state.order;
+    let text = |at| Deadline::at(at).to_string();
+    let status: &str = match order.standing {
+        Standing::Unclassified => Standing::Cancelled.into(),
+        standing => standing.into(),
+    };
+
+    json!({
+        "id": id.as_str(),
+        "status": order.exists().then_some(status),
+        "amount_minor": order.amount.as_ref().map(|amount| amount.minor),
+        "currency": order.amount.as_ref().map(|amount| &amount.currency),
+        "payment_deadline": order.deadline.map(text),
+        "overdue": order.is_overdue,
+        "created_at": order.created_at.map(text),
+        "paid_at": null,
+        "closed_at": null,
+        "transaction_id": null,
+        "payments": [],
+        "items": [],
+        "log": [],
+    })
+}
+
+fn print_lines(lines: impl IntoIterator<Item = Line>) {
+    // Every line is escaped, because IDs, SKUs and reasons come from other programs.
+    for (label, text) in lines {
+        print(format_args!("{label:<10}{}", escape(&text)));
+    }
+}
+
+fn order_lines(id: &OrderId, state: &OrderState, stored: Option<&OrderView>, is_unclassified: bool) -> Vec<Line> {
+    let order = &state.order;
+    let current: &str = order.standing.into();
+    let status = match stored {
+        _ if is_unclassified => Standing::Unclassified.into(),
+        Some(stored) => stored.status.as_str(),
+        None => current,
+    };
+    let overdue = if order.is_overdue { " (past its deadline)" } else { "" };
+
+    let mut lines = vec![("order", id.to_string()), ("status", format!("{status}{overdue}"))];
+    if state.is_remote && status != current {
+        lines.push(("shop", format!("{current}; `status` is that of Overdue's copy")));
+    }
+
+    let deadline = order
+        .deadline
+        .map_or_else(|| "none".to_owned(), |at| Deadline::at(at).to_string());
+    lines.extend(order.amount.as_ref().map(|amount| ("amount", amount.readable())));
+    lines.push(("deadline", deadline));
+    lines.extend(order.transaction_id.clone().map(|transaction| ("payment", transaction)));
+    lines
+}
+
+fn trade_lines(order: &OrderView) -> impl Iterator<Item = Line> {
+    order.payments.iter().map(|trade| {
+        let refund = match trade.refund.as_deref() {
+            Some("needs_person") => ", needs an operator".to_owned(),
+            Some(state) => format!(", refund {state}"),
+            None => String::new(),
+        };
+
+        let text = format!(
+            "{} at {}, prepay {}, {}{refund}",
+            trade.trade_no, trade.gateway, trade.prepay, trade.state
+        );
+        ("trade", text)
+    })
+}
+
+/// Returns the received payments with the codes of the decision table.
+async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<Line>, Failure> {
     let mut lines = Vec::new();
-    let mut reasons = Vec::new();
 
     for payment in store::payments_of_order(client, id).await? {
         let amount = payment
@@ -82,73 +203,40 @@ async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<String>, Fai
             .as_ref()
             .map_or(String::new(), |reason| format!(" ({reason})"));
 
-        lines.push(format!(
-            "received  {amount} at {} as {number}: {outcome}{reason}",
-            payment.gateway
+        lines.push((
+            "received",
+            format!("{amount} at {} as {number}: {outcome}{reason}", payment.gateway),
         ));
-        reasons.extend(payment.reason.and_then(|reason| reason.parse::<OperatorReason>().ok()));
     }
-
-    let entries = Refunds::new(client.clone()).of_order(id.as_str()).await?;
-    reasons.extend(entries.iter().filter_map(RefundRecord::operator_reason));
-
-    let occurring = OperatorReason::ALL.iter().filter(|reason| reasons.contains(reason));
-    lines.extend(occurring.map(|reason| format!("advice    {}: {}", reason.code(), reason.advice())));
     Ok(lines)
 }
 
-fn print_lines(order: &OrderView, timeline: &[TimelineEntry], notes: &[String]) {
-    // Every line is escaped, because IDs, SKUs and reasons come from other programs.
-    let print = |line: std::fmt::Arguments<'_>| print(escape(&line.to_string()));
-
-    print(format_args!("order     {}", order.id));
-    let overdue = if order.overdue { " (past its deadline)" } else { "" };
-    print(format_args!("status    {}{overdue}", order.status));
-
-    let amount = Money {
-        minor: order.amount_minor,
-        currency: order.currency.clone(),
-    };
-    print(format_args!("amount    {}", amount.readable()));
-
-    let deadline = if order.has_deadline {
-        Deadline::at(order.payment_deadline).to_string()
-    } else {
-        "none".to_owned()
-    };
-    print(format_args!("deadline  {deadline}"));
-
-    if let Some(transaction) = &order.transaction_id {
-        print(format_args!("payment   {transaction}"));
-    }
-    for payment in &order.payments {
-        let refund = match payment.refund.as_deref() {
-            Some("needs_person") => ", needs an operator".to_owned(),
-            Some(state) => format!(", refund {state}"),
-            None => String::new(),
-        };
-        print(format_args!(
-            "trade     {} at {}, prepay {}, {}{refund}",
-            payment.trade_no, payment.gateway, payment.prepay, payment.state
-        ));
+/// Returns the advice for each entry under the code of its reason, and the reason why an overdue order is open.
+fn problem_lines(state: &OrderState, locale: &Locale) -> Vec<Line> {
+    let mut lines = Vec::new();
+    for item in &state.attention {
+        lines.extend(
+            item.reason()
+                .map(|code| ("advice", format!("{code}: {}", item.advice(locale)))),
+        );
     }
 
-    for note in notes {
-        print(format_args!("{note}"));
+    if state.order.is_overdue {
+        let reason = state.obstacle.as_deref().unwrap_or(state.situation.code());
+        lines.push(("open", reason.to_owned()));
     }
-    for item in &order.items {
-        print(format_args!("item      {} x {}", item.quantity, item.sku));
-    }
+    lines
+}
 
-    for entry in timeline {
-        let operator = entry
-            .operator
-            .as_ref()
-            .map_or(String::new(), |operator| format!(" for {operator}"));
-        let at = Deadline::at(entry.at);
-        print(format_args!(
-            "log       {at}  {} ({}, by {}{operator})",
-            entry.what, entry.detail, entry.actor
-        ));
-    }
+fn log_line(entry: &TimelineEntry) -> Line {
+    let operator = entry
+        .operator
+        .as_ref()
+        .map_or(String::new(), |operator| format!(" for {operator}"));
+    let at = Deadline::at(entry.at);
+
+    (
+        "log",
+        format!("{at}  {} ({}, by {}{operator})", entry.what, entry.detail, entry.actor),
+    )
 }

@@ -8,7 +8,6 @@ use broker::Topology;
 use console::{Access, CheckRunner};
 use database::Purpose;
 use tokio_util::task::TaskTracker;
-use worker::PassiveClose;
 
 use crate::commands::audit::GRACE;
 use crate::diagnosis::{self, BrokerCheck, Scope};
@@ -23,12 +22,12 @@ const CONNECTIONS: usize = 2;
 /// Time allowed for a statement of the console: an operator waits for the page.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Prepares the role that serves the console. `passive` settles single orders, and exists only if the process also has
+/// Prepares the role that serves the console. `orders` settles single orders, and exists only if the process also has
 /// the role `api`. `actions` tracks the tasks that operators start, for which the process waits before it ends.
 pub(super) fn pages(
     context: &Context<'_>,
     (access, topology): (Access, Topology),
-    passive: Option<PassiveClose>,
+    orders: Option<&api::OrderService>,
     actions: TaskTracker,
 ) -> Result<api::Router, Failure> {
     let settings = context.settings;
@@ -58,7 +57,8 @@ pub(super) fn pages(
         broker,
         topology,
         management,
-        passive,
+        passive: orders.map(|orders| orders.passive.clone()),
+        checker: orders.map(|orders| orders.checker.clone()),
         shop: context.orders.shop(),
         service: context.orders.service(),
         lanes: context.lanes.clone(),

@@ -285,9 +285,8 @@ fn serve(
     }
 
     let actions = TaskTracker::new();
-    let passive = orders.as_ref().map(|orders| orders.passive.clone());
     let console = match port.console.take() {
-        Some(setup) => Some(console::pages(context, setup, passive, actions.clone())?),
+        Some(setup) => Some(console::pages(context, setup, orders.as_ref(), actions.clone())?),
         None => None,
     };
 

@@ -7,7 +7,7 @@ use shop::{OrderView, PaymentView};
 use time::OffsetDateTime;
 
 use super::{NextStep, OrderRecords, RunningRoles, next_steps};
-use crate::text::EN;
+use crate::text::order::EN;
 
 const RUNNING: RunningRoles = RunningRoles {
     relay: Some(true),
@@ -37,6 +37,7 @@ fn order(status: &str, due_in_s: u64) -> OrderRecords {
     };
     OrderRecords {
         order: Some(order),
+        awaits_deadline: status == "pending",
         ..OrderRecords::default()
     }
 }
@@ -88,28 +89,19 @@ fn steps_that_wait_for_a_relay_come_first() {
     let steps = predict(&records, roles, at(1));
 
     assert_eq!(steps[0].text, EN.next_outbox);
-    assert!(steps[1].text.contains("2 events"), "{steps:?}");
+    assert!(steps[1].text.contains(": 2"), "{steps:?}");
     assert_eq!(steps[2].text, EN.next_no_relay);
 }
 
 #[test]
-fn an_overdue_order_reports_that_no_worker_is_running() {
-    let roles = RunningRoles {
-        worker: Some(false),
-        ..RUNNING
+fn no_close_is_predicted_for_an_order_that_does_not_await_its_deadline() {
+    let records = OrderRecords {
+        awaits_deadline: false,
+        ..order("pending", 10)
     };
 
-    let steps = predict(&order("pending", 10), roles, at(20));
-
-    assert!(steps[0].text.contains(EN.next_past_worker), "{steps:?}");
-    assert_eq!(steps[1].text, EN.next_no_worker);
-}
-
-#[test]
-fn a_closed_order_has_no_next_steps() {
-    let steps = predict(&order("closed", 10), RUNNING, at(20));
-
-    assert_eq!(steps, [NextStep::new(None, EN.next_nothing)]);
+    assert_eq!(predict(&records, RUNNING, at(1)), []);
+    assert_eq!(predict(&order("closed", 10), RUNNING, at(20)), []);
 }
 
 #[test]
