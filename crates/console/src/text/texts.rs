@@ -71,7 +71,6 @@ texts! {
     outage_since: "since", "始于";
     outage_shown: "This page shows data from", "当前显示的数据来自";
     outage_no_data: "No earlier data is available.", "没有更早的数据。";
-    cannot_load: "Cannot load this data: {}", "加载失败：{}";
     load_failed: "Cannot load this data.", "无法加载这些数据。";
     technical_detail: "Technical details", "技术详情（英文）";
     only_local:
@@ -264,11 +263,6 @@ texts! {
     message_dropped: "dropped by {}", "由 {} 丢弃";
 
     // Refunds.
-    refund_no: "Refund number", "退款单号";
-    refund_requested: "requested", "已申请";
-    refund_processing: "processing", "退款中";
-    refund_succeeded: "succeeded", "退款成功";
-    refund_needs_operator: "needs an operator", "待人工处理";
 
     // Gateways and webhooks.
     payment_gateways: "Payment gateways", "支付网关";
