@@ -91,8 +91,8 @@ async fn each_refund_that_needs_an_operator_is_reported_once() {
     );
 
     // The parked message of the same order is no new problem.
-    let park = "insert into parked (reason, orders, routing_key, body, fingerprint)
-                values ('payment_mismatch', '{A-1}', 'now.payment', '', '')";
+    let park = "insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
+                values ('payment_mismatch', '{A-1}', 'now.payment', '', '', now(), now())";
     notifier.world.execute(park).await;
     assert_eq!(notifier.message(&[], &[]).await, None);
 

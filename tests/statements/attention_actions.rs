@@ -15,7 +15,7 @@ use crate::rows::{arrange, insert_orders};
 const ORDERS: [&str; 6] = ["pending", "paid", "named", "closed", "cancelled", "missing"];
 
 /// Entries by their difference from an unmatched payment with a wrong amount.
-const VARIANTS: [(&str, &str); 12] = [
+const VARIANTS: [(&str, &str); 13] = [
     ("plain", "attempts = 0"),
     ("joint", "trade_no = 'joint'"),
     ("incomplete", "transaction_id = null, amount_minor = null"),
@@ -27,6 +27,7 @@ const VARIANTS: [(&str, &str); 12] = [
     ("held", "kind = 'refund', obstacle = 'surplus_unverified'"),
     ("failed", "kind = 'refund', rejection = 'low_balance'"),
     ("final", "kind = 'refund', failure = 'final'"),
+    ("expired", "kind = 'refund', rejection = 'period_over'"),
     ("newer", "cause = 'of_a_later_version'"),
 ];
 
@@ -177,6 +178,7 @@ async fn every_offer_succeeds_for_orders_in_the_database() {
         ("closed-plain", &[Return, Resolve]),
         ("paid-held", &[Accept, Return, Resolve]),
         ("closed-failed", &[Retry, Resolve]),
+        ("closed-expired", &[Resolve]),
         ("closed-final", &[Resolve]),
     ];
     assert_offers(false, expected).await;

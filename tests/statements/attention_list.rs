@@ -55,8 +55,8 @@ async fn each_problem_has_one_row_and_the_oldest_money_comes_first() {
         select id, id, 'alipay', 'alipay', current_date, now() - interval '2 days', 1, 'CNY', false, '{}', at
         from (values ('orderless', null), ('entry', null), ('dismissed', now())) payment (id, at);
         insert into payments (order_id, gateway, trade_no) values ('joint', 'alipay', 'entry');
-        insert into parked (reason, orders, routing_key, body, fingerprint)
-        select reason, array[id], 'now.payment', '', convert_to(reason || id, 'UTF8')
+        insert into parked (reason, orders, routing_key, body, fingerprint, first_at, last_at)
+        select reason, array[id], 'now.payment', '', convert_to(reason || id, 'UTF8'), now(), now()
         from (values ('payment_mismatch', 'entry'), ('payment_mismatch', 'no-entry'), ('refunded_at_gateway', 'joint'),
                      ('stays_locked', 'entry'), ('stays_locked', 'other')) message (reason, id)";
     arrange(&world, problems).await;

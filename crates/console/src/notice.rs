@@ -1,6 +1,6 @@
 //! Banner with the result or the progress of an action.
 
-use helpdesk::{Action, ActionDescription, ActionState, Locale};
+use helpdesk::{Action, ActionDescription, ActionResult, ActionState, Locale};
 use store::{ActionRow, OperatorActions};
 
 use crate::console::Console;
@@ -35,9 +35,17 @@ impl Notice {
     pub(crate) fn of(row: &ActionRow, request: &PageRequest, locale: &Locale) -> Self {
         let description = ActionDescription::of(row, locale);
         let can_be_undone = Action::of(row) == Some(Action::ParkedDrop) && !row.is_under_way() && row.handled > 0;
+        // A green banner would suggest that the check has ended the entry.
+        let is_still_open = [ActionResult::EntryUnchanged, ActionResult::EntryRevised]
+            .iter()
+            .any(|result| row.result == Some(result.to_json()));
 
         Self {
-            tone: action_tone(description.state),
+            tone: if is_still_open {
+                "plain"
+            } else {
+                action_tone(description.state)
+            },
             state: description.state.label(locale.language),
             text: plain(&description.summary()),
             detail: description.detail,

@@ -3,6 +3,7 @@
 
 use order::OrderId;
 use store::{OpenRecord, OperatorReason, RefundKind, RefundRecord, ShopStatus};
+use support::rejection::Rejection;
 
 use super::item::{AttentionItem, AttentionSubject};
 use crate::Action;
@@ -76,8 +77,6 @@ fn entry_actions(entry: &OpenRecord, is_remote: bool) -> Vec<AttentionAction> {
 
     let awaits_shop = is_remote && is_payment && record.operator_reason().is_some_and(OperatorReason::awaits_shop);
     let awaits_cancellation = is_remote && is_payment && blocker == Some(ReturnBlocker::PaysOrder);
-    let has_failed =
-        record.kind == RefundKind::Refund && record.operator_reason() == Some(OperatorReason::RefundFailed);
 
     // Only the shop can record a payment that it has missed. Without the entry, its order would wait for ever.
     let stays_pending = awaits_shop && has_status(entry, ShopStatus::Pending);
@@ -89,7 +88,7 @@ fn entry_actions(entry: &OpenRecord, is_remote: bool) -> Vec<AttentionAction> {
             is_payment && !awaits_shop && can_accept(entry, is_remote),
         ),
         (AttentionAction::Return, can_return),
-        (AttentionAction::Retry, has_failed && !entry.facts.is_failure_final),
+        (AttentionAction::Retry, can_retry(entry)),
         (AttentionAction::Resolve, !(stays_pending && can_return)),
     ];
     offers
@@ -128,6 +127,17 @@ fn can_accept(entry: &OpenRecord, is_remote: bool) -> bool {
     let can_be_recorded = !is_remote || entry.record.transaction_id.is_some();
 
     has_status(entry, ShopStatus::Paid) || (is_open && can_be_recorded && !entry.record.is_held())
+}
+
+fn can_retry(OpenRecord { record, facts }: &OpenRecord) -> bool {
+    let has_failed =
+        record.kind == RefundKind::Refund && record.operator_reason() == Some(OperatorReason::RefundFailed);
+    let is_permanent = matches!(
+        record.rejection,
+        Some(Rejection::PeriodOver | Rejection::AlreadyRefunded | Rejection::AmountTooHigh)
+    );
+
+    has_failed && !is_permanent && !facts.is_failure_final
 }
 
 pub(super) fn has_status(entry: &OpenRecord, status: ShopStatus) -> bool {

@@ -42,6 +42,13 @@ impl AttentionItem {
                  another payment, the order closes once its deadline has passed.",
                 "Overdue 将通过{gateway}向顾客退款 {amount}，无法撤销。如果没有其他付款，订单超时后即关闭。"
             ),
+            AttentionAction::Return if order_is(ShopStatus::Paid) => localized!(
+                language,
+                "Overdue asks {gateway} to refund {amount} to the customer, which cannot be undone. The order \
+                 stays marked as paid, so cancel it in the shop unless it has another payment.",
+                "Overdue 将通过{gateway}向顾客退款 {amount}，无法撤销。订单仍标记为已支付；如果没有其他付款，\
+                 请在商城中取消订单。"
+            ),
             AttentionAction::Return => localized!(
                 language,
                 "Overdue asks {gateway} to refund {amount} to the customer, which cannot be undone.",
