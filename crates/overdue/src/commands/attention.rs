@@ -78,7 +78,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 }
 
 async fn read(helpdesk: &Helpdesk, limit: usize) -> Result<Listing, Failure> {
-    let locale = Locale::of_machine(Language::English, OffsetDateTime::now_utc());
+    let locale = helpdesk.locale(Language::English, OffsetDateTime::now_utc());
     let mut items = Vec::new();
     let mut after = None;
 

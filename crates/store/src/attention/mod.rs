@@ -88,7 +88,7 @@ impl OpenProblems {
         Ok(self.client.query_as(&list, values).await?)
     }
 
-    /// Returns the payments of one order, or of all, that the shop has missed in the dry run. Their key is the order ID.
+    /// Returns the payments of one order, or of all, that the shop has missed in the dry run. The key is the order ID.
     pub async fn unrecorded_payments(
         &self,
         range: ProblemRange<'_>,
