@@ -143,7 +143,7 @@ async fn dropping_requires_confirmation_and_can_be_undone() {
         .await
         .unwrap();
     assert_eq!(output.status.code(), Some(EXIT_USAGE));
-    assert!(String::from_utf8_lossy(&output.stderr).contains("confirm with --yes"));
+    assert!(String::from_utf8_lossy(&output.stderr).contains("3 messages match: confirm the drop with --yes"));
     assert_eq!(list_parked(&world, &[]).await.len(), 3);
 
     // Let the messages become old enough for `--older-than`.
