@@ -29,12 +29,20 @@ const SAMPLE_ROWS: &str = "
          (values ('overdue-', 'the order was closed before'),
                  ('unplaced-', 'the payment cannot be assigned to an order')) kinds (prefix, reason);
 
+    insert into unknown_payments (transaction_id, gateway, account, trade_no, day, paid_at, amount_minor, currency,
+                                  is_partly_refunded, candidates)
+    select 'u' || n, 'wechat', '1', 'u' || n, '2026-11-01', '2026-11-01Z', 700, 'CNY', false, '{A-1}'
+    from generate_series(1, 2) n;
+
     insert into webhook_endpoints (name, reason, stopped_by) values ('e2', 'it is being moved', 'alice');
 
     -- Rows of other versions.
     insert into operator_actions (operator, role, action, subject, state, after, result)
     values ('alice', 'act', 'order.look', 'A-1', 'failed', 'an older result', null),
            ('alice', 'act', 'order.other', 'A-1', 'done', 'a newer result', '{\"code\": \"other\"}')";
+
+/// Field that every decision about money needs.
+const NOTE: (&str, &str) = ("note", "已核实");
 
 /// Actions with forms for which they succeed once.
 const FORMS: &[(Action, &[(&str, &str)])] = &[
@@ -46,18 +54,18 @@ const FORMS: &[(Action, &[(&str, &str)])] = &[
     (Action::ParkedDrop, &[("id", "1"), ("id", "2")]),
     (Action::ParkedRestore, &[("id", "2")]),
     (Action::ParkedRequeue, &[("reason", "unknown_order"), ("until", "99")]),
-    (
-        Action::RefundResolve,
-        &[("refund_no", "overdue-3"), ("note", "已退现金")],
-    ),
+    (Action::RefundResolve, &[("refund_no", "overdue-3"), NOTE]),
     (Action::RefundRetry, &[("refund_no", "overdue-4")]),
+    (Action::PaymentAccept, &[("refund_no", "unplaced-3"), NOTE]),
+    (Action::PaymentReturn, &[("refund_no", "unplaced-4"), NOTE]),
+    (Action::PaymentCheck, &[("refund_no", "unplaced-3")]),
     (
-        Action::PaymentAccept,
-        &[("refund_no", "unplaced-3"), ("note", "已核实")],
+        Action::PaymentAssign,
+        &[("transaction_id", "u1"), ("trade_no", "u1"), ("order", "A-1"), NOTE],
     ),
     (
-        Action::PaymentReturn,
-        &[("refund_no", "unplaced-4"), ("note", "已核实")],
+        Action::PaymentDismiss,
+        &[("transaction_id", "u2"), ("trade_no", "u2"), ("count", "1"), NOTE],
     ),
     (Action::CircuitProbe, &[("kind", "endpoint"), ("name", "e1")]),
     (Action::EndpointStop, &[("name", "e1")]),
@@ -86,7 +94,11 @@ async fn pages_and_results_of_actions_are_chinese() {
     let mut reader = Reader::new(&console);
     reader.visit_pages().await;
 
+    assert_eq!(FORMS.len(), Action::ALL.len(), "every action has a form");
     for &(action, form) in FORMS {
+        if form.contains(&NOTE) {
+            reader.read_confirmation(action, form).await;
+        }
         reader.submit(OPERATOR, action, form).await;
 
         let name = action.name();
@@ -97,11 +109,7 @@ async fn pages_and_results_of_actions_are_chinese() {
     // Most actions fail if they are repeated, or if their form is empty.
     for &(action, form) in FORMS.iter().filter(|(_, form)| !form.is_empty()) {
         reader.submit(OPERATOR, action, form).await;
-    }
-    for &action in Action::ALL {
-        if !FORMS.contains(&(action, &[])) {
-            reader.submit(OPERATOR, action, &[]).await;
-        }
+        reader.submit(OPERATOR, action, &[]).await;
     }
     reader.submit(VIEWER, Action::OrderClose, &[("order", "A-1")]).await;
     reader.read(console.get_anonymously("/console")).await;
@@ -185,6 +193,14 @@ impl<'a> Reader<'a> {
         for path in PAGES.into_iter().chain(others) {
             self.read(self.console.get(path)).await;
         }
+    }
+
+    async fn read_confirmation(&mut self, action: Action, form: &[(&str, &str)]) {
+        let form = [form, &[("action", action.slug())]].concat();
+        let request = self.console.request(Method::POST, "/console/refunds/confirm", OPERATOR);
+
+        let page = self.read(with_form(request, &form)).await;
+        assert!(page.contains("id=\"confirm\""), "{action:?}: {page}");
     }
 
     async fn submit(&mut self, user: User, action: Action, form: &[(&str, &str)]) {
