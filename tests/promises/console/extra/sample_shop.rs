@@ -46,12 +46,13 @@ impl SampleShop {
         }
 
         for id in [paid, missed, short] {
-            self.hurry_until(&format!("payments where order_id = '{id}'")).await;
+            self.hurry_until(&format!("payments where order_id = '{id}' and gateway = 'alipay'"))
+                .await;
         }
-        self.mark_as_paid(paid).await;
         for id in [paid, missed, short] {
             assert!(self.simulator.ledger().pay(&trade_no(id)));
         }
+        self.mark_as_paid(paid).await;
 
         self.hurry_until(&format!(
             "received_payments where order_id = '{paid}' and outcome = 'applied'"
@@ -98,7 +99,11 @@ impl SampleShop {
                     "received_at = now() - interval '10 minutes'",
                     "decide_by is not null",
                 ),
-                ("payments", "ask_at = now()", "state = 'open' and ask_at > now()"),
+                (
+                    "payments",
+                    "ask_at = now(), early_at = case when ask_at = early_at then now() end",
+                    "state = 'open' and ask_at > now()",
+                ),
             ] {
                 let free = format!("select ctid from {table} where {condition} for update skip locked");
                 self.world
