@@ -71,12 +71,12 @@ fn for_shop_file(reason: ParkReason) -> Option<Translations> {
             "Run `overdue doctor`: the credentials may be those of another account or mode. Also compare the trade \
              number that `trades` in the shop file returns with the gateway's. Then requeue.",
             "运行 `overdue doctor`：凭据可能属于其他账户或模式。再核对商城配置文件中 `trades` \
-             返回的交易号是否与支付网关一致，然后重新投递。",
+             返回的商户单号是否与支付网关一致，然后重新投递。",
         ),
         ParkReason::IllegalTradeNo => (
             "Correct the order's trade number in the shop, or `trades` in the shop file. Set `state = 'closed'` of \
              the wrong row in Overdue's table `payments`, then requeue.",
-            "修正商城中该订单的交易号或商城配置文件中的 `trades`，将 Overdue 的 `payments` 表中错误的行设为 \
+            "修正商城中该订单的商户单号或商城配置文件中的 `trades`，将 Overdue 的 `payments` 表中错误的行设为 \
              `state = 'closed'`，然后重新投递。",
         ),
         _ => return None,
@@ -96,13 +96,13 @@ fn for_service(reason: ParkReason) -> Option<Translations> {
         ParkReason::TradeMissing => (
             "Run `overdue doctor`: the credentials may be those of another account or mode. Also compare the trade \
              number that the order service reports with the gateway's. Then requeue.",
-            "运行 `overdue doctor`：凭据可能属于其他账户或模式。再核对订单服务返回的交易号是否与支付网关一致，\
+            "运行 `overdue doctor`：凭据可能属于其他账户或模式。再核对订单服务返回的商户单号是否与支付网关一致，\
              然后重新投递。",
         ),
         ParkReason::IllegalTradeNo => (
             "Correct the trade number that the order service reports. Set `state = 'closed'` of the wrong row in \
              Overdue's table `payments`, then requeue.",
-            "修正订单服务返回的交易号，将 Overdue 的 `payments` 表中错误的行设为 `state = 'closed'`，然后重新投递。",
+            "修正订单服务返回的商户单号，将 Overdue 的 `payments` 表中错误的行设为 `state = 'closed'`，然后重新投递。",
         ),
         _ => return None,
     })
@@ -195,8 +195,8 @@ fn chinese(reason: ParkReason) -> &'static str {
              （`overdue order cancel`）。"
         }
         ParkReason::TradeMissing => {
-            "运行 `overdue doctor`：凭据可能属于其他账户或模式。若交易号有误，将 `payments` 表中该行设为 state = \
-             'closed'，插入正确的行。然后重新投递。"
+            "运行 `overdue doctor`：凭据可能属于其他账户或模式。若商户单号有误，将 `payments` 表中该行设为 \
+             `state = 'closed'`，插入正确的行。然后重新投递。"
         }
         ParkReason::IllegalTradeNo => "将 `payments` 表中错误的行设为 `state = 'closed'`，插入正确的行，然后重新投递。",
         ParkReason::NothingToPay => {

@@ -115,10 +115,10 @@ async fn pages_and_results_of_actions_are_chinese() {
     reader.read(console.get_anonymously("/console")).await;
 
     reader.visit_pages().await;
-    reader.assert_no_english();
 
     // The language of a result is that of its reader, not that of the operator.
-    let english = console.page("/console/actions").await;
+    let (newest, oldest) = ("/console/actions", "/console/actions?before=50");
+    let english = console.page(newest).await + &console.page(oldest).await;
     for result in [
         "order A-3 is paid",
         "the endpoint is not stopped",
@@ -127,11 +127,12 @@ async fn pages_and_results_of_actions_are_chinese() {
     ] {
         assert!(english.contains(result), "{result}: {english}");
     }
-    let chinese = reader.read(console.get("/console/actions")).await;
+    let chinese = reader.read(console.get(newest)).await + &reader.read(console.get(oldest)).await;
     for result in ["订单 A-3 已支付", "该端点并未停用", "a newer result"] {
         assert!(chinese.contains(result), "{result}: {chinese}");
     }
     assert!(!chinese.contains("发生错误"), "a rejection has no reason: {chinese}");
+    reader.assert_no_english();
 
     console.stop().await;
     world.close().await;

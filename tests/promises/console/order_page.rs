@@ -187,7 +187,7 @@ async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
     let stuck = "No worker is running, so no refund proceeds.";
     assert_eq!(
         titles(&page().await, "next"),
-        [stuck, &format!("{refunding} the refund is requested at alipay.")]
+        [stuck, &format!("{refunding} the refund is requested at Alipay.")]
     );
     assert!(
         !titles(&page().await, "trail").contains(&"refund succeeded".to_owned()),
@@ -199,7 +199,7 @@ async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
         .await;
     assert_eq!(
         titles(&page().await, "next")[1],
-        format!("{refunding} alipay is queried until the money has arrived.")
+        format!("{refunding} Alipay is queried until the money has arrived.")
     );
 
     // The gateway's clock is behind.

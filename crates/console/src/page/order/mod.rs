@@ -87,7 +87,6 @@ async fn details(console: &Console, layout: &Layout, id: &str) -> anyhow::Result
         relay: layout.has_role("relay"),
         worker: layout.has_role("worker"),
     };
-    let texts = Texts::of(layout.language());
 
     // Without a checker, the order goes to a worker, which queries the gateway only if the order is due.
     let mut controls = state.controls;
@@ -103,7 +102,7 @@ async fn details(console: &Console, layout: &Layout, id: &str) -> anyhow::Result
             .map(|item| format!("{} × {}", item.sku, number(item.quantity)))
             .collect(),
         history: history(&records, layout),
-        next: next_steps(&records, roles, &console.context.lanes, layout.now, texts),
+        next: next_steps(&records, roles, &console.context.lanes, &layout.locale()),
         state,
     }))
 }

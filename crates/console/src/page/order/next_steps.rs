@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod tests;
 
+use helpdesk::Locale;
 use order::{Deadline, Hop, Lanes, TimerState};
 use shop::OrderView;
 use store::{RecordStatus, RefundRecord};
@@ -44,27 +45,22 @@ const SWEPT_AFTER: time::Duration = time::Duration::seconds(90);
 const HOPS_MAX: usize = 32;
 
 /// Predicts the next steps. Those that wait for a process come first, the others follow by time.
-pub(super) fn next_steps(
-    records: &OrderRecords,
-    roles: RunningRoles,
-    lanes: &Lanes,
-    now: OffsetDateTime,
-    texts: &Texts,
-) -> Vec<NextStep> {
+pub(super) fn next_steps(records: &OrderRecords, roles: RunningRoles, lanes: &Lanes, locale: &Locale) -> Vec<NextStep> {
+    let (now, texts) = (locale.now, Texts::of(locale.language));
     let mut steps = outbox_steps(records, roles, texts);
 
     match &records.order {
         Some(order) if records.awaits_deadline => {
-            steps.extend(payment_steps(order, now, texts));
+            steps.extend(payment_steps(order, locale));
             steps.extend(pending_steps(order, records, lanes, now, texts));
         }
         Some(order) if order.status != "pending" && !records.is_dry_run => {
-            steps.extend(payment_steps(order, now, texts))
+            steps.extend(payment_steps(order, locale));
         }
         _ => {}
     }
 
-    steps.extend(refund_steps(&records.refunds, roles, texts));
+    steps.extend(refund_steps(&records.refunds, roles, locale));
     for timer in records.timers.iter().filter(|timer| timer.state == TimerState::Armed) {
         steps.push(NextStep::new(Some(timer.due_at), fill(texts.next_timer, &[&timer.id])));
     }
@@ -91,7 +87,8 @@ fn outbox_steps(records: &OrderRecords, roles: RunningRoles, texts: &Texts) -> V
 }
 
 /// Returns a step for each trade that may still be paid.
-fn payment_steps(order: &OrderView, now: OffsetDateTime, texts: &Texts) -> Vec<NextStep> {
+fn payment_steps(order: &OrderView, locale: &Locale) -> Vec<NextStep> {
+    let (now, texts) = (locale.now, Texts::of(locale.language));
     let future_deadline = (order.payment_deadline > now).then_some(order.payment_deadline);
 
     let mut steps = Vec::new();
@@ -105,15 +102,19 @@ fn payment_steps(order: &OrderView, now: OffsetDateTime, texts: &Texts) -> Vec<N
             }
             _ => (Some(payment.ask_at.max(now)), texts.next_query),
         };
-        let text = fill(template, &[&payment.trade_no, &payment.gateway]);
+        let text = fill(template, &[&payment.trade_no, &locale.gateway(&payment.gateway)]);
         steps.push(NextStep::new(at, text));
     }
     steps
 }
 
 /// Returns a step for each unfinished refund.
-fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, texts: &Texts) -> Vec<NextStep> {
-    let mut steps: Vec<NextStep> = refunds.iter().filter_map(|refund| refund_step(refund, texts)).collect();
+fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, locale: &Locale) -> Vec<NextStep> {
+    let texts = Texts::of(locale.language);
+    let mut steps: Vec<NextStep> = refunds
+        .iter()
+        .filter_map(|refund| refund_step(refund, locale))
+        .collect();
 
     if roles.worker == Some(false) && steps.iter().any(|step| step.at.is_some()) {
         steps.push(NextStep::new(None, texts.next_no_refunder));
@@ -121,7 +122,8 @@ fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, texts: &Texts) ->
     steps
 }
 
-fn refund_step(refund: &RefundRecord, texts: &Texts) -> Option<NextStep> {
+fn refund_step(refund: &RefundRecord, locale: &Locale) -> Option<NextStep> {
+    let texts = Texts::of(locale.language);
     let template = match refund.status() {
         RecordStatus::Refunded | RecordStatus::Resolved | RecordStatus::NeedsOperator => return None,
         RecordStatus::Requested => texts.next_refund_request,
@@ -129,7 +131,7 @@ fn refund_step(refund: &RefundRecord, texts: &Texts) -> Option<NextStep> {
     };
 
     let amount = money(refund.amount_minor?, refund.currency.as_deref()?);
-    let text = fill(template, &[&refund.trade_no, &amount, &refund.gateway]);
+    let text = fill(template, &[&refund.trade_no, &amount, &locale.gateway(&refund.gateway)]);
     Some(NextStep::new(Some(refund.next_attempt_at), text))
 }
 

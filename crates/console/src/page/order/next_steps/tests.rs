@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use helpdesk::{Language, Locale};
 use order::Lanes;
 use shop::{OrderView, PaymentView};
 use time::OffsetDateTime;
@@ -43,7 +44,12 @@ fn order(status: &str, due_in_s: u64) -> OrderRecords {
 }
 
 fn predict(records: &OrderRecords, roles: RunningRoles, now: OffsetDateTime) -> Vec<NextStep> {
-    next_steps(records, roles, &Lanes::standard(&[]), now, &EN)
+    next_steps(
+        records,
+        roles,
+        &Lanes::standard(&[]),
+        &Locale::of_machine(Language::English, now),
+    )
 }
 
 #[test]
