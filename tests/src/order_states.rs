@@ -25,14 +25,14 @@ pub const ORDERS: [(u32, &str, &str, &str); 13] = [
 ];
 
 /// Shop file for the table that [`shop_table`] creates.
-pub const SHOP_FILE: &str = r#"[orders]
+pub const SHOP_FILE: &str = r#"time_zone = "+00:00"
+[orders]
 table = "sales"
 id = "id"
 waiting = "status = 'pending'"
 paid = "status = 'paid'"
 cancelled = "status = 'closed'"
 created = "created"
-time_zone = "+00:00"
 minutes = 30
 amount_minor = "1999"
 currency = "CNY"

@@ -55,12 +55,12 @@ async fn states_of_orders_of_a_shop_file() {
 
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(&file, format!("url = {:?}\n{SHOP_FILE}", world.database_url)).unwrap();
-    let readers = Readers::start(&world, |arguments| {
+    let command = |arguments: &[&str]| {
         let mut command = world.command(arguments);
         command.env("OVERDUE_SHOP_FILE", file.path());
         command
-    })
-    .await;
+    };
+    let readers = Readers::start(&world, command).await;
 
     readers.assert_all().await;
 
@@ -78,11 +78,15 @@ async fn states_of_orders_of_a_shop_file() {
     let page = readers.assert_state(5, "deciding", "is marked as paid").await;
     assert!(!page.contains("name=\"note\""), "{page}");
 
+    // A running console would restart at some moment after the dry run begins.
+    readers.stop().await;
     let found = "insert into watch_mode (is_first) values (false);
                  insert into watched_orders (order_id, status, gateway, trade_no, transaction_id, amount_minor,
                                              currency)
                  values ('21', 'pending', 'alipay', 'T21', 'X21', 1999, 'CNY')";
     world.execute(found).await;
+
+    let readers = Readers::start(&world, command).await;
     readers
         .assert_state(21, "not_recorded", "Paid 19.99 CNY at Alipay, but")
         .await;
