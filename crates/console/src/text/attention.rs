@@ -11,7 +11,7 @@ texts! {
     signed_response: "Signed response of the gateway", "支付网关签名原文";
 
     // The form of a row.
-    note: "Note (required)", "处理说明（必填）";
+    note: "Note (required for a decision)", "处理说明（作决定时必填）";
     rest: "Amount that is left, in {}", "剩余金额（{}）";
     order_to_assign: "Order to assign it to", "要关联的订单";
     check: "Check the shop now", "立即核对商城";

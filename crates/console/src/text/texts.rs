@@ -203,7 +203,7 @@ texts! {
     created_at: "Created", "创建时间";
     items: "Items", "商品";
     payments: "Payments", "支付记录";
-    trade_no: "Number", "商户单号";
+    trade_no: "Trade number", "商户单号";
     transaction: "Transaction", "交易号";
     history: "History", "历史记录";
     close_now: "Close now", "立即关闭";

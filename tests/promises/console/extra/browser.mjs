@@ -209,7 +209,7 @@ const scenarios = {
 
   // Pictures for the manual. A name may end in a locale, as in `overview.zh-CN`.
   async pictures(browser) {
-    const heights = { overview: 2000, attention: 640, orders: 520, order: 2000, system: 1200 };
+    const heights = { overview: 660, attention: 660, orders: 520, order: 2000, system: 1155 };
     for (const [name, path] of Object.entries(JSON.parse(process.env.CONSOLE_SHOTS))) {
       const [subject, locale = "en-GB"] = name.split(".");
       const context = await open(browser, { colorScheme: "light", locale });

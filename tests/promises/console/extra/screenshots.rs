@@ -32,6 +32,10 @@ async fn screenshots_of_the_pages_for_support_are_generated() {
     let shop = SampleShop::open().await;
     shop.world.execute(PAST_RESULTS).await;
     shop.prepare_calls(1, 2, 3).await;
+    // The fixture has aged the missed payment, which would put it before its order.
+    shop.world
+        .execute("update received_payments set received_at = paid_at")
+        .await;
 
     let shots = json!({
         "overview": "/console",

@@ -10,7 +10,7 @@ use crate::output::{escape, print_to_stderr};
 /// Returns the order that has this ID or number. An exact ID takes precedence, because scripts pass IDs. Without any
 /// match, the text itself is returned, so that the caller reports the unknown order.
 pub(super) async fn resolve(helpdesk: &Helpdesk, argument: &str) -> Result<OrderId, Failure> {
-    let locale = Locale::of_machine(Language::English, OffsetDateTime::now_utc());
+    let locale = helpdesk.locale(Language::English, OffsetDateTime::now_utc());
     let text = SearchText::parse(argument).map_err(|problem| Failure::settings(problem.sentence(locale.language)))?;
     let mut result = helpdesk.search(&text).await?;
 
