@@ -174,6 +174,7 @@ pub(crate) fn layout(
         title: texts.overview.to_owned(),
         snapshot,
         now: now(),
+        refresh_s_min: 0,
         locale: Locale::of_machine(language, now()).in_zone("UTC"),
         notice: None,
         refreshes: true,

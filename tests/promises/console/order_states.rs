@@ -7,12 +7,23 @@ use tests::order_states::{ORDERS, Readers, SHOP_FILE, insert_records, shop_table
 use tests::{Fault, SHOP_KEY, ShopService, World, simulator};
 
 use super::stage::TestConsole;
+use crate::privileges::DatabaseRoles;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn states_of_orders_in_overdues_tables() {
     let world = World::without_topology(&[]).await;
     insert_records(&world).await;
-    let readers = Readers::start(&world, |arguments| world.command(arguments)).await;
+    let roles = DatabaseRoles::create(&world).await;
+    let restricted = |arguments: &[&str]| {
+        let role = if arguments[0] == "run" { "console" } else { "operator" };
+        let mut command = world.command(arguments);
+        command.env("OVERDUE_DATABASE_URL", roles.url(role));
+        command
+    };
+    let readers = Readers::start(&world, restricted).await;
+
+    let attention = restricted(&["attention"]).output().await.unwrap();
+    assert!(attention.status.success(), "{attention:?}");
 
     readers.assert_all().await;
     let page = readers.assert_state(1, "payment_begun", "can be paid until").await;
@@ -23,6 +34,7 @@ async fn states_of_orders_in_overdues_tables() {
 
     readers.stop().await;
     world.close().await;
+    roles.drop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

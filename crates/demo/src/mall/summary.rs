@@ -93,10 +93,7 @@ impl Outcome {
         let mut problems = Vec::new();
 
         if counts.waiting > 0 {
-            problems.push(format!(
-                "{}",
-                counted_as(counts.waiting, "order still waits", "orders still wait")
-            ));
+            problems.push(counted_as(counts.waiting, "order still waits", "orders still wait"));
         }
         if !self.is_money_exact() {
             problems.push("the trades at Alipay do not match the paid orders".to_owned());

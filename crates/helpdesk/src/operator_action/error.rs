@@ -82,6 +82,7 @@ pub enum ActionError {
 impl ActionError {
     /// Returns the reason for a reader. Commands are in backticks.
     #[must_use]
+    #[expect(clippy::too_many_lines, reason = "a table with one entry per variant")]
     pub fn text(&self, language: Language) -> String {
         match self {
             Self::NotPending(status) => {
