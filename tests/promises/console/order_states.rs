@@ -33,8 +33,8 @@ async fn states_of_orders_in_overdues_tables() {
     readers.assert_state(11, "resolved", "does not exist").await;
 
     readers.stop().await;
-    world.close().await;
     roles.drop().await;
+    world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
