@@ -4,4 +4,4 @@ select id::bigint, 'number-' || id as number, 'trade-' || id as trade_no, status
 
 alter table sales add primary key (id), add unique (number), add unique (trade_no);
 
-insert into order_book (is_elsewhere, place) values (true, 'sales');
+insert into order_book (is_elsewhere, place) values (true, current_database() || '.public.sales');
