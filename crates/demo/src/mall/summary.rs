@@ -272,7 +272,7 @@ mod tests {
                 outcome.tables.closed_after_s = Some((0, 60))
             }),
             ("could not record", |outcome| outcome.hooks.events = 1),
-            ("were lost", |outcome| outcome.recoveries.at_deadline.clear()),
+            ("lost, and", |outcome| outcome.recoveries.at_deadline.clear()),
         ];
 
         report::tests::assert_each_problem_is_reported(successful_demo, Outcome::problems, &cases);

@@ -248,9 +248,9 @@ mod tests {
             ("ledger", |outcome| outcome.ledger.open = 1),
             ("ledger", |outcome| outcome.ledger.refunded = 0),
             ("stock", |outcome| outcome.stock_after.available = 14),
-            ("late payments", |outcome| outcome.visits.paid_late = 1),
+            ("late payment", |outcome| outcome.visits.paid_late = 1),
             ("reminders", |outcome| outcome.hooks.refused = 1),
-            ("were lost", |outcome| outcome.recoveries.at_deadline.clear()),
+            ("lost, and", |outcome| outcome.recoveries.at_deadline.clear()),
             ("do not confirm", |outcome| outcome.recoveries.unconfirmed = 1),
             ("audit", |outcome| outcome.audit.clean = false),
         ];
