@@ -51,6 +51,16 @@ async fn a_check_in_the_console_ends_the_entry_of_an_order_that_staff_have_marke
     stage.world.execute(postpone).await;
     stage.execute(r#"update "Order" set "orderStatus" = 'PAID'"#).await;
 
+    let url = format!("{}/console/refunds/confirm", process.http_base().await);
+    let refund = reqwest::Client::new()
+        .post(url)
+        .body(format!("action=payment-return&note=stale&refund_no={number}"));
+    let page = refund.send().await.unwrap().text().await.unwrap();
+    assert!(
+        !page.contains("id=\"confirm\""),
+        "a paid order's refund is offered: {page}"
+    );
+
     let url = format!("{}/console/act/payment-check", process.http_base().await);
     let request = reqwest::Client::new().post(url).body(format!("refund_no={number}"));
     request.send().await.unwrap().error_for_status().unwrap();

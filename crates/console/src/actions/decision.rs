@@ -1,7 +1,9 @@
 //! Checks that a decision about money and its confirmation page share.
 
 use anyhow::{Context, Result, ensure};
-use helpdesk::{Action, ActionError, AttentionAction, AttentionItem};
+use helpdesk::{Action, ActionError, AttentionAction, AttentionItem, AttentionSubject, Helpdesk, Standing};
+use order::OrderId;
+use store::ShopStatus;
 
 use super::action_request::ActionRequest;
 
@@ -29,7 +31,32 @@ pub(super) async fn current_offer(request: &ActionRequest) -> Result<(AttentionI
         .actions()
         .into_iter()
         .find(|offer| offer.action() == request.action);
-    Ok((item, offer.context(ActionError::EntryChanged)?))
+    let offer = offer.context(ActionError::EntryChanged)?;
+
+    if offer == AttentionAction::Return {
+        require_still_unpaid(helpdesk, &item).await?;
+    }
+    Ok((item, offer))
+}
+
+/// Fails if the shop has just marked an open order as paid, which Overdue's copy does not show yet. If the shop cannot
+/// be read, the worker's check before the refund still applies.
+async fn require_still_unpaid(helpdesk: &Helpdesk, item: &AttentionItem) -> Result<()> {
+    let AttentionSubject::Entry(entry) = &item.subject else {
+        return Ok(());
+    };
+
+    let copied = entry
+        .facts
+        .order_status
+        .as_deref()
+        .and_then(|status| status.parse().ok());
+    if matches!(copied, Some(ShopStatus::Pending | ShopStatus::Unclassified)) && !entry.record.is_held() {
+        let state = Box::pin(helpdesk.order_state(&OrderId::new(&entry.record.order_id)?)).await?;
+        let paid = ShopStatus::Paid.as_str().to_owned();
+        ensure!(state.order.standing != Standing::Paid, ActionError::NotPending(paid));
+    }
+    Ok(())
 }
 
 pub(super) fn required_note(request: &ActionRequest) -> Result<&str> {
