@@ -1,7 +1,7 @@
 //! Banner with the result or the progress of an action.
 
 use helpdesk::{Action, ActionDescription, ActionResult, ActionState, Locale};
-use store::{ActionRow, OperatorActions};
+use store::{ActionRow, OperatorActions, Refunds};
 
 use crate::console::Console;
 use crate::format::plain;
@@ -27,8 +27,11 @@ impl Notice {
     /// that parameter (`actions/mod.rs`).
     pub(crate) async fn load(console: &Console, request: &PageRequest, locale: &Locale) -> Option<Self> {
         let id: i64 = request.query.optional("done")?.parse().ok()?;
-        let row = OperatorActions::new(console.client()).get(id).await.ok()??;
+        let mut row = OperatorActions::new(console.client()).get(id).await.ok()??;
 
+        if let Some(order) = order_label(console, &row).await {
+            row.action.subject = order;
+        }
         Some(Self::of(&row, request, locale))
     }
 
@@ -53,6 +56,23 @@ impl Notice {
             undo: (can_be_undone && request.may_act()).then_some(row.id),
         }
     }
+}
+
+/// Returns the number under which support knows the order of an action. The stored subject is an ID, or an entry.
+async fn order_label(console: &Console, row: &ActionRow) -> Option<String> {
+    use Action::{OrderLook, PaymentAccept, PaymentCheck, PaymentReturn, RefundResolve, RefundRetry};
+
+    let subject = &row.action.subject;
+    let id = match Action::of(row)? {
+        OrderLook => subject.clone(),
+        PaymentAccept | PaymentCheck | PaymentReturn | RefundResolve | RefundRetry => {
+            Refunds::new(console.client()).get(subject).await.ok()??.order_id
+        }
+        _ => return None,
+    };
+
+    let number = console.context.helpdesk.numbers(&[&id]).await.remove(&id);
+    Some(number.unwrap_or(id))
 }
 
 /// Returns the CSS class for the state of an action.

@@ -91,7 +91,7 @@ impl Action {
             Self::RefundResolve => ("Mark as resolved", "标记为已处理"),
             Self::RefundRetry => ("Retry refund", "重试退款"),
             Self::PaymentAccept => ("Accept payment", "接受付款"),
-            Self::PaymentReturn => ("Return payment", "退还付款"),
+            Self::PaymentReturn => ("Refund payment", "退还付款"),
             Self::PaymentCheck => ("Check payment", "核对付款"),
             Self::PaymentAssign => ("Assign payment", "关联付款"),
             Self::PaymentDismiss => ("Dismiss unknown payments", "忽略未知付款"),

@@ -12,7 +12,7 @@ use crate::park_reason::park_reason_name;
 /// Recorded action, in the language and time zone of a reader. The strings may contain untrusted text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ActionDescription {
-    /// Name of the action, such as "Return payment".
+    /// Name of the action, such as "Refund payment".
     pub name: &'static str,
     /// Order, refund or other object of the action. It is empty if the action has no single one.
     pub subject: String,
@@ -53,6 +53,15 @@ impl ActionDescription {
             Some(ActionResult::Failed(error)) => {
                 let detail = row.after.as_deref().and_then(|after| error.detail(after));
                 (error.text(language), detail)
+            }
+            Some(ActionResult::OrderChanged { status, .. })
+                if action == Some(Action::OrderClose) && status == "pending" =>
+            {
+                let text = language.choose(
+                    "requested; the order closes unless it is paid",
+                    "已申请关单，订单未支付则会关闭",
+                );
+                (text.to_owned(), None)
             }
             Some(result) => (result.text(locale), None),
             None if language == Language::English => (row.after.clone().unwrap_or_default(), None),
