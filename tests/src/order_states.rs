@@ -100,6 +100,11 @@ impl<F: Fn(&[&str]) -> Command> Readers<F> {
             let needs_decision = matches!(code, "not_recorded" | "wrong_amount" | "refund_failed");
             assert_eq!(page.contains("name=\"note\""), needs_decision, "{page}");
             assert_eq!(page.contains("parked/"), code == "overdue_parked", "{page}");
+            assert_eq!(
+                page.contains("one payment for the orders"),
+                matches!(id, 5 | 6),
+                "{page}"
+            );
             assert_eq!(page.contains("Refunded"), code == "refunded", "{page}");
             assert_eq!(page.contains("sent a voucher"), code == "resolved", "{page}");
         }

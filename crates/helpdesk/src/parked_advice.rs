@@ -4,7 +4,7 @@
 use connector::GatewayName;
 use database::Client;
 use order::ParkReason;
-use store::{OrderLocation, StoreError};
+use store::{Mode, OrderLocation, StoreError};
 
 use crate::language::Language;
 use crate::localized;
@@ -15,6 +15,7 @@ pub struct ParkedAdvice {
     /// `None` if the location is unknown.
     location: Option<OrderLocation>,
     has_wechat: bool,
+    is_dry_run: bool,
 }
 
 impl ParkedAdvice {
@@ -25,6 +26,7 @@ impl ParkedAdvice {
         Ok(Self {
             location: store::registered_order_location(client).await?,
             has_wechat: gateways.iter().any(|name| name == GatewayName::Wechat.as_str()),
+            is_dry_run: Mode::of(client).await? == Mode::Watching,
         })
     }
 
@@ -38,6 +40,11 @@ impl ParkedAdvice {
     #[must_use]
     pub fn text(&self, reason: ParkReason, language: Language) -> String {
         let specific = match &self.location {
+            _ if self.is_dry_run && reason == ParkReason::PaymentMismatch => Some((
+                "A gateway has a payment that does not match its order; the message's detail has the difference. \
+                 During the dry run, settle it in the shop or at the gateway.",
+                "支付网关有一笔与订单不符的付款，差异见消息详情。试运行期间，请在商城或支付网关处理。",
+            )),
             Some(OrderLocation::ShopTables(_)) => for_shop_file(reason).or(for_remote_orders(reason)),
             Some(OrderLocation::ShopService) => for_service(reason).or(for_remote_orders(reason)),
             Some(OrderLocation::Database) | None => None,
@@ -217,6 +224,7 @@ mod tests {
         let advice = ParkedAdvice {
             location: Some(location),
             has_wechat,
+            is_dry_run: false,
         };
         ParkReason::ALL.map(|reason| advice.text(reason, language)).join("\n")
     }

@@ -3,6 +3,7 @@
 use store::ShopStatus;
 
 use super::actions::{AttentionAction, has_status};
+use super::entry_advice::joint_warning;
 use super::item::{AttentionItem, AttentionSubject};
 use crate::{Locale, localized};
 
@@ -10,6 +11,12 @@ impl AttentionItem {
     /// Returns the effect of one of the item's actions.
     #[must_use]
     pub fn consequence(&self, action: AttentionAction, locale: &Locale) -> String {
+        let mut sentences = vec![self.direct_effect(action, locale)];
+        sentences.extend(joint_warning(self, locale.language));
+        sentences.join(locale.language.choose(" ", ""))
+    }
+
+    fn direct_effect(&self, action: AttentionAction, locale: &Locale) -> String {
         let language = locale.language;
         let gateway = self.gateway(locale);
         let amount = self.amount_text(language);

@@ -47,7 +47,22 @@ pub(super) fn entry_advice(item: &AttentionItem, entry: &OpenRecord, locale: &Lo
             "Overdue 无法退还这笔付款；如需退款，请在{gateway}操作。"
         ),
     }));
+
+    sentences.extend(joint_warning(item, language));
     sentences
+}
+
+/// Names all orders of a joint payment, because its entry follows only one of them.
+pub(super) fn joint_warning(item: &AttentionItem, language: Language) -> Option<String> {
+    let first = item.order_label().filter(|_| !item.joint_labels.is_empty())?;
+    let others = item.joint_labels.join(language.choose(", ", "、"));
+
+    Some(localized!(
+        language,
+        "This is one payment for the orders {first}, {others}. If you keep it, make sure in the shop that each of \
+         them is marked as paid or cancelled.",
+        "这是订单 {first}、{others} 的合并付款。如果收下，请在商城中逐一确认这些订单已标记为已支付或已取消。"
+    ))
 }
 
 fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale) -> Option<String> {
@@ -77,6 +92,12 @@ fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale
             "请在{gateway}查看这笔付款。"
         ),
         Reason::WrongAmount if !has_ended => localized!(language, "Do not ship yet.", "请暂勿发货。"),
+        // An operator may have returned the payment of an order that never ended.
+        Reason::PaidAfterClose if entry.record.is_held() && !has_ended => localized!(
+            language,
+            "Look at the order's history: only if it had ended, take its stock and discounts again before you ship.",
+            "请查看订单历史：仅当订单曾经结束时，才需要在发货前重新扣减库存和优惠。"
+        ),
         Reason::PaidAfterClose => localized!(
             language,
             "Its stock and discounts may have been released. Take them again before you ship, or cancel the order \

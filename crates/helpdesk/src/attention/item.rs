@@ -20,6 +20,8 @@ pub struct AttentionItem {
     pub subject: AttentionSubject,
     /// Number under which the customer knows the order, if the shop has one.
     pub order_number: Option<String>,
+    /// Numbers or IDs of the other orders of a joint payment.
+    pub(super) joint_labels: Vec<String>,
     pub(super) deployment: Deployment,
 }
 
@@ -68,6 +70,13 @@ impl From<OpenRecord> for AttentionSubject {
 }
 
 impl AttentionSubject {
+    pub(super) fn joint_orders(&self) -> &[String] {
+        match self {
+            Self::Entry(entry) => &entry.facts.joint_orders,
+            _ => &[],
+        }
+    }
+
     pub(super) fn cursor(&self) -> AttentionCursor {
         match self {
             Self::Entry(entry) => AttentionCursor::Money(entry.record.created_at, entry.record.refund_no.clone()),

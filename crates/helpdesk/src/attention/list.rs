@@ -181,14 +181,24 @@ impl Helpdesk {
         let item = |subject| AttentionItem {
             subject,
             order_number: None,
+            joint_labels: Vec::new(),
             deployment: deployment.clone(),
         };
         let mut items: Vec<_> = subjects.into_iter().map(item).collect();
 
-        let ids: Vec<&str> = items.iter().filter_map(AttentionItem::order_id).collect();
+        let mut ids: Vec<&str> = items.iter().filter_map(AttentionItem::order_id).collect();
+        ids.extend(
+            items
+                .iter()
+                .flat_map(|item| item.subject.joint_orders())
+                .map(String::as_str),
+        );
         let numbers = self.numbers(&ids).await;
+
+        let label = |id: &String| numbers.get(id).unwrap_or(id).clone();
         for item in &mut items {
             item.order_number = item.order_id().and_then(|id| numbers.get(id)).cloned();
+            item.joint_labels = item.subject.joint_orders().iter().map(label).collect();
         }
         items
     }

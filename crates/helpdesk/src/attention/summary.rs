@@ -40,8 +40,8 @@ impl AttentionItem {
             ),
             AttentionSubject::MissedPayment(payment) if payment.has_order_ended => paid(
                 language.choose(
-                    "but the shop ended the order without recording it",
-                    "但商城未登记这笔付款就结束了订单",
+                    "but the order has ended, and no refund is known",
+                    "但订单已结束，且没有退款记录",
                 ),
                 terms,
             ),
@@ -115,6 +115,11 @@ fn entry_clause(entry: &OpenRecord, terms: Terms<'_>) -> String {
             language,
             "The customer's authorization at {gateway} was cancelled when its trade closed, so nothing was charged",
             "顾客在{gateway}的预授权已随关单撤销，没有扣款"
+        ),
+        Some(Reason::PaidAfterClose) if record.is_held() => localized!(
+            language,
+            "The refund of {amount} is on hold, because the shop has marked the order as paid",
+            "商城已将订单标记为已支付，因此 {amount} 的退款已暂停"
         ),
         Some(Reason::PaidAfterClose) => localized!(
             language,

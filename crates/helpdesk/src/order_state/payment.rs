@@ -164,11 +164,14 @@ fn fate(row: &PaymentRow, entries: &[&EntryRow], order: &CurrentOrder) -> Fate {
         (CurrentOutcome::Unknown, _) => Fate::Unapplied,
         (CurrentOutcome::Applied, _) => match order.standing {
             Standing::Paid | Standing::Unclassified => Fate::Paid,
+            // The payment is settled, but only for another of its orders.
+            Standing::Pending if row.is_joint => Fate::NotRecorded,
             Standing::Pending => Fate::Recording,
             _ => Fate::LeftToShop,
         },
         (CurrentOutcome::LeftToShop, _) => match row.reason.as_deref() {
             Some("returned_by_shop") => Fate::RefundedByShop,
+            Some("left_by_operator") if is_kept && order.is_pending() && row.is_joint => Fate::NotRecorded,
             Some("left_by_operator") if is_kept && order.is_pending() => Fate::Recording,
             Some("left_by_operator") if is_kept => Fate::Kept,
             Some("left_by_operator") => Fate::Resolved,

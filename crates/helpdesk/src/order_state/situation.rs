@@ -45,7 +45,7 @@ pub enum Phase {
     PaymentBegun,
     /// A payment is authorized, or takes days.
     PaymentUnderWay,
-    /// A check has found money, but could not store the payment.
+    /// A query has found money, but the payment is not stored.
     PaymentFound,
     /// The order is marked as paid, and no gateway has reported its payment to Overdue.
     MarkedPaid,
@@ -133,7 +133,12 @@ fn phase(facts: &OrderFacts, order: &CurrentOrder) -> Phase {
         .any(|trade| trade.is_open && (trade.is_confirmed || order.start_of(trade, facts).is_some()));
     let is_verified_unpaid = !trades.is_empty() && trades.iter().all(|trade| trade.is_verified_unpaid);
 
-    let has_found_money = order.deadline.is_some() && facts.context.payment_found_for == order.deadline;
+    let has_found_money = (order.deadline.is_some() && facts.context.payment_found_for == order.deadline)
+        || facts
+            .obstacles
+            .parked
+            .as_ref()
+            .is_some_and(|message| message.is_about_payment);
     let was_paid = facts.stored.as_ref().is_some_and(|row| row.paid_at.is_some())
         || facts
             .log

@@ -76,6 +76,9 @@ impl Helpdesk {
         if !is_solved {
             state.attention = self.problems(id, &facts).await?;
         }
+        if state.order.standing == Standing::Paid {
+            state.attention.retain(|item| item.record().is_some());
+        }
         if !state.attention.is_empty() {
             state.step = Step::Decide;
         }

@@ -20,6 +20,8 @@ pub enum Step {
     Decide,
     /// The payment must be recorded in the shop.
     RecordInShop,
+    /// The payment is settled, but its order must be paid or cancelled in the shop.
+    SettleInShop,
     /// Only the shop and the gateway have the remaining facts.
     CompareWithGateway,
     /// The shop closes its orders itself during a dry run.
@@ -43,12 +45,19 @@ pub enum Step {
 impl Step {
     pub(super) fn of(facts: &OrderFacts, order: &CurrentOrder, situation: &Situation) -> Self {
         let has_entry = facts.entries.iter().any(|entry| entry.is_open);
+        // A message about a payment stays parked until its order has ended, and names no error that could be fixed.
+        let has_error = facts
+            .obstacles
+            .parked
+            .as_ref()
+            .is_some_and(|message| !message.is_about_payment);
 
         match situation.fate() {
             Some(Fate::Deciding) if has_entry => Self::for_progress(facts),
             _ if has_entry => Self::Decide,
             Some(Fate::NotRecorded) => Self::RecordInShop,
-            _ if facts.obstacles.parked.is_some() => Self::OpenParked,
+            Some(Fate::Resolved) if order.is_pending() => Self::SettleInShop,
+            _ if has_error => Self::OpenParked,
             Some(Fate::Recording | Fate::Deciding) if facts.context.is_dry_run => Self::CompareWithGateway,
             Some(fate) if fate.is_in_progress() => Self::for_progress(facts),
             Some(fate) if fate.is_problem() || fate == Fate::LeftToShop => Self::CompareWithGateway,
@@ -78,10 +87,9 @@ impl Step {
                 Delay::NoWorker => Self::StartWorker,
                 _ if !order.is_overdue => Self::AwaitDeadline,
                 Delay::Held => Self::ReleaseOldOrders,
-                Delay::Parked => Self::OpenParked,
                 Delay::GatewayDown => Self::AwaitGateway,
                 Delay::Hook => Self::FixHook,
-                Delay::Unexplained => Self::AwaitClose,
+                Delay::Parked | Delay::Unexplained => Self::AwaitClose,
             },
         }
     }

@@ -104,7 +104,7 @@ impl OpenProblems {
                  {GROUPS}
                  select distinct on (gateway, trade_no) order_id, is_closed as has_order_ended, gateway, trade_no,
                         transaction_id, coalesce(waiting_from, seen_at) as paid_at, amount_minor, currency
-                 from grouped where missed_by_shop order by gateway, trade_no, order_id) missed
+                 from grouped where missed_by_shop or is_closed order by gateway, trade_no, order_id) missed
              where $2::timestamptz is null or (paid_at, order_id collate \"C\") > ($2, $3)
              order by paid_at, order_id collate \"C\" limit $4"
         );

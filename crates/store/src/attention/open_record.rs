@@ -30,6 +30,8 @@ pub struct RecordFacts {
     pub pays_order: bool,
     /// True if it is a joint payment with which another order is paid.
     pub pays_other_order: bool,
+    /// IDs of the other orders that share the trade.
+    pub joint_orders: Vec<String>,
     /// True if the refund has failed, and a retry cannot fix that.
     pub is_failure_final: bool,
 }

@@ -10,6 +10,9 @@ select r.refund_no, overdue_shop_status(r.order_id, o.status) as order_status,
                  and other.status::text = 'paid'
                  and (other.transaction_id is null or overdue_is_paid_with(p.order_id, r.transaction_id))
                offset 0) as pays_other_order,
+       array(select p.order_id::text from payments p
+             where p.trade_no = r.trade_no and p.gateway = r.gateway and p.order_id <> r.order_id
+             order by p.order_id) as joint_orders,
        (overdue_refund_failure(r.failure, r.obstacle, r.problem) = 'final') is true as is_failure_final
 from refunds r
 left join lateral (select coalesce(status::text, '') as status, amount_minor::bigint, currency::text

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use connector::OrderError;
 use database::Client;
-use order::{Deadline, OrderId};
+use order::{Deadline, OrderId, ParkReason};
 use remote::OrderBackend as _;
 use store::{
     CircuitTarget, CopiedOrder, HookCalls, ItemReply, OrderChecks, OrderStep, ParkedTable, PostgresStore, Processes,
@@ -138,6 +138,10 @@ async fn obstacles(client: &Client, id: &OrderId, facts: &OrderFacts) -> Result<
         is_held: is_held(client, id, facts).await?,
         parked: parked.map(|message| ParkedMessage {
             id: message.id,
+            is_about_payment: matches!(
+                message.reason.parse(),
+                Ok(ParkReason::PaymentMismatch | ParkReason::RefundedAtGateway)
+            ),
             detail: format!("parked as {}: {}", message.reason, message.detail.unwrap_or_default()),
         }),
         lacks_worker: !processes.iter().any(|process| process.serves("worker")),

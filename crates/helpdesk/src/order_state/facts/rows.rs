@@ -157,6 +157,8 @@ pub(crate) struct Obstacles {
 
 pub(crate) struct ParkedMessage {
     pub(crate) id: i64,
+    /// True if the gateway has reported a payment that could not be credited.
+    pub(crate) is_about_payment: bool,
     pub(crate) detail: String,
 }
 

@@ -55,7 +55,26 @@ fn overdue(at: Location) -> Vec<Case> {
 
     let watched = due().with(|facts| facts.context.is_dry_run = true);
     let held = due().with(|facts| facts.obstacles.is_held = true);
-    let parked = due().with(|facts| facts.obstacles.parked = Some(ParkedMessage { id: 1, detail }));
+    let parked = due().with(|facts| {
+        facts.obstacles.parked = Some(ParkedMessage {
+            id: 1,
+            is_about_payment: false,
+            detail,
+        })
+    });
+    let mismatched = || {
+        due().with(|facts| {
+            facts.obstacles.parked = Some(ParkedMessage {
+                id: 1,
+                is_about_payment: true,
+                detail: String::new(),
+            })
+        })
+    };
+    let left_open = mismatched().decided("resolved");
+    let half_accepted = mismatched()
+        .decided("accepted")
+        .with(|facts| facts.payments[0].is_joint = true);
     let alone = due().with(|facts| facts.obstacles.lacks_worker = true);
     let down = due().with(|facts| facts.obstacles.gateway_fault = Some(String::new()));
     let hooked = due().with(|facts| facts.obstacles.hook_problem = Some(String::new()));
@@ -64,6 +83,9 @@ fn overdue(at: Location) -> Vec<Case> {
         (watched, "overdue_dry_run", Step::LeaveToShop, "shop has not closed"),
         (held, "overdue_held", Step::ReleaseOldOrders, "predates"),
         (parked, "overdue_parked", Step::OpenParked, "an error"),
+        (mismatched(), "payment_found", Step::CompareWithGateway, "reported"),
+        (left_open, "resolved", Step::SettleInShop, "is still open"),
+        (half_accepted, "not_recorded", Step::RecordInShop, "several orders"),
         (alone, "overdue_no_worker", Step::StartWorker, "interrupted"),
         (down, "overdue_gateway_down", Step::AwaitGateway, "gateway"),
         (hooked, "overdue_hook", Step::FixHook, "not confirmed"),

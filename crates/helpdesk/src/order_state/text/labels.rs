@@ -43,7 +43,7 @@ impl OrderTrade {
         } else if self.is_verified_unpaid {
             language.choose("unpaid", "未付款")
         } else {
-            language.choose("no payment known", "暂无付款记录")
+            language.choose("no final result recorded", "未记录最终结果")
         }
     }
 }

@@ -26,6 +26,10 @@ impl Step {
                 "Mark the order as paid in the shop, unless the shop does so itself within a few minutes.",
                 "若商城几分钟内仍未自动入账，请在商城后台将订单标记为已支付。",
             ),
+            Self::SettleInShop => (
+                "Mark the order as paid in the shop, or cancel it there.",
+                "请在商城后台将订单标记为已支付，或取消订单。",
+            ),
             Self::CompareWithGateway => (
                 "Compare the order in the shop with its payments at the gateway, and record or refund them there if \
                  needed.",
