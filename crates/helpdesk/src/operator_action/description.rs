@@ -131,7 +131,7 @@ fn subject(action: Option<Action>, stored: &str, language: Language) -> &str {
     match action {
         _ if stored == "-" => "",
         Some(Action::DoctorRun | Action::AuditRun) => "",
-        // Message IDs and reasons have no spaces. Other selections are stored as phrases, and the result has their size.
+        // Message IDs and reasons have no spaces. Other selections are phrases, and the result has their size.
         Some(Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore) => {
             if stored.contains(' ') {
                 language.choose(stored, "")
