@@ -249,7 +249,7 @@ mod tests {
             ("ledger", |outcome| outcome.ledger.refunded = 0),
             ("stock", |outcome| outcome.stock_after.available = 14),
             ("late payment", |outcome| outcome.visits.paid_late = 1),
-            ("reminders", |outcome| outcome.hooks.refused = 1),
+            ("wrong signature", |outcome| outcome.hooks.refused = 1),
             ("lost, and", |outcome| outcome.recoveries.at_deadline.clear()),
             ("do not confirm", |outcome| outcome.recoveries.unconfirmed = 1),
             ("audit", |outcome| outcome.audit.clean = false),
