@@ -31,6 +31,7 @@ fn every_figure_in_a_table_of_results_is_in_the_reference() {
         ("docs/performance.md", "Results", "results.md"),
         ("docs/performance.md", "Early queries", "recovery/results.md"),
         ("docs/performance.md", "Reconciliation", "reconcile/results.md"),
+        ("docs/performance.md", "Console", "console/results.md"),
         ("docs/alternatives.md", "Results", "results.md"),
     ] {
         let measured = captures(NUMBER, &read(&format!("bench/reference/{reference}")));
