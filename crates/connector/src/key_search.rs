@@ -22,7 +22,7 @@ pub enum OrderKey {
 pub struct KeyMatches {
     /// Found orders, once per key that matches.
     pub matches: Vec<(OrderId, OrderKey)>,
-    /// Those of the found orders whose rows are valid, without their trades.
+    /// Found orders whose rows are valid, without their trades.
     pub orders: Vec<ShopOrder>,
     /// Keys that were not searched.
     pub skipped: Vec<(OrderKey, SkipReason)>,

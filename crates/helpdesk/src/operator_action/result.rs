@@ -32,11 +32,11 @@ pub enum ActionResult {
     CheckedUnpaid,
     /// A check had no trade to query.
     CheckedNoTrade,
-    /// This number of parked messages was published again.
+    /// Number of parked messages that were published again.
     Requeued(u64),
-    /// This number of parked messages was dropped.
+    /// Number of parked messages that were dropped.
     Dropped(u64),
-    /// This number of dropped messages was parked again.
+    /// Number of dropped messages that were parked again.
     Restored(u64),
     /// The entry was resolved outside Overdue.
     Resolved,
@@ -56,7 +56,7 @@ pub enum ActionResult {
     EntryUnchanged,
     /// An unknown payment got an entry at an order.
     PaymentAssigned,
-    /// This number of unknown payments was dismissed.
+    /// Number of unknown payments that were dismissed.
     PaymentsDismissed(u64),
     /// The request for a probe was stored.
     ProbeRequested,

@@ -9,7 +9,7 @@ use crate::orders::ListedOrder;
 pub struct RecordMatches {
     /// IDs of orders, each with the field that matches. They may repeat.
     pub matches: Vec<(String, MatchedField)>,
-    /// Those of the orders that have a row in `orders`.
+    /// Matching orders that have a row in `orders`.
     pub orders: Vec<ListedOrder>,
     /// Payments without an order.
     pub orphans: Vec<OrphanPayment>,
@@ -54,9 +54,9 @@ pub enum OrphanState {
     Deciding,
     /// An operator must decide.
     NeedsOperator,
-    /// Its refund has started.
+    /// The payment's refund has started.
     Refunding,
-    /// Its refund has succeeded.
+    /// The payment's refund has succeeded.
     Refunded,
     /// It was resolved or dismissed without a refund by Overdue.
     Resolved,
