@@ -29,6 +29,7 @@ pub use check::owner::{DatabaseIdentity, VhostOwner, claim_vhost, compare_owner}
 pub use check::ready::{BrokerProbe, check_presence};
 pub use check::users::{BrokerUser, user_definitions, users};
 pub use check::verify::{Verification, verify};
+pub use check::version::version_finding;
 pub use connection::broker::{Broker, BrokerSettings};
 pub use connection::error::BrokerError;
 pub use message::command_message::{Command, CommandAction, CommandMessage};

@@ -46,7 +46,8 @@ pub(crate) fn version_notes(version: &str, nodes: usize) -> Vec<Finding> {
 }
 
 /// Returns a finding if lanes can lose messages in this version.
-pub(crate) fn version_finding(version: &str) -> Option<Finding> {
+#[must_use]
+pub fn version_finding(version: &str) -> Option<Finding> {
     let problem = match parse_version(version)? {
         (..3, _, _) | (3, ..10, _) => "has no at-least-once dead-lettering, so lanes may lose messages",
         (3, 13, ..=2) => "treats messages that are dead-lettered twice as a cycle, and drops them",

@@ -2,8 +2,8 @@
 //! Consumers and other publishers get a channel of a shared connection (`shared.rs`).
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt;
@@ -50,6 +50,7 @@ pub struct Broker {
     vhost: String,
     address: String,
     shared: SharedConnections,
+    version: Arc<OnceLock<String>>,
 }
 
 /// Maximum time to connect, including TLS and login, unless the URL sets `connection_timeout`.
@@ -82,6 +83,7 @@ impl Broker {
             settings: Arc::new(settings.clone()),
             url_file: None,
             shared: SharedConnections::default(),
+            version: Arc::default(),
         })
     }
 
@@ -107,6 +109,12 @@ impl Broker {
     #[must_use]
     pub fn address(&self) -> &str {
         &self.address
+    }
+
+    /// Returns the version of the first node that was reached, or `None` if no node has reported one.
+    #[must_use]
+    pub fn version(&self) -> Option<&str> {
+        self.version.get().map(String::as_str)
     }
 
     /// Returns true if all nodes run on this machine.
@@ -226,8 +234,9 @@ impl Broker {
         let properties =
             ConnectionProperties::default().with_connection_name(format!("{} {purpose}", self.settings.name).into());
         let tls = tls.clone();
+        let version = Arc::clone(&self.version);
         let dial = async move |uri: AMQPUri, _: GuardedRuntime| {
-            let guard = FrameGuard::new(uri.query.frame_max.unwrap_or(0));
+            let guard = FrameGuard::new(uri.query.frame_max.unwrap_or(0)).with_version_slot(Arc::clone(&version));
             Ok(guarded_stream::connect(&uri, &tls, guard).await?)
         };
 

@@ -25,6 +25,7 @@ mod headers;
 mod reader;
 
 use std::collections::HashMap;
+use std::sync::{Arc, OnceLock};
 
 use self::headers::without_largest_headers;
 use self::reader::{DEPTH_MAX, FLAG_HEADERS, Reader, add_bytes, length};
@@ -46,6 +47,8 @@ pub(crate) struct FrameGuard {
     unreadable_keys: HashMap<u16, Vec<u8>>,
     /// Maximum frame size on which client and broker have agreed.
     frame_bytes_max: usize,
+    /// Version in the broker's greeting, which the library does not expose.
+    version: Arc<OnceLock<String>>,
 }
 
 /// Size of a frame's type, channel and length, which precede its payload.
@@ -64,6 +67,7 @@ const HEADER: u8 = 2;
 const PROPERTIES_OFFSET: usize = 12;
 
 /// Class and method IDs of the methods that the guard reads.
+const CONNECTION_START: (u16, u16) = (10, 10);
 const CONNECTION_TUNE: (u16, u16) = (10, 30);
 const BASIC_RETURN: (u16, u16) = (60, 50);
 const BASIC_DELIVER: (u16, u16) = (60, 60);
@@ -101,7 +105,13 @@ impl FrameGuard {
             bytes_to_pass: 0,
             unreadable_keys: HashMap::new(),
             frame_bytes_max,
+            version: Arc::default(),
         }
+    }
+
+    /// Makes the guard store the broker's version in this slot.
+    pub(crate) fn with_version_slot(self, version: Arc<OnceLock<String>>) -> Self {
+        Self { version, ..self }
     }
 
     /// Reads bytes from the broker, and appends the bytes for the library to `out`.
@@ -198,7 +208,13 @@ impl FrameGuard {
         let method = rest.u16()?;
 
         match (class, method) {
-            // This method is never rewritten. The guard only reads the broker's maximum frame size from it.
+            // These two methods are never rewritten. The guard only reads the broker's version and maximum frame size.
+            CONNECTION_START => {
+                let _protocol_version = rest.u16()?;
+                let version = rest.text_in_table("version")?;
+                self.version.get_or_init(|| version.to_owned());
+                None
+            }
             CONNECTION_TUNE => {
                 let _channels_max = rest.u16()?;
                 let frame_bytes_max = rest.u32()?;

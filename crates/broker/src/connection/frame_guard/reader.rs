@@ -58,6 +58,19 @@ impl<'a> Reader<'a> {
         self.take(usize::try_from(length).ok()?)
     }
 
+    /// Reads a table, and returns its string with this name.
+    pub(super) fn text_in_table(&mut self, name: &str) -> Option<&'a str> {
+        let mut entries = Reader(self.long_string()?);
+        while entries.utf8_string()? != name {
+            entries.skip_value(DEPTH_MAX)?;
+        }
+
+        match entries.u8()? {
+            b'S' => std::str::from_utf8(entries.long_string()?).ok(),
+            _ => None,
+        }
+    }
+
     /// Skips a table, and checks that it is valid and has at most `depth` levels of tables and lists inside it.
     pub(super) fn skip_table(&mut self, depth: u32) -> Option<()> {
         let mut entries = Reader(self.long_string()?);
