@@ -2,7 +2,7 @@
 
 use broker::{Broker, Management, RejectedEvents, Topology};
 use futures_util::FutureExt as _;
-use store::Processes;
+use store::{Processes, StoreError};
 use support::finding::{Code, Diagnosis, Finding};
 use support::text::escape;
 
@@ -68,7 +68,7 @@ impl<'a> Examination<'a> {
         let verification = broker::diagnose(topology, broker, management, now).await?;
         findings.extend(verification.findings);
         self.report.notes.extend(verification.notes);
-        self.report.unchecked.extend(verification.unchecked);
+        self.report.add_unverified(verification.unchecked);
 
         // An error is ignored, because `start` has already reported an unreadable database.
         let rejected = self.rejected_events().await.unwrap_or_default();
@@ -89,16 +89,23 @@ impl<'a> Examination<'a> {
 
     /// Returns the result, with RabbitMQ listed as not checked.
     pub fn finish_without_broker(mut self) -> Diagnosis {
-        let reason = "RabbitMQ: OVERDUE_AMQP_URL is not set for this process";
-        self.report.unchecked.push(reason.to_owned());
+        self.report.add_unverified([Finding::new(
+            Code::CheckSkipped,
+            "RabbitMQ",
+            "OVERDUE_AMQP_URL is not set for this process",
+            "run overdue doctor with it",
+        )]);
         self.report
     }
 
     /// Errors are ignored, because `postgresql.rs` reports them as findings.
     async fn list_unchecked_loops(&mut self) {
         if let Ok(processes) = Processes::new(self.deployment.client.clone()).all().await {
-            let lines = store::unchecked_loops(&processes);
-            self.report.unchecked.extend(lines.iter().map(|line| escape(line)));
+            let loops = store::unchecked_loops(&processes);
+            self.report.add_unverified(loops.into_iter().map(|point| Finding {
+                object: escape(&point.object),
+                ..point
+            }));
         }
     }
 
@@ -112,10 +119,7 @@ impl<'a> Examination<'a> {
 
         match payments::examine(client, gateways, orders.tables).boxed().await {
             Ok(evidence) => self.report.merge(evidence),
-            Err(error) => {
-                let reason = format!("paid orders: {error}; fix that, then run overdue doctor");
-                self.report.unchecked.push(reason);
-            }
+            Err(error) => self.record_error("paid orders", &error),
         }
     }
 
@@ -124,8 +128,7 @@ impl<'a> Examination<'a> {
             .boxed()
             .await
         {
-            let reason = format!("statements: {error}; fix that, then run overdue doctor");
-            self.report.unchecked.push(reason);
+            self.record_error("statements", &error);
         }
     }
 
@@ -148,9 +151,7 @@ impl<'a> Examination<'a> {
             if self.clock.is_some() {
                 match remote_shop::examine_orders(&deployment.client, tables).boxed().await {
                     Ok(findings) => self.report.findings.extend(findings),
-                    Err(error) => self.report.unchecked.push(format!(
-                        "statuses of new orders: {error}; fix that, then run overdue doctor"
-                    )),
+                    Err(error) => self.record_error("statuses of new orders", &error),
                 }
             }
         }
@@ -178,6 +179,13 @@ impl<'a> Examination<'a> {
     async fn rejected_events(&self) -> Result<RejectedEvents, DoctorError> {
         let mut connection = self.deployment.connect_sqlx().await?;
         Ok(relay::rejected_events(&mut connection).await?.by_type)
+    }
+
+    /// Lists a check that ended with an error as not verified.
+    fn record_error(&mut self, check: &str, error: &StoreError) {
+        let advice = "fix that, then run overdue doctor";
+        self.report
+            .add_unverified([Finding::new(Code::CheckFailed, check, error.to_string(), advice)]);
     }
 
     /// Adds the findings of a check, or lists `statement` as verified if there are none.

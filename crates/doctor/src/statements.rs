@@ -49,7 +49,8 @@ fn add_coverage(coverage: StatementCoverage, report: &mut Diagnosis) {
             report.findings.push(finding(Code::ReconciliationBehind, advice));
         }
         StatementStatus::On | StatementStatus::DryRun | StatementStatus::Unsupported => {
-            report.unchecked.push(format!("{object}: {reason}"));
+            let advice = "see docs/daily-reconciliation.md";
+            report.add_unverified([Finding::new(Code::CheckSkipped, object, reason, advice)]);
         }
     }
 }

@@ -75,7 +75,7 @@ pub(crate) async fn examine(scope: &Scope, broker_check: BrokerCheck) -> Result<
     Ok(diagnosis)
 }
 
-/// As [`examine`], but returns the pings of the hooks separately, because a diagnosis has no codes for untested points.
+/// As [`examine`], but returns the pings of the hooks separately, because the report of a dry run keeps their codes.
 pub(crate) async fn examine_in_parts(
     scope: &Scope,
     broker_check: BrokerCheck,

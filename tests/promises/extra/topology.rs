@@ -73,7 +73,7 @@ async fn verify_reports_every_deviation() {
         let verification = verify(&standard_topology(), &world.broker(), Some(&admin))
             .await
             .unwrap();
-        assert_eq!(verification.unchecked, Vec::<String>::new());
+        assert_eq!(verification.unchecked, []);
         verification
             .findings
             .iter()

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use super::alarms::{DatabaseClock, alarms};
 use super::inspection::{Inspection, find_exchange, find_queue, inspect};
-use super::verify::{Verification, verify};
+use super::verify::{Verification, needs_management_api, verify};
 use crate::topology::routing::endpoint_of_queue;
 use crate::topology::{EVENTS_EXCHANGE, LANES_EXCHANGE, PARKED_EXCHANGE, PARKED_QUEUE, UNREADABLE_QUEUE};
 use crate::{Broker, BrokerError, Management, QueueState, Topology};
@@ -50,19 +50,27 @@ pub async fn diagnose(
     // A broker that is low on memory or disk does not reply to publishers.
     match timeout(PUBLISH_TIMEOUT, publishing).await {
         Ok(outcome) => outcome?,
-        Err(_) => unchecked.push("the permission to publish: the broker blocks publishers at the moment".to_owned()),
+        Err(_) => unchecked.push(Finding::new(
+            Code::PublishingUnverified,
+            "the permission to publish",
+            "the broker blocks publishers at the moment",
+            "check its memory and disk space",
+        )),
     }
 
     match management {
-        None => unchecked.push(
-            "alarms, expired messages that no queue accepts, the broker's clock: give the management API's URL \
-             to check them"
-                .to_owned(),
-        ),
+        None => unchecked.push(needs_management_api(
+            "alarms, expired messages that no queue accepts, the broker's clock",
+        )),
         Some(management) => match alarms(management, broker.vhost(), clock).await {
             Ok(alarms) => findings.extend(alarms),
             // `verify` has already reported the error as a finding.
-            Err(error) => unchecked.push(format!("alarms, expired messages that no queue accepts: {error}")),
+            Err(error) => unchecked.push(Finding::new(
+                Code::ManagementApiUnusable,
+                "alarms, expired messages that no queue accepts",
+                error.to_string(),
+                "fix that, then run overdue doctor",
+            )),
         },
     }
 

@@ -25,7 +25,7 @@ pub struct Verification {
     /// Notes about the broker that are not problems by themselves.
     pub notes: Vec<Finding>,
     /// Checks that could not be made, with the reason.
-    pub unchecked: Vec<String>,
+    pub unchecked: Vec<Finding>,
     /// Queues of other settings or versions, which do no harm.
     pub left_over: Vec<Finding>,
     /// Commands that repair the topology, in this order. They delete only empty queues.
@@ -72,12 +72,9 @@ pub async fn verify(
             format!("bindings, policies and broker version cannot be checked ({error})"),
             "repair that, or leave its URL out to check by AMQP alone",
         )),
-        None => {
-            let advice = "give the management API's URL to check them";
-            verification.unchecked.push(format!(
-                "bindings, policies, broker version and feature flags: {advice}"
-            ));
-        }
+        None => verification.unchecked.push(needs_management_api(
+            "bindings, policies, broker version and feature flags",
+        )),
     }
 
     // One run of `DECLARE` creates all missing objects, including the queues that the commands before it delete.
@@ -86,6 +83,16 @@ pub async fn verify(
     }
 
     Ok(verification)
+}
+
+/// Describes checks that were skipped for lack of the management API.
+pub(super) fn needs_management_api(checks: &str) -> Finding {
+    Finding::new(
+        Code::ManagementApiMissing,
+        checks,
+        "need the management API",
+        "set OVERDUE_MANAGEMENT_URL",
+    )
 }
 
 /// Checks that all exchanges and queues exist and have the right arguments.
@@ -250,8 +257,12 @@ fn verify_by_management_api(
     }
 
     if state.feature_flags.is_none() {
-        let advice = "the user has no permission to list them; older brokers require the tag `administrator`";
-        verification.unchecked.push(format!("feature flags: {advice}"));
+        verification.unchecked.push(Finding::new(
+            Code::FeatureFlagsUnverified,
+            "feature flags",
+            "the user has no permission to list them",
+            "older brokers require the tag `administrator`",
+        ));
     }
 }
 

@@ -18,11 +18,14 @@ findings! {
     // RabbitMQ.
     BrokerUnreachable: "无法连接或登录 RabbitMQ", "确认它在运行，并核对地址、用户、密码和虚拟主机。";
     ManagementApiUnusable: "RabbitMQ 管理 API 请求失败", "修复管理 API，或不配置其地址，仅通过 AMQP 检查。";
+    ManagementApiMissing: "未设置管理 API，部分检查无法进行", "设置 `OVERDUE_MANAGEMENT_URL`。";
+    PublishingUnverified: "无法验证发布消息的权限", "排除 RabbitMQ 的内存或磁盘告警后重新检查。";
     BrokerPermissionMissing: "RabbitMQ 用户缺少权限", "按 `rabbitmq/README.md` 授予权限。";
     BrokerVersionUnsafe: "此版本的 RabbitMQ 可能丢失消息", "升级到技术详情中给出的版本。";
     DeadLetteringMayStop: "此版本的 RabbitMQ 可能停止转发过期消息", "消息滞留时逐个重启节点，或升级。";
     PartitionHandlingIgnored: "此版本的 RabbitMQ 忽略网络分区处理设置", "删除该设置。";
     FeatureFlagDisabled: "RabbitMQ 未启用必需的特性开关，可能丢失消息", "启用该特性开关。";
+    FeatureFlagsUnverified: "无法读取功能标志", "为管理 API 的用户添加 `administrator` 标签。";
     RedeliverySlow: "节点崩溃后，消息可能很晚才重新投递", "在所有节点上使用 `rabbitmq/advanced.config`。";
     NodeDown: "RabbitMQ 节点未运行", "启动该节点；队列需要多数节点在线。";
     MemoryAlarm: "RabbitMQ 节点内存不足，已暂停接收消息", "增加内存，或查明内存占用的原因。";

@@ -38,13 +38,21 @@ pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec
     findings
 }
 
-/// Returns a line for each running process whose loops cannot be checked.
+/// Returns a finding for each running process whose loops cannot be checked.
 #[must_use]
-pub fn unchecked_loops(processes: &[ProcessRow]) -> Vec<String> {
+pub fn unchecked_loops(processes: &[ProcessRow]) -> Vec<Finding> {
     processes
         .iter()
         .filter(|process| !process.is_silent() && process.heartbeat.delayed_loops.is_none())
-        .map(|process| format!("loops of {}: its version does not report them", name(process)))
+        .map(|process| format!("loops of {}", name(process)))
+        .map(|loops| {
+            Finding::new(
+                Code::CheckSkipped,
+                loops,
+                "its version does not report them",
+                "upgrade it",
+            )
+        })
         .collect()
 }
 
@@ -268,10 +276,11 @@ pub(crate) mod tests {
         let processes = [older.clone(), silent_for(60, older), process(2, ROLES)];
 
         assert_eq!(problems(&processes, WebhooksRole::Optional), NO_PROBLEMS);
-        assert_eq!(
-            unchecked_loops(&processes),
-            ["loops of process 1 on a: its version does not report them"]
-        );
+        let objects: Vec<String> = unchecked_loops(&processes)
+            .into_iter()
+            .map(|point| point.object)
+            .collect();
+        assert_eq!(objects, ["loops of process 1 on a"]);
     }
 
     #[test]

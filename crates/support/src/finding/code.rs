@@ -12,6 +12,10 @@ pub enum Code {
     BrokerUnreachable,
     /// A request to the management API failed.
     ManagementApiUnusable,
+    /// A check needs the management API, whose URL is not set.
+    ManagementApiMissing,
+    /// The permission to publish could not be tested.
+    PublishingUnverified,
     /// The user may not use or inspect a queue or exchange.
     BrokerPermissionMissing,
     /// This version of RabbitMQ can lose messages.
@@ -22,6 +26,8 @@ pub enum Code {
     PartitionHandlingIgnored,
     /// A required feature flag is disabled.
     FeatureFlagDisabled,
+    /// The feature flags could not be listed.
+    FeatureFlagsUnverified,
     /// The messages of a crashed node are redelivered late.
     RedeliverySlow,
     /// A node does not run.
@@ -368,6 +374,12 @@ pub enum Code {
 }
 
 impl Code {
+    /// Returns true for the codes about RabbitMQ and its queues, which are the first two groups.
+    #[must_use]
+    pub fn is_about_broker(self) -> bool {
+        self < Self::DatabaseUnreachable
+    }
+
     /// Returns the code of a stored finding that has none.
     pub(super) fn unknown() -> Self {
         Self::Unknown

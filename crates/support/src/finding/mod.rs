@@ -58,7 +58,10 @@ pub struct Diagnosis {
     /// Facts about the servers that are worth knowing, but need no fix.
     #[serde(default)]
     pub notes: Vec<Finding>,
-    /// Checks that were impossible, with the reason.
+    /// Checks that were impossible, with the reason. [`Self::add_unverified`] adds them.
+    #[serde(default)]
+    pub not_verified: Vec<Finding>,
+    /// The same checks as text, which is the only form that earlier releases read and store.
     #[serde(default)]
     pub unchecked: Vec<String>,
 }
@@ -68,8 +71,15 @@ impl Diagnosis {
     pub fn merge(&mut self, evidence: Evidence) {
         self.verified.extend(evidence.verified);
         self.findings.extend(evidence.failed);
-        self.unchecked
-            .extend(evidence.not_verified.iter().map(Finding::to_string));
+        self.add_unverified(evidence.not_verified);
+    }
+
+    /// Adds checks that were impossible.
+    pub fn add_unverified(&mut self, points: impl IntoIterator<Item = Finding>) {
+        for point in points {
+            self.unchecked.push(point.to_string());
+            self.not_verified.push(point);
+        }
     }
 }
 
