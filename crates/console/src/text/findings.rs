@@ -95,6 +95,7 @@ findings! {
     SweepMissing: "兜底扫描未运行，消息丢失的订单不会关闭", "启动带 `sweep` 角色的进程。";
     SweepLockForeign: "其他程序占用了兜底扫描的锁", "结束该数据库会话，并让该程序改用其他锁。";
     OrderListUnsupported: "无法列出商城的待支付订单", "按 `docs/order-service.md` 实现 `overdue` 功能。";
+    SettingIgnored: "配置文件中有一行未生效", "按技术详情修改该行，然后重启服务。";
     OrderLocationConflict: "配置的订单位置与已登记的不一致", "修正配置，否则进程无法启动。";
     LatePaymentRuleDiffers: "逾期付款的处理规则与已登记的不一致", "修正配置；如要更改规则，先停止所有进程。";
     RetentionMissing: "大量已结束的订单被永久保留", "为兜底扫描设置 `OVERDUE_KEEP_ORDERS`。";

@@ -158,6 +158,8 @@ pub enum Code {
     SweepLockForeign,
     /// The order store cannot list pending orders.
     OrderListUnsupported,
+    /// A line of a settings file has no effect.
+    SettingIgnored,
     /// The settings name another location for orders than the registered one.
     OrderLocationConflict,
     /// The settings name another rule for late payments than the registered one.
