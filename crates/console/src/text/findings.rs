@@ -111,6 +111,7 @@ findings! {
     OrdersOverdueAtGateway: "有发起过支付的订单已过截止时间，仍待支付", "查看待处理事项、异常消息和 worker 日志。";
     OldOrdersHeld: "Overdue 接管前已超时的订单仍待支付", "先核实技术详情中的前提，再决定是否关闭。";
     TimersOverdue: "有定时器到期未触发", "启动 worker 和兜底扫描；如已启动，查看其日志。";
+    ClosingPaused: "自动关单已暂停", "顾客可以正常付款后，请恢复自动关单。";
     RefundsWaiting: "有退款超过一小时未被支付网关受理", "在待处理事项中查看原因。";
     RefundsNeedOperator: "有付款或退款待人工处理", "在待处理事项中按建议处理。";
     PaymentsUnknown: "账单中有付款找不到对应的订单", "在待处理事项中关联订单，或忽略不属于本商城的付款。";

@@ -184,6 +184,8 @@ pub enum Code {
     OldOrdersHeld,
     /// Timers are armed past their due time.
     TimersOverdue,
+    /// An operator has paused closing.
+    ClosingPaused,
     /// A gateway has not accepted refunds for a long time.
     RefundsWaiting,
     /// Payments or refunds need an operator.
