@@ -109,6 +109,7 @@ findings! {
     OutboxBacklog: "发件箱积压", "启动 relay；如已启动，查看其日志。";
     OrdersOverdue: "有订单已过截止时间，仍待支付", "启动 worker 和兜底扫描；如已启动，查看其日志。";
     OrdersOverdueAtGateway: "有发起过支付的订单已过截止时间，仍待支付", "查看待处理事项、异常消息和 worker 日志。";
+    OldOrdersClosing: "旧订单尚未全部关闭", "新订单优先处理；进度见技术详情。";
     OldOrdersHeld: "Overdue 接管前已超时的订单仍待支付", "先核实技术详情中的前提，再决定是否关闭。";
     TimersOverdue: "有定时器到期未触发", "启动 worker 和兜底扫描；如已启动，查看其日志。";
     ClosingPaused: "自动关单已暂停", "顾客可以正常付款后，请恢复自动关单。";

@@ -182,6 +182,8 @@ pub enum Code {
     OrdersOverdueAtGateway,
     /// Orders that were overdue before the first start stay pending.
     OldOrdersHeld,
+    /// The sweep is working through the orders that `close-old` or `go-live` has released.
+    OldOrdersClosing,
     /// Timers are armed past their due time.
     TimersOverdue,
     /// An operator has paused closing.
