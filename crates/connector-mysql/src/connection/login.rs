@@ -41,7 +41,16 @@ pub(super) async fn log_in(url: &MySqlUrl) -> Result<Login, SqlError> {
                 .await;
             let cause = trace::causes(&error);
             let context = format!("the TLS handshake failed ({cause}), and so did the login without TLS");
-            let connection = plain.map_err(|error| explain(error, url).within(&context))?;
+            let connection = plain.map_err(|error| {
+                let mut error = explain(error, url);
+                if error.cause != Cause::Login {
+                    return error.within(&context);
+                }
+
+                // The server reports a wrong password and an account that requires TLS with the same code.
+                error.text += &format!("; if the account requires TLS, note that the handshake failed ({cause})");
+                error
+            })?;
 
             Ok(Login {
                 connection,
