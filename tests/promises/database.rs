@@ -97,6 +97,7 @@ async fn every_form_of_an_address_reaches_the_server_through_both_drivers() {
         format!("postgres://{login}@{encoded}:{ipv6_port}/{database}"),
         format!("postgres://{login}@/{database}?host={directory}&port={ipv6_port}"),
         format!("postgres://{login}@{target}/{database}?target_session_attrs=read-write&connect_timeout=3"),
+        format!("jdbc:postgresql://{login}@{target}/{database}?targetServerType=primary&tcpKeepAlive=true"),
     ] {
         let properties = session_properties(&url).await;
         assert_eq!(property_value(&properties, "database"), database, "{url}");
@@ -206,10 +207,10 @@ async fn unsupported_connection_options_are_rejected_by_name() {
         ("hostaddr=127.0.0.1", "hostaddr"),
         ("channel_binding=always", "channel_binding"),
         ("gssencmode=require", "gssencmode"),
-        ("load_balance_hosts=random", "load_balance_hosts"),
+        ("sslcrl=revoked.pem", "sslcrl"),
         ("statement-cache-capacity=5", "statement-cache-capacity"),
         ("sslmode=on", "sslmode"),
-        ("keepalives_idle=9", "keepalives_idle"),
+        ("options=--timezone%3DJapan", "timezone"),
     ] {
         let mut url: Url = world.database_url.parse().unwrap();
         url.set_query(Some(parameter));

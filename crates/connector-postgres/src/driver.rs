@@ -43,7 +43,7 @@ struct PostgresDriver {
     changes_rows: bool,
     /// True if no order is closed, so that rows may be slightly outdated.
     accepts_standby: bool,
-    /// Zone of the file, or else that of the server at the first login, in the server's notation.
+    /// Zone of the file, or else that of the URL or the server at the first login, in the server's notation.
     time_zone: OnceCell<String>,
 }
 

@@ -16,6 +16,7 @@ pub(crate) fn select(from_url: &[(String, String)], time_zone: &str) -> String {
     let limit = STATEMENT_MAX.as_millis().to_string();
     let own = [
         ("TimeZone", time_zone),
+        ("DateStyle", "ISO, MDY"),
         ("lock_timeout", LOCK_WAIT),
         ("statement_timeout", &limit),
         ("idle_in_transaction_session_timeout", &limit),

@@ -14,6 +14,8 @@ pub(crate) struct AttemptFailure {
     pub(crate) allows_fallback: bool,
     /// True if retries will fail too, until a setting, a privilege or a certificate is changed.
     pub(crate) is_permanent: bool,
+    /// True if the server does not offer TLS.
+    pub(crate) lacks_tls: bool,
     pub(crate) reason: String,
     /// Tables that hide rows from the user, if that is the reason.
     pub(crate) hidden_rows: Option<HiddenRows>,
@@ -25,8 +27,20 @@ impl AttemptFailure {
         Self {
             allows_fallback: false,
             is_permanent: false,
+            lacks_tls: false,
             reason,
             hidden_rows: None,
+        }
+    }
+
+    /// Gives this failure and that of its fallback the same reason, if the choice of TLS was not the problem.
+    pub(crate) fn share_cause(&mut self, fallback: &mut Self) {
+        let is_login_rejected = fallback.is_permanent && !fallback.allows_fallback;
+
+        if self.lacks_tls || is_login_rejected {
+            self.reason.clone_from(&fallback.reason);
+        } else if fallback.lacks_tls {
+            fallback.reason.clone_from(&self.reason);
         }
     }
 

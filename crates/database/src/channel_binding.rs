@@ -1,5 +1,6 @@
 //! Implementation of `channel_binding=require` for sqlx, which does not support it. Channel binding ties the login to
-//! the TLS connection, which prevents man-in-the-middle attacks.
+//! the TLS connection, which prevents man-in-the-middle attacks. URLs with `sslrootcert` take the same path, so that
+//! only their CA is trusted.
 //!
 //! tokio-postgres logs in, and this module takes the TLS stream away from it. sqlx then connects to a Unix-domain
 //! socket that accepts only this process. There this module plays the server's part of a successful login, and
@@ -34,7 +35,7 @@ struct CapturingConnector<C, S> {
 
 type Tls = <MakeRustlsConnect as MakeTlsConnect<TcpStream>>::Stream;
 
-/// Logs in with `config`, which requires channel binding, and hands the connection over to sqlx.
+/// Logs in with `config`, and hands the connection over to sqlx.
 pub(crate) async fn connect(
     config: &Config,
     tls: &MakeRustlsConnect,

@@ -75,6 +75,11 @@ pub(crate) trait Driver: Sync {
 
 impl Connector {
     pub(crate) fn new(url: &DatabaseUrl, purpose: Purpose, statement_timeout: Duration) -> Result<Self, DatabaseError> {
+        session::check_url_settings(&url.settings, false).map_err(DatabaseError::BadUrl)?;
+        Self::build(url, purpose, statement_timeout)
+    }
+
+    fn build(url: &DatabaseUrl, purpose: Purpose, statement_timeout: Duration) -> Result<Self, DatabaseError> {
         let target = required_target(url, purpose)?;
         let settings = session::settings(&url.settings, purpose, statement_timeout);
 
@@ -104,8 +109,10 @@ impl Connector {
     /// Returns a connector to the primary server of another application. It leaves the session's settings unchanged,
     /// and does not examine row security.
     pub(crate) fn external(url: &DatabaseUrl) -> Result<Self, DatabaseError> {
+        session::check_url_settings(&url.settings, true).map_err(DatabaseError::BadUrl)?;
+
         let state_query = format!("select {READ_ONLY}");
-        let defaults = Self::new(url, Purpose::Shop, Duration::ZERO)?;
+        let defaults = Self::build(url, Purpose::Shop, Duration::ZERO)?;
 
         Ok(Self {
             is_external: true,
@@ -213,10 +220,10 @@ impl Connector {
                 failure.reason = format!("{}: {}", attempt.address, failure.reason);
             }
 
-            // If the fallback got as far as a rejected login, the choice of TLS was not the problem.
-            let is_login_rejected = attempt.is_fallback && failure.is_permanent && !failure.allows_fallback;
-            if is_login_rejected && let Some(first_choice) = failures.last_mut() {
-                first_choice.reason.clone_from(&failure.reason);
+            if attempt.is_fallback
+                && let Some(first_choice) = failures.last_mut()
+            {
+                first_choice.share_cause(&mut failure);
             }
             failures.push(failure);
         }
@@ -301,7 +308,7 @@ impl ServerState {
 fn required_target(url: &DatabaseUrl, purpose: Purpose) -> Result<Target, DatabaseError> {
     match purpose.target() {
         Target::Primary if url.target == Some(Target::Standby) => {
-            let reason = "target_session_attrs requires a read-only server";
+            let reason = "target_session_attrs or targetServerType requires a read-only server; write primary";
             Err(DatabaseError::BadUrl(reason.to_owned()))
         }
         Target::Primary => Ok(Target::Primary),

@@ -66,8 +66,17 @@ impl ExternalDatabase {
         Ok(self.connector.connect(&self.manager).await?.into_inner())
     }
 
-    /// Returns the time zone that new sessions get. It needs the other driver, because sqlx logs in with UTC.
+    /// Returns the time zone of the URL, or else the one that new sessions get.
     pub async fn default_time_zone(&self) -> Result<String, DatabaseError> {
+        if let Some((_, zone)) = self
+            .settings()
+            .iter()
+            .rfind(|(name, _)| name.eq_ignore_ascii_case("TimeZone"))
+        {
+            return Ok(zone.clone());
+        }
+
+        // The other driver is needed, because sqlx logs in with UTC.
         let manager = TokioManager::new(self.connector.clone())?;
         let mut connection = self.connector.connect(&manager).await?;
 

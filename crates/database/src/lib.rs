@@ -35,7 +35,6 @@ mod tables;
 mod text_query;
 mod tokio_pool;
 mod url;
-mod url_parts;
 
 pub use client::{Arguments, CallError, Client, is_conversion_error};
 pub use clock::{ServerTime, read_clock};

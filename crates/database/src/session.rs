@@ -111,9 +111,30 @@ const SERVER_KEEPALIVES: [(&str, &str); 3] = [
     ("tcp_keepalives_count", "3"),
 ];
 
-/// Returns true if the URL's `options` must not contain this setting, because Overdue sets it for some or all purposes.
+/// Rejects settings of a URL that Overdue would override. The URL of an external database was written for another
+/// application, so it may have that application's time zone and time limits.
+pub(crate) fn check_url_settings(settings: &[(String, String)], is_external: bool) -> Result<(), String> {
+    for (name, value) in settings.iter().filter(|(name, _)| is_set_by_overdue(name)) {
+        let advice = match name.to_lowercase().as_str() {
+            "timezone" | "statement_timeout" | "lock_timeout" | "idle_in_transaction_session_timeout"
+                if is_external =>
+            {
+                continue;
+            }
+            "timezone" if matches!(value.to_lowercase().as_str(), "utc" | "etc/utc") => continue,
+            "timezone" => "remove it, because Overdue's sessions use UTC; a shop file has `time_zone`",
+            "statement_timeout" => "use --statement-timeout instead",
+            _ => "remove it",
+        };
+        return Err(format!("{name} is set by Overdue itself: {advice}"));
+    }
+
+    Ok(())
+}
+
+/// Returns true if Overdue sets this setting for some or all purposes.
 /// The settings of `REQUIRED` are not included: they are accepted and then overridden.
-pub(crate) fn is_set_by_overdue(name: &str) -> bool {
+fn is_set_by_overdue(name: &str) -> bool {
     let by_purpose = [Purpose::Settle, Purpose::Relay, Purpose::Clients, Purpose::Replica]
         .into_iter()
         .flat_map(Purpose::settings);

@@ -28,9 +28,8 @@ const INVALID_AUTHORIZATION: &str = "28000";
 /// Manager that opens connections and checks them before they are reused.
 pub(crate) struct SqlxManager {
     connector: Connector,
-    /// Manager of tokio-postgres, which logs in for sqlx if the URL has `channel_binding=require`
-    /// (`channel_binding.rs`).
-    binding: Option<TokioManager>,
+    /// Manager of tokio-postgres, which logs in if sqlx cannot provide the URL's protection (`channel_binding.rs`).
+    login: Option<TokioManager>,
 }
 
 impl SqlxManager {
@@ -41,11 +40,14 @@ impl SqlxManager {
             connector.certificates.client_config(verify)?;
         }
 
-        let binding = match connector.binding {
-            Binding::Require => Some(TokioManager::new(connector.clone())?),
-            Binding::Disable | Binding::Prefer => None,
+        // sqlx would trust the system's CAs in addition to the URL's. The handover needs Linux's abstract sockets.
+        let has_own_ca = connector.certificates.root.is_some() && cfg!(target_os = "linux");
+        let login = if has_own_ca || connector.binding == Binding::Require {
+            Some(TokioManager::new(connector.clone())?)
+        } else {
+            None
         };
-        Ok(Self { connector, binding })
+        Ok(Self { connector, login })
     }
 
     fn options(&self, attempt: &Attempt) -> PgConnectOptions {
@@ -96,11 +98,11 @@ impl SqlxManager {
     async fn connect(&self, attempt: &Attempt) -> Result<PgConnection, AttemptFailure> {
         let options = self.options(attempt);
 
-        if let Some(binding) = &self.binding
-            && let Some(tls) = binding.tls_connector(attempt)
+        if let Some(login) = &self.login
+            && let Some(tls) = login.tls_connector(attempt)
             && let HostName::Tcp(host) = &attempt.name
         {
-            let config = binding.config(attempt, tokio_postgres::config::SslMode::Require);
+            let config = login.config(attempt, tokio_postgres::config::SslMode::Require);
             channel_binding::connect(&config, tls, host, attempt.port, options)
                 .await
                 .map_err(|failure| match failure {
@@ -195,6 +197,7 @@ fn attempt_failure(error: &sqlx::Error) -> AttemptFailure {
     AttemptFailure {
         allows_fallback,
         is_permanent,
+        lacks_tls: matches!(error, sqlx::Error::Tls(_)),
         reason,
         hidden_rows: None,
     }

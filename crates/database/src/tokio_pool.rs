@@ -194,6 +194,8 @@ pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
     AttemptFailure {
         allows_fallback: is_access_denied || is_tls_error,
         is_permanent,
+        // A handshake that has begun fails with an I/O error.
+        lacks_tls: is_tls_error && error.source().is_some_and(|source| !source.is::<std::io::Error>()),
         reason,
         hidden_rows: None,
     }

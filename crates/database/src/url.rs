@@ -3,17 +3,23 @@
 //! hosts, so that a worker could read another schema than the relay. Parameters and variables that are not supported
 //! are rejected by name.
 
+mod dialects;
+mod options;
+mod parts;
+mod tls_requests;
+
 use std::path::PathBuf;
 use std::time::Duration;
 
 use secrecy::{ExposeSecret, SecretString};
 use support::text;
 
+use self::options::session_settings;
+use self::parts::UrlParts;
 use crate::DatabaseError;
 use crate::host::{Host, HostName, hosts};
 use crate::passfile::password_for;
 use crate::session::Target;
-use crate::url_parts::{UrlParts, session_settings};
 
 /// Address and login of the database: `postgres://user:password@host:port/database`, with parameters as in libpq.
 #[derive(Debug, Clone)]
@@ -26,7 +32,7 @@ pub struct DatabaseUrl {
     pub(crate) application_name: String,
     /// Time limit for connecting to each host.
     pub(crate) connect_timeout: Duration,
-    /// Settings of the session from `options`, `PGOPTIONS` and `search_path`: names and values.
+    /// Settings of the session from `options`, `PGOPTIONS`, `search_path` and `timezone`: names and values.
     pub(crate) settings: Vec<(String, String)>,
     /// Value of `target_session_attrs`. `None` means that the purpose of the connection decides.
     pub(crate) target: Option<Target>,
@@ -151,7 +157,8 @@ impl DatabaseUrl {
         }
 
         let connect_timeout = parse_connect_timeout(parts.connect_timeout.as_deref())?;
-        let mut settings = parts.options.as_deref().map_or(Ok(Vec::new()), session_settings)?;
+        let mut settings = session_settings(parts.options.as_deref().unwrap_or_default(), &hosts)?;
+        settings.extend(parts.time_zone.map(|zone| ("TimeZone".to_owned(), zone)));
         settings.extend(parts.search_path.map(|path| ("search_path".to_owned(), path)));
         let target = parts.target.as_deref().map(parse_target).transpose()?;
         let application_name = parts.application_name.unwrap_or_else(|| "overdue".to_owned());
@@ -257,7 +264,7 @@ fn parse_ssl(
     let identity = match (certificate, key) {
         (None, None) => None,
         (Some(certificate), Some(key)) => Some((certificate.into(), key.into())),
-        _ => return Err("sslcert and sslkey must be given together".to_owned()),
+        _ => return Err("sslcert and sslkey must be given together; name a CA with sslrootcert".to_owned()),
     };
 
     Ok(SslSettings {
@@ -280,20 +287,22 @@ fn ssl_mode_for_binding(mode: SslMode, hosts: &[Host]) -> Result<SslMode, String
     }
 }
 
-/// Reads a number of seconds. As in libpq, 1 means 2; libpq's 0 (no limit) is not supported.
+/// Reads a number of seconds. As in libpq, 1 means 2; 0 (no limit) selects the default, because a host
+/// that does not respond would prevent a failover.
 fn parse_connect_timeout(value: Option<&str>) -> Result<Duration, String> {
     let Some(text) = value else { return Ok(CONNECT_TIMEOUT) };
     match text.parse::<u64>() {
+        Ok(0) => Ok(CONNECT_TIMEOUT),
         Ok(seconds @ 1..=86_400) => Ok(Duration::from_secs(seconds.max(2))),
         _ => Err(format!(
-            "connect_timeout={text} is not a number of seconds from 1 to 86400"
+            "connect_timeout={text} is not a number of seconds from 0 to 86400"
         )),
     }
 }
 
 fn parse_target(text: &str) -> Result<Target, String> {
     match text {
-        "any" => Ok(Target::Any),
+        "any" | "prefer-standby" => Ok(Target::Any),
         "read-write" | "primary" => Ok(Target::Primary),
         "read-only" | "standby" => Ok(Target::Standby),
         other => Err(format!(
@@ -302,5 +311,7 @@ fn parse_target(text: &str) -> Result<Target, String> {
     }
 }
 
+#[cfg(test)]
+mod dialect_tests;
 #[cfg(test)]
 mod tests;

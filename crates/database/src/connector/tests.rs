@@ -121,6 +121,34 @@ impl Driver for WrongPassword {
     }
 }
 
+/// Server without TLS that rejects a password with the code of its access rules, as with LDAP.
+struct PlainServer;
+
+impl Driver for PlainServer {
+    type Connection = ();
+
+    async fn open(&self, attempt: &Attempt) -> Result<(), AttemptFailure> {
+        WrongPassword.open(attempt).await.map_err(|failure| AttemptFailure {
+            allows_fallback: true,
+            lacks_tls: attempt.tls.is_some(),
+            ..failure
+        })
+    }
+}
+
+#[test]
+fn missing_tls_is_reported_only_if_it_is_required() {
+    for (mode, reason) in [
+        ("prefer", "wrong password"),
+        ("allow", "wrong password"),
+        ("require", "no TLS"),
+    ] {
+        let error = connect(&format!("postgres://u:p@a:1/d?sslmode={mode}"), &PlainServer).unwrap_err();
+
+        assert_eq!(error.to_string(), format!("cannot use the database at a:1: {reason}"));
+    }
+}
+
 #[test]
 fn wrong_password_is_reported_without_the_failure_of_optional_tls() {
     let error = connect("postgres://u:p@a:1/d?sslmode=prefer", &WrongPassword).unwrap_err();
@@ -155,4 +183,23 @@ fn standby_url_is_rejected_for_writing() {
 
     assert!(Connector::new(&url, Purpose::Settle, STATEMENT_TIMEOUT).is_err());
     assert!(Connector::new(&url, Purpose::Replica, STATEMENT_TIMEOUT).is_ok());
+}
+
+#[test]
+fn session_settings_that_overdue_sets_are_rejected() {
+    for (setting, advice, suits_shop) in [
+        ("statement-timeout=5", Some("--statement-timeout"), true),
+        ("timezone=Asia/Shanghai", Some("time_zone"), true),
+        ("timezone=utc", None, true),
+        ("plan_cache_mode=auto", Some("remove it"), false),
+        ("tcp_keepalives_idle=5", Some("remove it"), false),
+    ] {
+        let url = DatabaseUrl::parse(&format!("postgres://u:p@a/d?options=--{setting}").into()).unwrap();
+
+        match Connector::new(&url, Purpose::Shop, STATEMENT_TIMEOUT) {
+            Ok(_) => assert_eq!(advice, None, "{setting}"),
+            Err(error) => assert!(error.to_string().contains(advice.unwrap()), "{error}"),
+        }
+        assert_eq!(Connector::external(&url).is_ok(), suits_shop, "{setting}");
+    }
 }

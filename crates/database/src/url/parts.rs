@@ -3,37 +3,37 @@
 
 use percent_encoding::percent_decode_str;
 
-use crate::session::is_set_by_overdue;
+use super::dialects::{self, Dialect};
+use super::tls_requests::{TlsRequests, contradiction};
 
 /// Decoded parts of a URL whose values have not been interpreted yet.
 #[derive(Default)]
-pub(crate) struct UrlParts {
-    pub(crate) hosts: Vec<String>,
+pub(super) struct UrlParts {
+    pub(super) hosts: Vec<String>,
     /// Ports from the host list, `port` or `PGPORT`: one for all hosts, or one per host, separated by commas.
-    pub(crate) ports: Option<String>,
-    pub(crate) user: Option<String>,
-    pub(crate) password: Option<String>,
-    pub(crate) passfile: Option<String>,
-    pub(crate) database: Option<String>,
-    pub(crate) sslmode: Option<String>,
-    pub(crate) sslrootcert: Option<String>,
-    pub(crate) sslcert: Option<String>,
-    pub(crate) sslkey: Option<String>,
-    pub(crate) channel_binding: Option<String>,
-    pub(crate) application_name: Option<String>,
-    pub(crate) connect_timeout: Option<String>,
-    pub(crate) options: Option<String>,
-    pub(crate) search_path: Option<String>,
-    pub(crate) target: Option<String>,
+    pub(super) ports: Option<String>,
+    pub(super) user: Option<String>,
+    pub(super) password: Option<String>,
+    pub(super) passfile: Option<String>,
+    pub(super) database: Option<String>,
+    pub(super) sslmode: Option<String>,
+    pub(super) sslrootcert: Option<String>,
+    pub(super) sslcert: Option<String>,
+    pub(super) sslkey: Option<String>,
+    pub(super) channel_binding: Option<String>,
+    pub(super) application_name: Option<String>,
+    pub(super) connect_timeout: Option<String>,
+    pub(super) options: Option<String>,
+    pub(super) search_path: Option<String>,
+    pub(super) time_zone: Option<String>,
+    pub(super) target: Option<String>,
 }
 
 impl UrlParts {
-    pub(crate) fn split(url: &str) -> Result<Self, String> {
-        let rest = match url.split_once("://") {
-            Some(("postgres" | "postgresql", rest)) => rest,
-            Some((scheme, _)) => return Err(format!("the scheme is {scheme} instead of postgres")),
-            None => return Err("the URL does not begin with postgres://".to_owned()),
-        };
+    pub(super) fn split(url: &str) -> Result<Self, String> {
+        let (scheme, rest) = url.split_once("://").ok_or("the URL does not begin with postgres://")?;
+        let dialect =
+            Dialect::of_scheme(scheme).ok_or_else(|| format!("the scheme is {scheme} instead of postgres"))?;
 
         // The login ends at the first @ if there is no slash before it, as in libpq.
         let (login, rest) = match rest.split_once('@') {
@@ -55,12 +55,14 @@ impl UrlParts {
         };
         parts.set_hosts(hosts)?;
         parts.database = non_empty(decode(path, "database")?);
-        parts.set_parameters(query)?;
+        parts.set_parameters(query, dialect)?;
         Ok(parts)
     }
 
     /// Sets hosts and ports from a list such as `a:5432,b`.
     fn set_hosts(&mut self, hosts: &str) -> Result<(), String> {
+        self.hosts.clear();
+
         let mut ports = Vec::new();
         for host in hosts.split(',') {
             let (name, port) = host_and_port(host)?;
@@ -76,29 +78,62 @@ impl UrlParts {
     }
 
     /// Sets the parameters of a query string such as `sslmode=require&port=5433`.
-    fn set_parameters(&mut self, query: &str) -> Result<(), String> {
+    fn set_parameters(&mut self, query: &str, dialect: Dialect) -> Result<(), String> {
+        let mut tls = TlsRequests::default();
+        let mut addresses = Vec::new();
+
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             // An @ in the query suggests that the "query" is the rest of a password with an unescaped question mark.
             // Errors then leave out the parameter's name, so that they reveal no part of the password.
-            let name_for_error = |name: &str| {
-                if query.contains('@') {
-                    "after the question mark".to_owned()
-                } else {
-                    name.to_owned()
-                }
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            let label = if query.contains('@') {
+                "after the question mark"
+            } else {
+                name
             };
 
-            let (name, value) = pair
-                .split_once('=')
-                .ok_or_else(|| format!("the parameter {} has no value", name_for_error(pair)))?;
-            let name = decode(name, "name of a parameter")?;
-            let value = decode(value, &name_for_error(&name))?;
+            let name = decode(name, "name of a parameter")?.to_lowercase();
+            // Most drivers read a plus as a space, but libpq does not. After `-c`, it can only be a space.
+            let value = if name == "options" && value.contains("-c+") {
+                decode(&value.replace('+', " "), label)?
+            } else {
+                decode(value, label)?
+            };
 
-            if !self.set(&name, value)? {
-                return Err(format!("the parameter {} is not supported", name_for_error(&name)));
+            let Some((name, value)) = dialects::translate(&name, value) else {
+                continue;
+            };
+            if tls.add(name, &value, dialect) {
+                continue;
+            }
+            if !pair.contains('=') {
+                return Err(format!("the parameter {label} has no value"));
+            }
+
+            // SQLAlchemy lists several servers as `host=a:5432&host=b:5432`.
+            let is_address = name == "host" && !value.starts_with('/') && value.matches(':').count() == 1;
+            if is_address && dialect == Dialect::SqlAlchemy {
+                addresses.push(value);
+            } else if !self.set(name, value)? {
+                return Err(format!(
+                    "the parameter {label} is not supported as written: {}",
+                    dialects::advice(name)
+                ));
             }
         }
 
+        if !addresses.is_empty() {
+            self.set_hosts(&addresses.join(","))?;
+        }
+        self.apply_tls(&tls)
+    }
+
+    fn apply_tls(&mut self, tls: &TlsRequests) -> Result<(), String> {
+        if tls.is_prisma && self.sslkey.is_none() && self.sslrootcert.is_none() {
+            self.sslrootcert = self.sslcert.take().filter(|_| !tls.skips_verification());
+        }
+
+        self.sslmode = tls.mode(self.sslmode.as_deref())?;
         Ok(())
     }
 
@@ -118,7 +153,8 @@ impl UrlParts {
             "password" => &mut self.password,
             "passfile" => &mut self.passfile,
             "dbname" => &mut self.database,
-            "sslmode" => &mut self.sslmode,
+            // asyncpg's `ssl` takes the values of `sslmode`.
+            "sslmode" | "ssl" => &mut self.sslmode,
             "sslrootcert" => &mut self.sslrootcert,
             "sslcert" => &mut self.sslcert,
             "sslkey" => &mut self.sslkey,
@@ -126,16 +162,26 @@ impl UrlParts {
             "application_name" => &mut self.application_name,
             "connect_timeout" => &mut self.connect_timeout,
             "search_path" => &mut self.search_path,
+            "timezone" => &mut self.time_zone,
             "target_session_attrs" => &mut self.target,
             _ => return Ok(false),
         };
+
+        if matches!(name, "sslmode" | "ssl" | "channel_binding")
+            && let Some(earlier) = field.as_ref().filter(|earlier| **earlier != value)
+        {
+            return Err(contradiction(
+                &format!("{name}={value}"),
+                &format!("the earlier value {earlier}"),
+            ));
+        }
 
         *field = non_empty(value);
         Ok(true)
     }
 
     /// Fills the missing parts from libpq's environment variables.
-    pub(crate) fn add_variables(&mut self, variable: &impl Fn(&str) -> Option<String>) {
+    pub(super) fn add_variables(&mut self, variable: &impl Fn(&str) -> Option<String>) {
         if self.hosts.is_empty()
             && let Some(hosts) = variable("PGHOST")
         {
@@ -204,55 +250,4 @@ fn host_and_port(text: &str) -> Result<(&str, Option<&str>), String> {
         Some((host, port)) => Ok((host, Some(port))),
         None => Ok((text, None)),
     }
-}
-
-/// Parses the parameter `options`: `-c name=value`, `-cname=value` and `--name=value`, separated by spaces. A backslash
-/// escapes the next character.
-pub(crate) fn session_settings(options: &str) -> Result<Vec<(String, String)>, String> {
-    let mut words = split_words(options).into_iter();
-    let mut settings = Vec::new();
-    while let Some(word) = words.next() {
-        let setting = if word == "-c" {
-            words.next()
-        } else {
-            word.strip_prefix("--")
-                .or_else(|| word.strip_prefix("-c"))
-                .map(str::to_owned)
-        };
-        let Some((name, value)) = setting.as_deref().and_then(|setting| setting.split_once('=')) else {
-            return Err(format!(
-                "options: {word:?} does not have the form -c name=value or --name=value"
-            ));
-        };
-
-        // The server reads `--statement-timeout` as `statement_timeout`, too.
-        let name = name.replace('-', "_");
-        if is_set_by_overdue(&name) {
-            return Err(format!(
-                "options: {name} is set by Overdue itself; to change the statement timeout, use --statement-timeout"
-            ));
-        }
-        settings.push((name, value.to_owned()));
-    }
-
-    Ok(settings)
-}
-
-/// Splits at whitespace that is not escaped with a backslash.
-fn split_words(options: &str) -> Vec<String> {
-    let mut words = Vec::new();
-    let mut word = String::new();
-
-    let mut characters = options.chars();
-    while let Some(character) = characters.next() {
-        match character {
-            '\\' => word.extend(characters.next()),
-            blank if blank.is_whitespace() => words.push(std::mem::take(&mut word)),
-            other => word.push(other),
-        }
-    }
-    words.push(word);
-
-    words.retain(|word| !word.is_empty());
-    words
 }

@@ -114,7 +114,7 @@ fn required_channel_binding_needs_tls() {
 
 #[test]
 fn all_forms_of_session_settings_are_parsed() {
-    let settings = |options: &str| session_settings(options).unwrap();
+    let settings = |options: &str| session_settings(options, &[]).unwrap();
     let pair = |name: &str, value: &str| (name.to_owned(), value.to_owned());
 
     assert_eq!(
@@ -135,23 +135,6 @@ fn all_forms_of_session_settings_are_parsed() {
         [pair("work_mem", "1MB")],
         "as in libpq, the last one wins"
     );
-}
-
-#[test]
-fn session_settings_that_overdue_sets_are_rejected() {
-    for name in [
-        "statement_timeout",
-        "--statement-timeout",
-        "timezone",
-        "plan_cache_mode",
-        "tcp_keepalives_idle",
-    ] {
-        let url = format!(
-            "postgres://u@db/shop?options=-c%20{}%3D5",
-            name.trim_start_matches("--")
-        );
-        assert!(parse_error(&url).contains("set by Overdue itself"), "{name}");
-    }
 }
 
 #[test]
