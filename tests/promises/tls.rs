@@ -168,6 +168,27 @@ async fn channel_binding_detects_an_intercepting_proxy() {
     world.close().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_ca_of_a_url_replaces_those_of_the_system() {
+    let world = World::without_broker().await;
+    let other_ca = PrivateCa::new(&world).await;
+    let mut url: Url = tls_url("OVERDUE_TEST_TLS_DATABASE_URL", &world).parse().unwrap();
+
+    // With a time zone in its URL, a shop's database is reached through sqlx alone.
+    let prisma = format!("sslcert={}/ca.pem", other_ca.folder.display());
+    for (ca, is_rejected) in [("", false), (prisma.as_str(), true)] {
+        url.set_query(Some(&format!("timezone=UTC&sslaccept=strict&{ca}")));
+        let mut command = world.command(&["shop", "init", url.as_str()]);
+        command.env("SSL_CERT_FILE", env("OVERDUE_TEST_TLS_CA_FILE"));
+        let output = command.output().await.unwrap();
+
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(stderr.contains("invalid peer certificate"), is_rejected, "{stderr}");
+    }
+
+    world.close().await;
+}
+
 /// A private CA (`ca.pem`) and its certificate for localhost (`server.pem`), in a folder that is deleted on drop.
 struct PrivateCa {
     folder: PathBuf,
