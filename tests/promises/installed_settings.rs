@@ -180,6 +180,45 @@ async fn secrets_are_hidden_and_mistakes_are_reported() {
 
     let output = installation.output_of(&["settings"], &[]).await;
     assert_eq!(output.matches("(hidden").count(), 5, "{output}");
-    assert!(output.contains("OVERDUE_STRIP_KEY is installed, but has no effect") && output.contains("line 7"));
+    assert!(output.contains("OVERDUE_STRIP_KEY is not a setting") && output.contains("line 7"));
     assert!(!output.contains("hunter2"), "{output}");
+}
+
+#[tokio::test]
+async fn a_mistyped_dry_run_prevents_the_start() {
+    // The URL is invalid, so that a process ends with another error if it gets further.
+    let mistyped = Installation::new("\nOVERDUE_WATCH: true", "invalid");
+    let correct = Installation::new("", "invalid");
+    let other_database = ("OVERDUE_DATABASE_URL", "other");
+    let unit_copies = ("CREDENTIALS_DIRECTORY", mistyped.0.path().to_str().unwrap());
+
+    for (installation, variables, error) in [
+        (&mistyped, vec![], "error: line 2 of"),
+        (&correct, vec![other_database, unit_copies], "error: line 2 of"),
+        (
+            &correct,
+            vec![("OVERDUE_WACTH", "true")],
+            "error: the variable OVERDUE_WACTH",
+        ),
+        (&correct, vec![("OVERDUE_WATCH_SERVICE_PORT", "80")], "URL is not valid"),
+        (&mistyped, vec![("OVERDUE_WATCH", "true")], "URL is not valid"),
+        (&mistyped, vec![other_database], "URL is not valid"),
+    ] {
+        let output = installation.output_of(&["run", "--only=sweep"], &variables).await;
+        assert!(output.contains(error), "{variables:?}: {output}");
+    }
+}
+
+#[tokio::test]
+async fn doctor_reports_the_ignored_lines_of_all_files() {
+    let world = World::new().await;
+    let settings = format!("OVERDUE_AMQP_URL={}\noverdue_api_token=hunter2", world.amqp_url);
+    let installation = Installation::new(&settings, &world.database_url);
+    std::fs::write(installation.0.path().join("worker.env"), "OVERDUE_STRIP_KEY=hunter2").unwrap();
+
+    let output = installation.output_of(&["doctor", "--json"], &[]).await;
+
+    assert_eq!(output.matches("setting_ignored").count(), 2, "{output}");
+    assert!(output.contains("worker.env") && !output.contains("hunter2"), "{output}");
+    world.close().await;
 }

@@ -6,7 +6,7 @@ use support::text;
 
 use crate::failure::Failure;
 use crate::installed::{Invocation, Variables};
-use crate::output::{plain_table, print_list, print_to_stderr};
+use crate::output::{plain_table, print_list};
 use crate::run;
 use crate::settings::env;
 
@@ -84,16 +84,6 @@ pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Res
         &if_empty,
         plain_table(&["setting", "value", "source"], rows),
     )?;
-
-    let is_known = |name: &str| arguments.iter().any(|(known, _)| *known == name);
-    for name in installed
-        .keys()
-        .filter(|name| name.starts_with(env::PREFIX) && !is_known(name))
-    {
-        print_to_stderr(format_args!(
-            "note: {name} is installed, but has no effect; check its spelling"
-        ));
-    }
     Ok(())
 }
 

@@ -6,6 +6,7 @@ use super::machine::{Machine, documented_commands};
 pub(super) async fn check(machine: &Machine) {
     invalid_invocations_are_rejected(machine).await;
     invalid_settings_are_rejected(machine).await;
+    mistyped_dry_run_stops_a_service(machine).await;
     owner_login_stays_private(machine).await;
     commands_read_settings_as_systemd_does(machine).await;
     optional_roles_start(machine).await;
@@ -71,6 +72,19 @@ async fn invalid_settings_are_rejected(machine: &Machine) {
         .await;
     machine.assert_rejected("overdue setup", "worker.env").await;
     machine.run("rm /etc/overdue/worker.env").await;
+}
+
+async fn mistyped_dry_run_stops_a_service(machine: &Machine) {
+    machine
+        .run("echo 'OVERDUE_WATCH: true' >/etc/overdue/worker.env; systemctl restart overdue@worker")
+        .await;
+    machine
+        .wait_until("journalctl -u overdue@worker | grep 'line 1 of /etc/overdue/worker.env.*does not start'")
+        .await;
+
+    machine
+        .run("rm /etc/overdue/worker.env; systemctl restart overdue@worker")
+        .await;
 }
 
 /// The services must not get the login in `credentials/database-url`, even through a backup copy of that file.

@@ -6,6 +6,7 @@ use support::plural::counted;
 use crate::diagnosis::{self, BrokerCheck, Scope};
 use crate::evidence_text;
 use crate::failure::Failure;
+use crate::installed::{self, Invocation};
 use crate::output::{escape, print, print_json, print_to_stderr};
 
 #[derive(Debug, clap::Args)]
@@ -17,8 +18,9 @@ pub(crate) struct Args {
     json: bool,
 }
 
-pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
-    let report = diagnosis::examine(&args.scope, BrokerCheck::Always).await?;
+pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
+    let mut report = diagnosis::examine(&args.scope, BrokerCheck::Always).await?;
+    installed::add_findings(invocation, &mut report);
 
     if args.json {
         print_json(&report)?;

@@ -1,6 +1,7 @@
 //! Decides which of this machine's installed settings a command uses as defaults. A script that names its own servers
 //! or another shop must never receive the credentials of this machine's deployment.
 
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -23,6 +24,8 @@ pub(crate) struct Invocation {
     pub(crate) folder: PathBuf,
     /// Variables that the subcommand reads, without the global ones.
     accepted: Vec<String>,
+    /// Variables of all commands.
+    pub(super) known: BTreeSet<String>,
     /// Settings on the command line, by the names of their variables.
     pub(crate) flags: Variables,
     /// Shop file that the subcommand has as a positional argument.
@@ -47,12 +50,13 @@ pub(crate) fn apply(invocation: &Invocation) -> Result<(), Failure> {
 }
 
 impl Invocation {
-    /// Collects the settings of the innermost subcommand. `command` must be built, so that it has the global flags.
-    pub(crate) fn new(command: &Command, matches: &ArgMatches, folder: &Path, shop_file: Option<&Path>) -> Self {
-        if let Some((name, matches)) = matches.subcommand()
-            && let Some(command) = command.find_subcommand(name)
+    /// Collects the settings of the innermost subcommand. `program` must be built, so that it has the global flags.
+    pub(crate) fn new(program: &Command, matches: &ArgMatches, folder: &Path, shop_file: Option<&Path>) -> Self {
+        let (mut command, mut matches) = (program, matches);
+        while let Some((name, inner_matches)) = matches.subcommand()
+            && let Some(subcommand) = command.find_subcommand(name)
         {
-            return Self::new(command, matches, folder, shop_file);
+            (command, matches) = (subcommand, inner_matches);
         }
 
         let mut accepted = Vec::new();
@@ -77,6 +81,7 @@ impl Invocation {
         Self {
             folder: folder.to_owned(),
             accepted,
+            known: env::names_in(program),
             flags,
             shop_file: shop_file.map(Path::to_owned),
         }
@@ -84,8 +89,7 @@ impl Invocation {
 
     /// Returns the installed settings that apply to this call.
     pub(crate) fn defaults(&self) -> Variables {
-        let mut given = env::current();
-        given.extend(self.flags.clone());
+        let given = self.given();
         if self.is_self_contained(&given) {
             return Variables::new();
         }
@@ -97,6 +101,25 @@ impl Invocation {
 
         installed.retain(|name, value| env::is_set(value) && !given.keys().any(|other| is_same_setting(name, other)));
         installed
+    }
+
+    /// Returns true if the call uses the installed database, as it does after [`apply`].
+    pub(super) fn is_for_installation(&self) -> bool {
+        let Ok(installed) = super::read(&self.folder) else {
+            return false;
+        };
+
+        self.given()
+            .iter()
+            .filter(|(name, _)| is_same_setting(name, env::OVERDUE_DATABASE_URL.name))
+            .all(|(name, value)| installed.variables.get(name) == Some(value))
+    }
+
+    /// Returns the settings of the environment and the command line.
+    fn given(&self) -> Variables {
+        let mut given = env::current();
+        given.extend(self.flags.clone());
+        given
     }
 
     /// Returns true if the call needs no installed settings: it names a server, or its subcommand uses no server and
@@ -119,8 +142,8 @@ impl Invocation {
             Default::default()
         });
 
-        for problem in file.problems {
-            print_to_stderr(format_args!("note: {problem}"));
+        for line in file.ignored_lines(&self.known) {
+            print_to_stderr(format_args!("note: {line}"));
         }
         file.variables
     }

@@ -1,8 +1,10 @@
 //! The settings that the systemd units of this machine use, and that commands fall back on. `env_file.rs` parses them,
-//! and `defaults.rs` decides which of them a command gets.
+//! `defaults.rs` decides which of them a command gets, and `ignored_lines.rs` reports mistakes.
 
 mod defaults;
 mod env_file;
+mod ignored_lines;
+mod watch_typos;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,6 +13,7 @@ use std::path::Path;
 
 pub(crate) use self::defaults::{Invocation, apply};
 pub(crate) use self::env_file::EnvFile;
+pub(crate) use self::ignored_lines::{add_findings, check_start};
 use crate::settings::env;
 
 /// Name of the file with the settings of all roles.

@@ -32,6 +32,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 use crate::failure::Failure;
+use crate::installed::{self, Invocation};
 use crate::settings::env::{self, ArgExt as _};
 use crate::settings::{HttpSettings, HumanDuration, LaneSettings, Role, RoleSettings, positive};
 use crate::telemetry::{log_panics, write_last_lines};
@@ -66,7 +67,7 @@ pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(10);
 /// Signals within this time count as one, because some supervisors signal a process and then its group.
 const SIGNAL_DEBOUNCE: Duration = Duration::from_millis(300);
 
-pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
+pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
     log_panics();
     for variable in env::ignored() {
         tracing::warn!(
@@ -75,6 +76,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         );
     }
 
+    installed::check_start(invocation, args.roles.mode.watch)?;
     args.roles.check()?;
 
     let shutdown = CancellationToken::new();

@@ -3,11 +3,11 @@
 //! documents name only these variables.
 
 use std::any::TypeId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
 
-use clap::Arg;
+use clap::{Arg, Command};
 use support::text;
 
 /// Environment variable that can be used instead of a flag.
@@ -334,6 +334,12 @@ pub(crate) fn is_same_setting(name: &str, other: &str) -> bool {
 /// Returns the name of an argument's variable.
 pub(crate) fn name_of(argument: &Arg) -> Option<&str> {
     argument.get_env()?.to_str()
+}
+
+/// Returns the variables of a command and of all its subcommands.
+pub(crate) fn names_in(command: &Command) -> BTreeSet<String> {
+    let own = command.get_arguments().filter_map(name_of).map(str::to_owned);
+    own.chain(command.get_subcommands().flat_map(names_in)).collect()
 }
 
 /// Returns true if an argument takes paths.
