@@ -169,6 +169,13 @@ grant update (armed_at, listed_at, closing_problem) on watch_mode to overdue_wor
 grant select, delete on watched_orders, watched_trades, watch_history to overdue_operator;
 grant execute on function overdue_set_mode to overdue_operator;
 
+-- Pauses, and deadlines that only Overdue stores.
+grant select on pauses, deadline_changes to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
+grant execute on function overdue_is_paused, overdue_is_payable, overdue_is_close_requested, overdue_deadline,
+    overdue_deadline_in_effect, overdue_older_processes to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
+grant execute on function overdue_pause, overdue_resume to overdue_operator;
+grant execute on function overdue_keep_deadline to overdue_api, overdue_console;
+
 -- Health and metrics (`--listen`) read these in every process.
 grant select (created_at, event, events) on outbox to overdue_worker, overdue_api;
 grant select (id, status, payment_deadline) on orders to overdue_relay;

@@ -44,6 +44,10 @@ declare
 begin
     -- The reminders move with the deadline.
     update order_options set next_look_at = clock_timestamp() where order_id = id_of_order and cardinality(remind_before) > 0;
+    -- A request to close does not apply to the reopened order.
+    if before is distinct from 'pending' then
+        delete from deadline_changes where order_id = id_of_order and closes_order_of is not null;
+    end if;
     if before is distinct from 'pending' and exists (select from unreserved_orders where order_id = id_of_order) then
         begin
             delete from unreserved_orders where order_id = id_of_order returning was_sold into kept_as_sold;

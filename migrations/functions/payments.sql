@@ -21,7 +21,7 @@ begin
         raise exception using errcode = 'OV001', message = format('order %s is %s: no payment may begin for it', id, o.status),
             hint = 'Do not call the gateway. Create a new order.';
     end if;
-    if o.payment_deadline <= clock_timestamp() then
+    if not overdue_is_payable(kept_as, o.payment_deadline) then
         raise exception using errcode = 'OV001',
             message = format('the deadline of order %s has passed (%s): no payment may begin for it', id, o.payment_deadline),
             hint = 'Do not call the gateway. Extend the order first.';

@@ -166,6 +166,7 @@ begin
         get diagnostics count = row_count;
         deleted := deleted || jsonb_build_object(name, count);
     end loop;
+    delete from deadline_changes where order_id = any(ids);
     delete from shop_sightings where order_id = any(ids);
     delete from replaced_orders where order_id = any(ids);
 end

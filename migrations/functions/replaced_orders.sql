@@ -40,6 +40,7 @@ begin
         execute format('update %I set order_id = $1 where order_id = $2', name) using kept_as, reused_id;
     end loop;
 
+    delete from deadline_changes where order_id = reused_id;
     delete from orders where id = reused_id;
     insert into outbox (order_id, due_at) values (reused_id, new_deadline);
     return kept_as;

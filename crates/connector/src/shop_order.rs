@@ -100,6 +100,8 @@ pub struct Safeguards {
     /// Time before which the trades of an order that does not wait must not be closed, because it or another order of
     /// these trades is unclassified.
     pub trades_open_until: Option<Deadline>,
+    /// True if the order waits, and a pause keeps it open.
+    pub is_paused: bool,
 }
 
 /// Times of an order according to its row.

@@ -2,10 +2,11 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 46] = [
+pub const TABLES: [&str; 48] = [
     "api_requests",
     "checks",
     "close_totals",
+    "deadline_changes",
     "freed_stock",
     "gateways",
     "hook_calls",
@@ -25,6 +26,7 @@ pub const TABLES: [&str; 46] = [
     "outbox",
     "overdue_migrations",
     "parked",
+    "pauses",
     "payments",
     "probes",
     "process_minutes",

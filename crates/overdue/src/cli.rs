@@ -7,7 +7,7 @@ use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::commands::{
     attention, audit, console_password, doctor, gateway, healthcheck, late_payments, manual, migrate, notify, order,
-    parked, payments, prune, publish, reconcile, refunds, shop, stock, timer, topology, vectors, watch, webhook,
+    parked, pause, payments, prune, publish, reconcile, refunds, shop, stock, timer, topology, vectors, watch, webhook,
 };
 use crate::failure::{EXIT_CODES, Failure};
 use crate::installed::Invocation;
@@ -103,6 +103,10 @@ pub(crate) enum Command {
     Watch(Box<watch::Args>),
     /// End the dry run, so that Overdue closes orders. Shows what will close; exit 1 if there are blockers
     GoLive(Box<watch::go_live::Args>),
+    /// Stop closing orders by their deadline, in all processes, for example while customers cannot pay
+    Pause(pause::PauseArgs),
+    /// End the pause, and give waiting orders the time back that they lost
+    Resume(pause::ResumeArgs),
     /// Print test vectors (JSON) for publishers, services and receivers in other languages
     Vectors(vectors::Args),
     /// Check that the process on this machine is alive; exit 1 if not. For containers without a shell
@@ -186,6 +190,8 @@ impl Command {
             Self::Notify(args) => notify::run(&args, invocation).await,
             Self::Watch(args) => watch::run(&args).await,
             Self::GoLive(args) => watch::go_live::run(&args).await,
+            Self::Pause(args) => pause::pause(&args).await,
+            Self::Resume(args) => pause::resume(&args).await,
             Self::Vectors(args) => vectors::run(&args),
             Self::Healthcheck(args) => healthcheck::run(&args).await,
             Self::Completions(args) => manual::print_completions(&args, Cli::command()),

@@ -24,4 +24,6 @@ pub struct Capabilities {
     pub reports_unclassified: bool,
     /// True if the backend gives a reopened order a new time to pay. Otherwise the shop does.
     pub extends_reopened_orders: bool,
+    /// True if the backend applies pauses to the orders that it reports. Otherwise the remote store does.
+    pub applies_pauses: bool,
 }

@@ -268,7 +268,9 @@ impl Reconciler<'_> {
         let (_, mut reloaded) = self.shop.observe(&closed_before).await?;
         for request in pending.iter().filter(|request| closed_before.contains(&request.id)) {
             let reply = match take_result(&mut reloaded, &request.id) {
-                Ok(order) if order.status == ShopStatus::Pending && order.deadline == request.deadline => {
+                Ok(order)
+                    if order.status == ShopStatus::Pending && Some(&order.revision) == request.revision.as_ref() =>
+                {
                     let reason =
                         "the order was opened again with the deadline at which it was closed: give it another deadline";
                     ItemReply::Rejected(reason.to_owned())

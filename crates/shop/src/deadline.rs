@@ -32,7 +32,7 @@ pub async fn extend_in(
     operator: Option<&Operator>,
 ) -> Result<Deadline, OrderError> {
     let (deadline, now) = lock_pending(transaction, id).await?;
-    if deadline.is_past(now) {
+    if deadline.is_past(now) && !is_payable(transaction, id, deadline).await? {
         return Err(OrderError::Overdue {
             id: id.clone(),
             deadline,
@@ -151,6 +151,15 @@ async fn lock_pending(transaction: &mut PgConnection, id: &OrderId) -> Result<(D
         Some((deadline, now)) => Ok((Deadline::at(deadline), now)),
         None => Err(explain_no_match(transaction, id).await),
     }
+}
+
+/// Returns true if a pause leaves the customer time to pay beyond this deadline.
+async fn is_payable(transaction: &mut PgConnection, id: &OrderId, deadline: Deadline) -> Result<bool, sqlx::Error> {
+    sqlx::query_scalar("select overdue_is_payable($1, $2)")
+        .bind(id.as_str())
+        .bind(deadline.instant())
+        .fetch_one(transaction)
+        .await
 }
 
 /// Sets the deadline, and returns it as it was stored.

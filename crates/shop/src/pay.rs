@@ -33,7 +33,7 @@ pub async fn pay_in(
     let paid: Option<(OffsetDateTime, i64, String)> = sqlx::query_as(
         "update orders set status = 'paid', paid_at = clock_timestamp(), transaction_id = $2
          where id = $1 and status = 'pending'
-           and ((payment_deadline <= clock_timestamp()) is not true or amount_minor <= 0)
+           and (payment_deadline > clock_timestamp() or amount_minor <= 0 or overdue_is_payable(id, payment_deadline))
            and 1 = (select count(*) from orders where id = $1)
          returning paid_at, amount_minor::bigint, currency::text",
     )

@@ -11,9 +11,10 @@ const SHOW: &str = "
     select coalesce(status::text, '') as status, coalesce(amount_minor, 0)::bigint as amount_minor,
            coalesce(currency::text, '') as currency,
            -- Times of infinity, which a shop's own table may have, are cut: Rust's clock types cannot hold them.
-           greatest(least(payment_deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
+           greatest(least(overdue_deadline_in_effect($1, payment_deadline), '9000-01-01Z'), '2000-01-01Z')
+               as payment_deadline,
            payment_deadline is not null as has_deadline,
-           coalesce(status = 'pending' and payment_deadline <= clock_timestamp(), false) as overdue,
+           coalesce(status = 'pending' and not overdue_is_payable($1, payment_deadline), false) as overdue,
            coalesce(created_at, '2000-01-01Z') as created_at, paid_at, closed_at, transaction_id::text,
            array(select row (p.gateway::text, p.trade_no::text, p.prepay::text, p.state::text, p.transaction_id::text,
                              greatest(least(p.created_at, '9000-01-01Z'), '2000-01-01Z'), p.paid_at, p.ask_at,

@@ -17,6 +17,7 @@
 //! | `mode` | whether the deployment watches or closes |
 //! | `watch` | what Overdue would have done with orders during a dry run |
 //! | `check` | checks for doctor, audit and metrics |
+//! | `pause` | periods in which no order closes by its deadline |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
 //! | `registered_services`, `deployment_identity` | detection of a copied database, so that it uses no live service |
 //! | `stopped_endpoints` | webhook endpoints that get no events |
@@ -38,6 +39,7 @@ mod money;
 mod monitoring;
 mod orders;
 mod parked;
+mod pause;
 mod reconciliation;
 mod registered_services;
 mod reminders;
@@ -56,6 +58,7 @@ pub use money::*;
 pub use monitoring::*;
 pub use orders::*;
 pub use parked::*;
+pub use pause::*;
 pub use reconciliation::*;
 pub use registered_services::{ServiceKind, claim_registrations, register_services, registered_service_names};
 pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};

@@ -39,8 +39,8 @@ pub(crate) enum Outcome {
     LatePayment,
     /// The timer has fired.
     Fired,
-    /// The order had already ended, has no deadline, or is on hold for an operator. Or the timer had already fired or
-    /// been cancelled.
+    /// The order had already ended, has no deadline, is paused, or is on hold for an operator. Or the timer had already
+    /// fired or been cancelled.
     Unchanged,
     /// The deadline lies ahead, so the order or timer waits for it.
     Waiting(Deadline),

@@ -8,13 +8,13 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 13;
+const REVISION: i64 = 14;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
-    "accounts" "compatibility" "deleted_stock" "early_queries" "events" "held_orders" "late_payments" "orders"
-    "payment_entries" "payment_outcomes" "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders"
-    "sessions" "timers" "unclassified_orders" "watch"
+    "accounts" "compatibility" "deadline_changes" "deleted_stock" "early_queries" "events" "held_orders"
+    "late_payments" "orders" "pauses" "payment_entries" "payment_outcomes" "payment_refunds" "payments" "pruning"
+    "reopened_stock" "replaced_orders" "sessions" "timers" "unclassified_orders" "watch"
 };
 
 /// Returns true if this program's functions are newer than those of the database: they have a higher revision, or the
@@ -104,6 +104,7 @@ mod tests {
         "b49d10d977cdb13b",
         "44a692d1318fd35a",
         "a440be7be3e41564",
+        "50753f4ee58fc555",
     ];
 
     #[test]

@@ -16,6 +16,7 @@ pub(crate) mod migrate;
 pub(crate) mod notify;
 pub(crate) mod order;
 pub(crate) mod parked;
+pub(crate) mod pause;
 pub(crate) mod payments;
 pub(crate) mod prune;
 pub(crate) mod publish;

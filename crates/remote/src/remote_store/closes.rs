@@ -58,7 +58,10 @@ impl RemoteStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<ClosedOrder> {
-        let changed = self.changed_since_load(requests).await?;
+        let mut changed = self.changed_since_load(requests).await?;
+        let ids: Vec<&OrderId> = requests.iter().map(|request| &request.id).collect();
+        changed.extend(self.table.pause_gate().paused_among(&ids).await?);
+
         let unchanged: Vec<CloseRequest> = requests
             .iter()
             .filter(|request| !changed.contains(&request.id))

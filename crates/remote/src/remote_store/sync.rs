@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 
 use connector::{OrderError, ShopOrder};
 use order::OrderId;
-use store::{ItemReply, LoadedOrder, Reply, ServerTime, ShopStatus, StoreError, StoreResult};
+use store::{ItemReply, LoadedOrder, Pauses, Reply, ServerTime, ShopStatus, StoreError, StoreResult};
 
 use super::RemoteStore;
 use crate::identity::separate_new_orders;
@@ -52,6 +52,11 @@ impl RemoteStore {
         items.extend(separate_new_orders(&*self.shop, &reused_ids, &mut reported).await?);
         items.extend(reused_ids.load_replaced(deleted.iter().copied()).await?);
 
+        if !self.capabilities.applies_pauses {
+            let pauses = Pauses::read(self.table.client()).await?;
+            reported.values_mut().for_each(|order| pauses.apply(order));
+        }
+
         let mut copies = self.update_copies(&reported, time, gateway).await?;
         for (id, _) in copies.extract_if(|id, copy| reported[id].is_outdated(copy.facts.deadline)) {
             items.insert(id, ItemReply::Changed);
@@ -68,10 +73,12 @@ impl RemoteStore {
 
         // The shop is authoritative for status and deadline; the copy contributes the payments.
         for (id, copy) in copies {
+            let order = &reported[&id];
             let loaded = LoadedOrder {
                 hold: copy.hold,
+                is_paused: order.safeguards.is_paused || (copy.is_paused && order.status == ShopStatus::Pending),
                 trades: copy.trades,
-                ..LoadedOrder::of_shop(&reported[&id], copy.facts.payments)
+                ..LoadedOrder::of_shop(order, copy.facts.payments)
             };
             items.insert(id, ItemReply::Done(loaded));
         }

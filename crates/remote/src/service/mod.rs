@@ -119,6 +119,7 @@ impl OrderBackend for ShopService {
             has_searched_trades: false,
             reports_unclassified: false,
             extends_reopened_orders: false,
+            applies_pauses: false,
         }
     }
 

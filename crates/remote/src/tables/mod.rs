@@ -97,6 +97,7 @@ impl OrderBackend for TableBackend {
             has_searched_trades: self.connector.profile().has_trades,
             reports_unclassified: true,
             extends_reopened_orders: true,
+            applies_pauses: true,
         }
     }
 
@@ -228,7 +229,10 @@ impl TableBackend {
         now: OffsetDateTime,
     ) -> Lookup {
         let is_overdue = order.status == ShopStatus::Pending && order.deadline.is_past(now);
-        if is_overdue && let Some(gateway) = self.missing_gateway(&order, gateways) {
+        if is_overdue
+            && !order.safeguards.is_paused
+            && let Some(gateway) = self.missing_gateway(&order, gateways)
+        {
             return Err(OrderError::Blocked(format!(
                 "its trade at {gateway} cannot be queried: configure this gateway, \
                  or add it to `unqueried_gateways` in the shop file"
@@ -238,6 +242,7 @@ impl TableBackend {
         order.safeguards = Safeguards {
             previous_deadline: known.and_then(|known| known.deadline),
             trades_open_until: trades_open_until(&order, known, self.connector.profile()),
+            ..order.safeguards
         };
 
         order

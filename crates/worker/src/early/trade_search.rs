@@ -82,7 +82,7 @@ impl TradeSearch<'_> {
             if self.priority == Priority::Spare {
                 client.wait_for_spare_capacity().await;
             }
-            run_close_protocol(&client, query.clone(), ServerTime::from(now)).await
+            run_close_protocol(&client, query.clone(), ServerTime::from(now), None).await
         };
         if Instant::now() < self.until
             && let Ok(response) = timeout_at(self.until, run).await

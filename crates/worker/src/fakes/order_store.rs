@@ -110,6 +110,7 @@ impl FakeState {
             revision: Some(self.revision(id)),
             hold: None,
             is_unclassified: false,
+            is_paused: false,
             trades_open_until: None,
             trades: Vec::new(),
         }

@@ -9,7 +9,7 @@ use order::{
     Verdict, next_step,
 };
 use payment::{CloseReport, GatewayError, LastRequest, Phase, PhaseAction, TradeReport};
-use store::{OrderStep, ServerTime};
+use store::{OrderStep, PauseGate, ServerTime};
 use support::retry::Policy;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
@@ -24,7 +24,12 @@ const TRIES: Policy = Policy {
 
 /// Runs the close protocol for a trade until it has a verdict. After a transient error the protocol starts over from
 /// the first query, a few times.
-pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery, time: ServerTime) -> TradeResponse {
+pub(crate) async fn run_close_protocol(
+    client: &GatewayClient,
+    query: TradeQuery,
+    time: ServerTime,
+    pause_gate: Option<&PauseGate>,
+) -> TradeResponse {
     if let Err(detail) = client.gateway.check_trade_no(&query.payment.trade_no) {
         return TradeResponse::new(query, Verdict::needs_operator(ParkReason::IllegalTradeNo, detail));
     }
@@ -43,6 +48,7 @@ pub(crate) async fn run_close_protocol(client: &GatewayClient, query: TradeQuery
         client,
         query: &query,
         time,
+        pause_gate,
         payment: PaymentFacts {
             prepay,
             ..query.payment.clone()
@@ -87,6 +93,7 @@ struct Run<'a> {
     client: &'a GatewayClient,
     query: &'a TradeQuery,
     time: ServerTime,
+    pause_gate: Option<&'a PauseGate>,
     payment: PaymentFacts,
     /// True if the gateway has reported the trade.
     exists: bool,
@@ -186,11 +193,16 @@ impl Run<'_> {
                     Step::Conclude(Verdict::Unpaid)
                 }
                 Step::Close => {
-                    let response = self.request("close", client.gateway.close_with_report(trade_no)).await;
+                    let mut is_sent = false;
+                    let close = async {
+                        is_sent = true;
+                        client.gateway.close_with_report(trade_no).await
+                    };
+                    let response = self.request("close", close).await;
                     // A request without a response may have arrived.
                     self.observed.has_sent_close |= response
                         .as_ref()
-                        .map_or(true, |report| report.outcome == CloseOutcome::Accepted);
+                        .map_or(is_sent, |report| report.outcome == CloseOutcome::Accepted);
 
                     let CloseReport {
                         outcome,
@@ -258,7 +270,12 @@ impl Run<'_> {
         let trade_no = &self.payment.trade_no;
         let outcome = self
             .client
-            .call(CallKind::Close, self.client.gateway.payment_no(trade_no), call)
+            .call_if(
+                CallKind::Close,
+                self.client.gateway.payment_no(trade_no),
+                self.check_pause(),
+                call,
+            )
             .await
             .or_else(rejection_report);
 
@@ -270,6 +287,17 @@ impl Run<'_> {
             describe_close,
         );
         outcome
+    }
+
+    /// Fails if a pause has begun since the order was loaded, or if that is unknown.
+    async fn check_pause(&self) -> Result<(), String> {
+        let Some(gate) = self.pause_gate else { return Ok(()) };
+
+        match gate.paused_among(&[&self.query.id]).await {
+            Ok(paused) if paused.is_empty() => Ok(()),
+            Ok(_) => Err("closing is paused".to_owned()),
+            Err(error) => Err(error.to_string()),
+        }
     }
 
     fn step_after(&self, response: &GatewayAnswer<'_>) -> Step {

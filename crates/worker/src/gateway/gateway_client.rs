@@ -108,11 +108,23 @@ impl GatewayClient {
         reference: &str,
         call: impl Future<Output = Result<T, GatewayError>>,
     ) -> Result<T, CallError> {
+        self.call_if(kind, reference, async { Ok(()) }, call).await
+    }
+
+    /// As [`Self::call`], but after all waiting, `last_check` may give a reason against the call.
+    pub(super) async fn call_if<T>(
+        &self,
+        kind: CallKind,
+        reference: &str,
+        last_check: impl Future<Output = Result<(), String>>,
+        call: impl Future<Output = Result<T, GatewayError>>,
+    ) -> Result<T, CallError> {
         let _permit = self.permits.acquire_call().await;
         let circuit_breaker = self.circuit_breaker(kind);
         let admission = circuit_breaker.admit(reference).map_err(CallError::Unavailable)?;
 
         self.rate_limit.wait().await;
+        last_check.await.map_err(CallError::Unavailable)?;
         let result = self.call_within_timeout(call).await;
         self.record_for_rate_limit(result.as_ref().err());
 

@@ -2,7 +2,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use order::OrderId;
-use store::ServerTime;
+use store::{PauseGate, ServerTime};
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
@@ -38,7 +38,13 @@ impl<'a> GatewayQueries<'a> {
     }
 
     /// Starts to query the trades of an order. `time` is the order store's.
-    pub(crate) fn start(&mut self, id: OrderId, queries: Vec<TradeQuery>, time: ServerTime) {
+    pub(crate) fn start(
+        &mut self,
+        id: OrderId,
+        queries: Vec<TradeQuery>,
+        time: ServerTime,
+        pause_gate: Option<PauseGate>,
+    ) {
         let gateway = &queries[0].payment.gateway;
         let span = tracing::info_span!(target: trace::TARGET, "ask gateway", order = %id, gateway);
         self.pending.insert(id.clone(), queries.clone());
@@ -51,7 +57,7 @@ impl<'a> GatewayQueries<'a> {
             let mut responses = Vec::with_capacity(queries.len());
             for (query, client) in queries.into_iter().zip(clients) {
                 responses.push(match client {
-                    Ok(client) => run_close_protocol(&client, query, time).await,
+                    Ok(client) => run_close_protocol(&client, query, time, pause_gate.as_ref()).await,
                     Err(verdict) => TradeResponse::new(query, verdict),
                 });
             }
@@ -117,7 +123,7 @@ mod tests {
         let mut queries = GatewayQueries::new(gateways, GATEWAY_TIME_MAX);
         for name in names {
             let query = TradeQuery::new(id(name), deadline(), payment_facts(), now());
-            queries.start(id(name), vec![query], ServerTime::from(now()));
+            queries.start(id(name), vec![query], ServerTime::from(now()), None);
         }
         queries
     }

@@ -28,8 +28,8 @@ pub(crate) struct TradeQuery {
     pub(crate) is_seen: bool,
     /// True if the gateway has reported another trade of the order before.
     pub(crate) is_other_seen: bool,
-    /// True if an unpaid trade is to be closed. It is false while the customer may still pay: the order is not due, or
-    /// is unclassified.
+    /// True if an unpaid trade is to be closed. It is false while the customer may still pay: the order is not due, is
+    /// paused, or is unclassified.
     pub(crate) closes: bool,
     /// True if a transient error is retried immediately.
     pub(crate) retries: bool,

@@ -211,6 +211,11 @@ impl OrderPlanner<'_> {
         let reports: Vec<GatewayReport<'_>> = self.responses.iter().map(|response| response.report()).collect();
 
         match decide(Some(&self.order.facts), &reports, self.now) {
+            Decision::Close(_) | Decision::Ask(_) | Decision::Retry(_) | Decision::Hold(_) | Decision::Park { .. }
+                if self.order.is_paused =>
+            {
+                self.wait_for_resume()
+            }
             Decision::Close(_) | Decision::Ask(_) if is_due_before_creation(self.order) => {
                 let detail = "`payment_deadline` is before `created_at`: check the time zones of both".to_owned();
                 self.set_outcome(parked(ParkReason::UnreadableOrder, detail));
@@ -294,6 +299,23 @@ impl OrderPlanner<'_> {
                 gateways: trades.iter().map(|trade| trade.gateway.clone()).collect(),
             });
         }
+    }
+
+    /// Looks for a payment of a due order during a pause, without closing its trades. The order then needs no message,
+    /// because early queries follow its trades, and the end of the pause creates a timeout.
+    fn wait_for_resume(&mut self) {
+        let trades: Vec<&PaymentFacts> = self.order.facts.payable().collect();
+
+        // A client that polls its order must not cause a query each time.
+        if self.all_responses.is_empty() && !trades.is_empty() && self.rules.source != OrderSource::Read {
+            self.query_trades(&trades);
+            return;
+        }
+
+        // A trade that is missing now may still be created, so that is not recorded.
+        let existing = self.responses.iter().filter(|response| response.exists);
+        self.plan.notes.extend(existing.filter_map(|response| response.note()));
+        self.set_outcome(self.failed_notification().unwrap_or(Outcome::Unchanged));
     }
 
     /// Leaves the order to the sweep while its payment is under way.

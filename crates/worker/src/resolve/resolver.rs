@@ -152,8 +152,9 @@ impl Resolver {
             let begun = plan.trade_closes();
             record_or_log(retry_until, TRADE_CLOSES_PROBLEM, || log.begin(&begun)).await?;
         }
+        let pause_gate = self.store.inner.capabilities().pause_gate;
         for (id, queries) in plan.queries.drain(..) {
-            progress.queries.start(id, queries, loaded.time);
+            progress.queries.start(id, queries, loaded.time, pause_gate.cloned());
         }
 
         let unrecorded = self.record_unmatched(&plan.unmatched, retry_until).await?;

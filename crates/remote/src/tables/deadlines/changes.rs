@@ -1,9 +1,9 @@
 //! Keeps a change in the shop from cutting a customer's time to pay short. Each result is stored as the order's last
-//! deadline, and later readings of the same row reproduce it.
+//! deadline, and later readings of the same row reproduce it. Only an operator's request makes an order due sooner.
 
 use connector::OrderTimes;
 use order::Deadline;
-use store::KnownOrder;
+use store::{KnownOrder, ShopStatus};
 use time::OffsetDateTime;
 
 /// Returns the deadline of a waiting order whose row gives the deadline `stated`.
@@ -24,6 +24,22 @@ pub(super) fn after_waiting(stated: Deadline, known: &KnownOrder) -> Deadline {
         Some(last) if stated.is_never() || stated < last => last,
         _ => stated,
     }
+}
+
+/// Returns the deadline after an extension, which the shop's row can lengthen but not shorten.
+pub(super) fn extended(deadline: Deadline, known: &KnownOrder) -> Deadline {
+    match known.changed_deadline {
+        Some(changed) if known.closes_order_of.is_none() => deadline.max(changed),
+        _ => deadline,
+    }
+}
+
+/// Returns the time at which an operator has requested the close of a row. The request lapses if the shop reopens the
+/// order, renews it, or gives its ID to another.
+pub(super) fn requested_close(status: ShopStatus, times: OrderTimes, known: &KnownOrder) -> Option<Deadline> {
+    let is_reopened = known.is_inactive && status == ShopStatus::Pending;
+    let is_same_order = known.closes_order_of == Some(times.created_at);
+    known.changed_deadline.filter(|_| is_same_order && !is_reopened)
 }
 
 #[cfg(test)]

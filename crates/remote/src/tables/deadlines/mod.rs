@@ -5,14 +5,15 @@
 
 mod changes;
 mod rules;
+mod shared_trades;
 
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use connector::{Connector, FoundOrders, Lookup, OrderTimes, Revision};
+use connector::{Connector, FoundOrders, Lookup, OrderTimes};
 use database::Client;
 use order::{Deadline, OrderId};
-use store::{KnownOrder, ShopClock, ShopStatus, SightingContext, Sightings, StoreError, known_orders};
+use store::{KnownOrder, Pauses, ShopClock, ShopStatus, SightingContext, Sightings, StoreError, known_orders};
 use time::{Duration, OffsetDateTime};
 use trace::Throttle;
 
@@ -82,20 +83,36 @@ impl Deadlines {
         found: &FoundOrders,
         mut checked: CheckedDeadlines,
     ) -> Result<CheckedDeadlines, StoreError> {
-        if self.connector.profile().backdates {
+        if checked.is_empty() {
             return Ok(checked);
         }
 
+        let pauses = Pauses::read(&self.client).await?;
         let known = known_orders(&self.client, &checked.keys().collect::<Vec<_>>()).await?;
         for Claim { id, times, .. } in claims(found) {
-            if let (Some(checked), Some(known)) = (checked.get_mut(id), known.get(id)) {
-                checked.deadline = changes::while_waiting(checked.deadline, times, known, found.now);
+            let Some(CheckedDeadline { deadline, .. }) = checked.get_mut(id) else {
+                continue;
+            };
+            *deadline = pauses.deadline(times.creation(), times.deadline).max(*deadline);
+
+            if let Some(known) = known.get(id) {
+                *deadline = changes::requested_close(ShopStatus::Pending, times, known)
+                    .unwrap_or_else(|| self.protected(*deadline, times, known, found.now));
             }
         }
         Ok(checked)
     }
 
-    /// Corrects the deadlines of loaded orders. Waiting orders that close together get the latest one among them.
+    /// Returns the deadline of a waiting order that Overdue has seen before.
+    fn protected(&self, stated: Deadline, times: OrderTimes, known: &KnownOrder, now: OffsetDateTime) -> Deadline {
+        if self.connector.profile().backdates {
+            changes::extended(stated, known)
+        } else {
+            changes::extended(changes::while_waiting(stated, times, known, now), known)
+        }
+    }
+
+    /// Corrects the deadlines of loaded orders. Waiting orders that share a trade get the latest one among them.
     pub(crate) async fn correct(
         &self,
         orders: &mut HashMap<OrderId, Lookup>,
@@ -113,27 +130,30 @@ impl Deadlines {
         });
         let checked = self.check(claims.collect(), Source::Other, now).await?;
 
-        let backdates = self.connector.profile().backdates;
+        let pauses = Pauses::read(&self.client).await?;
         for (id, order) in &mut orders {
+            let known = known.get(id);
+            if let Some(due) = known.and_then(|known| changes::requested_close(order.status, order.times(), known)) {
+                order.deadline = due;
+                continue;
+            }
+
+            if order.status == ShopStatus::Pending {
+                pauses.apply(order);
+            }
             let stated = checked[*id].deadline.max(order.deadline);
-            order.deadline = match known.get(id) {
+            order.deadline = match known {
                 Some(known) if order.status != ShopStatus::Pending => changes::after_waiting(stated, known),
-                Some(known) if !backdates => changes::while_waiting(stated, order.times(), known, now),
-                _ => stated,
+                Some(known) => self.protected(stated, order.times(), known, now),
+                None => stated,
             };
         }
 
-        // Orders that close together have the same revision.
-        orders.retain(|(_, order)| order.status == ShopStatus::Pending);
-        let mut latest: HashMap<Revision, Deadline> = HashMap::new();
-        for (_, order) in &orders {
-            let deadline = latest.entry(order.revision.clone()).or_insert(order.deadline);
-            *deadline = order.deadline.max(*deadline);
-        }
-
-        for (_, order) in orders {
-            order.deadline = latest[&order.revision];
-        }
+        let mut waiting: Vec<_> = orders
+            .into_iter()
+            .filter_map(|(_, order)| (order.status == ShopStatus::Pending).then_some(order))
+            .collect();
+        shared_trades::align(&mut waiting);
         Ok(())
     }
 

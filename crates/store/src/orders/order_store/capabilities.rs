@@ -8,7 +8,7 @@ use super::blocker::BlockerLog;
 use super::closing::{Actor, ClosedOrder, LoadedOrder};
 use super::reply::{Reply, StoreResult};
 use super::trade_close::TradeCloseLog;
-use crate::StoreError;
+use crate::{PauseGate, StoreError};
 
 /// Optional parts of an order store. The default has none.
 #[derive(Clone, Copy, Default)]
@@ -21,6 +21,8 @@ pub struct StoreCapabilities<'a> {
     pub trade_close_log: Option<&'a dyn TradeCloseLog>,
     /// Log of the orders that could not be settled, during a dry run.
     pub blocker_log: Option<&'a dyn BlockerLog>,
+    /// Last check before a trade is closed, unless the store closes nothing.
+    pub pause_gate: Option<&'a PauseGate>,
     /// True if a close searches its batch for the failing orders, so that the caller need not bisect it.
     pub isolates_failed_closes: bool,
 }

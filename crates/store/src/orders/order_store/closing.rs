@@ -21,6 +21,8 @@ pub struct LoadedOrder {
     pub revision: Option<Revision>,
     /// Reason why the order is on hold, if it is. It then stays open until an operator runs `overdue order close-old`.
     pub hold: Option<Hold>,
+    /// True if the order is pending, and a pause keeps it and its trades open.
+    pub is_paused: bool,
     /// True if the order meets no condition of the shop file. `facts` then has the status cancelled.
     pub is_unclassified: bool,
     /// Time before which the trades of an order that does not wait must not be closed, because it or another order of
@@ -45,6 +47,7 @@ impl LoadedOrder {
                 .map(|at| Creation::with_converted_deadline(at, order.deadline)),
             revision: Some(order.revision.clone()),
             hold: None,
+            is_paused: order.safeguards.is_paused,
             is_unclassified: order.status == ShopStatus::Unclassified,
             trades_open_until: order.safeguards.trades_open_until,
             trades: Vec::new(),

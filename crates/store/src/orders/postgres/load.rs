@@ -103,6 +103,7 @@ fn order_item(row: &Row) -> Result<ItemReply<LoadedOrder>, tokio_postgres::Error
             facts,
             revision: None,
             hold,
+            is_paused: row.try_get("is_paused")?,
             is_unclassified: false,
             trades_open_until: None,
             trades,

@@ -10,7 +10,9 @@
 select wanted.id,
        case when o.id is not null then coalesce(o.status::text, '') end as status,
        -- An order without a deadline is due in the year 9000.
-       greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
+       greatest(least(effective.deadline, '9000-01-01Z'), '2000-01-01Z') as payment_deadline,
+       case when (select exists (select from pauses where ended_at is null)) and o.status::text = 'pending'
+            then overdue_is_paused(wanted.id) else false end as is_paused,
        -- The time is read per row, because `statement_timestamp()` stays at the start of the statement.
        clock_timestamp() as now,
        -- A view without a time of creation may show `now()` in its place.
@@ -59,7 +61,7 @@ select wanted.id,
        -- `not_found_at` is the time at which the gateway reported no such trade. It is ignored if a pending order's
        -- deadline is later.
        case when p.not_found_at is not null
-           and (o.status::text = 'pending' and p.not_found_at < o.payment_deadline) is not true
+           and (o.status::text = 'pending' and p.not_found_at < effective.deadline) is not true
            then greatest(least(p.not_found_at, '9000-01-01Z'), '2000-01-01Z')
        end as not_found_at,
        case when p.payable_until is not null
@@ -94,4 +96,5 @@ select wanted.id,
 
 from unnest($1::text[]) as wanted (id)
 left join orders o on o.id = wanted.id
+cross join overdue_deadline(wanted.id, o.payment_deadline) effective
 left join payments p on p.order_id = wanted.id

@@ -45,7 +45,7 @@ use self::uuid_spellings::UuidSpellings;
 use crate::sql::DatabaseClock;
 use crate::{
     Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyQuery, EarlyTimeout, ItemReply, LoadedOrder,
-    Mismatch, Orders, OverduePage, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment,
+    Mismatch, Orders, OverduePage, PageRequest, PauseGate, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment,
     StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 
@@ -56,6 +56,7 @@ pub struct PostgresStore {
     clock: DatabaseClock,
     locks: Arc<OrderLocks>,
     spellings: Arc<UuidSpellings>,
+    pause_gate: PauseGate,
 }
 
 impl PostgresStore {
@@ -73,6 +74,7 @@ impl PostgresStore {
         let locks = Arc::new(OrderLocks::new(client.clone(), clock.clone(), limit));
 
         Self {
+            pause_gate: PauseGate::new(client.clone()),
             client,
             clock,
             locks,
@@ -156,6 +158,7 @@ impl Orders for PostgresStore {
     fn capabilities(&self) -> StoreCapabilities<'_> {
         StoreCapabilities {
             direct_close: Some(self),
+            pause_gate: Some(&self.pause_gate),
             ..StoreCapabilities::default()
         }
     }

@@ -25,7 +25,7 @@ async fn run(error: GatewayError, unpaid_queries: u32, state: TradeState) -> Tra
     let client = gateways(gateway).client("wechat").unwrap();
     let query = TradeQuery::new(id("1"), overdue().deadline, payment_facts(), now());
 
-    run_close_protocol(&client, query, ServerTime::from(now())).await
+    run_close_protocol(&client, query, ServerTime::from(now()), None).await
 }
 
 #[tokio::test]

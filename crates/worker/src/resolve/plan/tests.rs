@@ -25,6 +25,7 @@ fn loaded(facts: OrderFacts) -> ItemReply<LoadedOrder> {
         revision: Some(Revision("7".to_owned())),
         hold: None,
         is_unclassified: false,
+        is_paused: false,
         trades_open_until: None,
         trades: Vec::new(),
     })

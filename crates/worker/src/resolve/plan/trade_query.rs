@@ -30,7 +30,7 @@ pub(crate) fn trade_query(
             .cloned()
             .collect(),
         is_abandoned: has_ended && recorded.is_some_and(|trade| trade.is_abandoned),
-        closes: !loaded.keeps_trades_open(now),
+        closes: !loaded.is_paused && !loaded.keeps_trades_open(now),
         is_pending: loaded.facts.status == OrderStatus::Pending,
         creation: loaded.creation,
         is_seen,

@@ -17,13 +17,17 @@ with due as materialized (
 -- shop has its outcome already, for example an entry about a wrong amount.
 found as materialized (
     select due.*, least(coalesce(o.payment_deadline, statement_timestamp()), '9000-01-01Z') as deadline,
-           m.received_at, m.recordable_at,
-           o.is_pending and o.payment_deadline > statement_timestamp() and m.received_at is null
+           o.queried_until, m.received_at, m.recordable_at,
+           o.is_pending and o.queried_until > statement_timestamp() and m.received_at is null
                and coalesce((select queries_early is true from order_policy where is_only), true) as is_waiting
     from due
     left join lateral (select status::text = 'pending' as is_pending,
-                              coalesce(payment_deadline, 'infinity') as payment_deadline
-                       from orders where id = due.order_id limit 1) o on true
+                              coalesce(d.deadline, 'infinity') as payment_deadline,
+                              -- During a pause, the queries continue past the deadline.
+                              case when d.deadline > (select begun_at from pauses where ended_at is null)
+                                   then 'infinity' else coalesce(d.deadline, 'infinity') end as queried_until
+                       from orders, overdue_deadline(id, payment_deadline) d
+                       where id = due.order_id limit 1) o on true
     cross join lateral (
         select min(received_at) as received_at,
                min(overdue_recordable_at(paid_at, received_at)) filter (
@@ -37,7 +41,7 @@ found as materialized (
 
 planned as materialized (
     select found.*, case
-        when is_waiting then overdue_next_early_query(attempt_at, deadline)
+        when is_waiting then overdue_next_early_query(attempt_at, queried_until)
         when recordable_at > statement_timestamp() then recordable_at
         -- This repeats the claim if the payment cannot be decided now.
         when recordable_at is not null

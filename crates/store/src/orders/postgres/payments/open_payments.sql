@@ -29,7 +29,7 @@ with due as materialized (
 
 -- Adds the state of each payment's order.
 found as materialized (
-    select due.*, o.id is null as has_no_order, o.status::text as status, o.payment_deadline,
+    select due.*, o.id is null as has_no_order, o.status::text as status, d.deadline as payment_deadline,
            (due.under_way_at is not null and o.payment_deadline <= clock_timestamp()) is true as is_under_way,
            exists (select from received_payments m
                    where m.trade_no = due.trade_no
@@ -46,6 +46,7 @@ found as materialized (
            end as extended_at
     from due
     left join orders o on o.id = due.order_id
+    cross join overdue_deadline(due.order_id, o.payment_deadline) d
 ),
 
 -- Adds the next early query. One that is late stays with the workers, even if the order has ended before its deadline.
@@ -55,7 +56,10 @@ planned as materialized (
         when extended_at is not null or is_under_way then null
         when status = 'pending' and early_at is null
             and not exists (select from overdue_missed_trades(order_id) m where m.trade_no = found.trade_no)
-            then overdue_next_early_query(attempt_at, payment_deadline)
+            -- During a pause, the queries continue past the deadline.
+            then overdue_next_early_query(attempt_at, case
+                when payment_deadline > (select begun_at from pauses where ended_at is null) then 'infinity'
+                else payment_deadline end)
         when status = 'pending' or (is_early and payment_deadline > clock_timestamp())
             then greatest(early_at, clock_timestamp())
     end as next_early_at

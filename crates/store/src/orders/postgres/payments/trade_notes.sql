@@ -61,7 +61,7 @@ set state = case
         when excluded.not_found_at is not null and exists (
             select from orders o
             where o.id = (select payments.order_id collate "default") and o.status::text = 'pending'
-              and payments.not_found_at < o.payment_deadline)
+              and payments.not_found_at < overdue_deadline_in_effect(o.id, o.payment_deadline))
             then excluded.not_found_at
         else coalesce(payments.not_found_at, excluded.not_found_at)
     end,

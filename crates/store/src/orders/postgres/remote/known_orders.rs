@@ -16,6 +16,10 @@ pub struct KnownOrder {
     pub is_inactive: bool,
     /// Last deadline, if it had one.
     pub deadline: Option<Deadline>,
+    /// Deadline that an operator or a pause has given it.
+    pub changed_deadline: Option<Deadline>,
+    /// If that change is a request to close the order: the time of creation that the order had then.
+    pub closes_order_of: Option<OffsetDateTime>,
     /// Time at which it was first seen waiting.
     pub waited_at: Option<OffsetDateTime>,
     /// True if Overdue has closed it.
@@ -35,9 +39,12 @@ pub async fn known_orders(client: &Client, ids: &[&OrderId]) -> Result<HashMap<O
     for row in client.query(include_str!("known_orders.sql"), &[&ids]).await? {
         let status = row.try_get::<_, &str>("status")?.parse();
         let deadline: Option<OffsetDateTime> = row.try_get("deadline")?;
+        let changed_deadline: Option<OffsetDateTime> = row.try_get("changed_deadline")?;
         let order = KnownOrder {
             is_inactive: status.is_ok_and(ShopStatus::is_inactive),
             deadline: deadline.map(Deadline::at).filter(|deadline| !deadline.is_never()),
+            changed_deadline: changed_deadline.map(Deadline::at),
+            closes_order_of: row.try_get("closes_order_of")?,
             waited_at: row.try_get("waited_at")?,
             is_closed: row.try_get("is_closed")?,
             is_closing: row.try_get("is_closing")?,

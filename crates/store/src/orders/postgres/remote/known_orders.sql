@@ -1,12 +1,13 @@
 -- Returns the last known state of orders in the shop's tables. Orders that Overdue has not seen are left out.
 --
 -- $1: order IDs.
-select wanted.id, last.status, last.deadline,
+select wanted.id, last.status, last.deadline, change.deadline as changed_deadline, change.closes_order_of,
        (select s.seen_at from shop_sightings s where s.order_id = wanted.id) as waited_at,
        o.status is not distinct from 'closed' as is_closed,
        exists (select from shop_closes c where c.order_id = wanted.id and c.recorded_at is null offset 0) as is_closing
 from unnest($1::text[]) as wanted (id)
 left join orders o on o.id = wanted.id
+left join deadline_changes change on change.order_id = wanted.id
 cross join lateral (
     -- A dry run updates no copies, so its record is newer while it lasts.
     select 1 as place, w.status, w.payment_deadline as deadline from watched_orders w

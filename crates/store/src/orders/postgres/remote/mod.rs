@@ -37,8 +37,8 @@ use super::settle::close::ClosedBy;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
 use crate::sql::{array_of, order_ids};
 use crate::{
-    Actor, CloseRequest, ClosedOrder, Orders as _, Payment, PaymentOutcome, ShopStatus, ShopView, StoreError,
-    StoreResult,
+    Actor, CloseRequest, ClosedOrder, Orders as _, PauseGate, Payment, PaymentOutcome, ShopStatus, ShopView,
+    StoreError, StoreResult,
 };
 
 /// Table of the rows about remote orders.
@@ -87,7 +87,7 @@ impl RemoteOrderTable {
     }
 
     /// Returns these orders without those on hold, which wait for `overdue order close-old`, and without those
-    /// whose payment is under way or waits to be recorded.
+    /// that are paused, or whose payment is under way or waits to be recorded.
     pub async fn without_waiting(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
@@ -97,7 +97,10 @@ impl RemoteOrderTable {
              union all
              select id from unnest($1::text[]) as wanted (id), overdue_trades_under_way(id)
              union all
-             select id from unnest($1::text[]) as wanted (id), overdue_missed_trades(id)";
+             select id from unnest($1::text[]) as wanted (id), overdue_missed_trades(id)
+             union all
+             select id from unnest($1::text[]) as wanted (id)
+             where (select exists (select from pauses where ended_at is null)) and overdue_is_paused(id)";
 
         let wanted: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
         let rows = self.store.client.query(find, &[&wanted]).await?;
@@ -211,7 +214,7 @@ impl RemoteOrderTable {
             .collect())
     }
 
-    /// Returns the orders of those requests whose row has ended, or has a later deadline than the request.
+    /// Returns the orders of those requests whose row has ended, is paused, or has a later deadline than the request.
     pub async fn outdated_closes(&self, requests: &[&CloseRequest]) -> Result<HashSet<OrderId>, StoreError> {
         let ids = array_of(requests, |request| request.id.as_str());
         let deadlines = array_of(requests, |request| request.deadline.instant());
@@ -219,7 +222,8 @@ impl RemoteOrderTable {
         // Deadlines are clamped as in upsert_orders.sql.
         let find = "select o.id from unnest($1::text[], $2::timestamptz[]) as request (id, deadline)
                     join orders o on o.id = request.id
-                    where o.status <> 'pending' or o.payment_deadline > greatest(request.deadline, '2000-01-01Z')";
+                    where o.status <> 'pending' or o.payment_deadline > greatest(request.deadline, '2000-01-01Z')
+                       or (select exists (select from pauses where ended_at is null)) and overdue_is_paused(o.id)";
         order_ids(&self.store.client.query(find, &[&ids, &deadlines]).await?, "id")
     }
 
@@ -310,6 +314,12 @@ impl RemoteOrderTable {
     #[must_use]
     pub fn begun_closes(&self) -> BegunCloses {
         BegunCloses::new(self.store.client.clone())
+    }
+
+    /// Returns the check for a pause that has begun since orders were loaded.
+    #[must_use]
+    pub fn pause_gate(&self) -> &PauseGate {
+        &self.store.pause_gate
     }
 
     /// Returns the connections to Overdue's database.

@@ -35,8 +35,8 @@ request as (
 ),
 
 -- The guard: an order closes only if it is pending under its lock, has the deadline with which it was loaded or is due,
--- and has no payment that could still be made. If the shop has closed the order already ($11), only the status is
--- checked, because the shop's clock has decided about the deadline.
+-- is not paused, and has no payment that could still be made. If the shop has closed the order already ($11), only the
+-- status is checked, because the shop's clock has decided about the deadline.
 ended as (
     update orders o
     set status = 'closed', closed_at = greatest(clock_timestamp(), case when $11::boolean then request.deadline end)
@@ -51,10 +51,14 @@ ended as (
           case when request.deadline is null then o.payment_deadline between
                   coalesce((select held_before from order_book where is_only and switched_at is not null), '-infinity')
                   and (select now from clock)
-                  -- Behind a view, an order that is due before its creation must be loaded, so that it is parked.
+                  -- Behind a view, an order that is due before its creation must be loaded, so that it is parked. So
+                  -- must one whose deadline Overdue has changed.
                   and ((select relkind in ('r', 'p') from pg_class where oid = 'orders'::regclass)
-                       or (o.payment_deadline < o.created_at - interval '5 minutes') is not true)
-              else greatest(least(o.payment_deadline, '9000-01-01Z'), '2000-01-01Z') = request.deadline end
+                       or (o.payment_deadline < o.created_at - interval '5 minutes') is not true
+                          and not exists (select from deadline_changes c where c.order_id = request.id offset 0))
+              else (select greatest(least(d.deadline, '9000-01-01Z'), '2000-01-01Z')
+                    from overdue_deadline(request.id, o.payment_deadline) d) = request.deadline end
+          and (not (select exists (select from pauses where ended_at is null)) or not overdue_is_paused(request.id))
           -- Every trade must be closed, paid and refunded, or listed in $5 as unpayable.
           and not exists (
               select from payments p

@@ -26,6 +26,7 @@ fn unclassified(trade_age: Duration, trades_open_until: Deadline) -> LoadedOrder
         revision: None,
         hold: None,
         is_unclassified: true,
+        is_paused: false,
         trades_open_until: Some(trades_open_until),
         trades: vec![recorded],
     }
