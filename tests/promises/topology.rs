@@ -79,3 +79,18 @@ async fn verification_fails_if_the_management_api_rejects_the_login() {
     );
     world.close().await;
 }
+
+#[tokio::test]
+async fn the_brokers_version_is_known_without_the_management_api() {
+    let world = World::without_topology(&[]).await;
+    let broker = world.broker();
+
+    broker.probe().await.unwrap();
+
+    let version = broker.version().unwrap();
+    assert!(
+        version.split('.').take(2).all(|part| part.parse::<u32>().is_ok()),
+        "{version}"
+    );
+    world.close().await;
+}

@@ -1,10 +1,11 @@
 //! Configures the address and the first user of the console.
 
+use std::io::ErrorKind;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::Range;
 use std::path::Path;
 
-use anyhow::{Context as _, Result, anyhow};
+use anyhow::{Result, anyhow, bail};
 
 use super::layout::{self, CONSOLE_USERS};
 use super::services;
@@ -43,14 +44,12 @@ pub(super) fn check_address(requested: Option<SocketAddr>) -> Result<(), Failure
 /// Adds the settings that the console lacks, and returns its address and login as text.
 pub(super) fn configure(steps: &Steps, requested: Option<SocketAddr>) -> Result<String> {
     let known = requested.or(installed_address()?);
-    let is_configured_by_hand = services::has_override(Role::Console);
+    let is_configured_by_hand = services::has_override(Role::Console)?;
     if known.is_none() && is_configured_by_hand {
         return Ok("Console:  see `systemctl cat overdue@console`".to_owned());
     }
 
-    let address = known
-        .or_else(free_address)
-        .context("no port is free for the console: use --console-listen")?;
+    let address = known.map_or_else(free_address, Ok)?;
     steps.set(
         &layout::role_file(Role::Console),
         env::OVERDUE_LISTEN,
@@ -70,7 +69,7 @@ pub(super) fn configure(steps: &Steps, requested: Option<SocketAddr>) -> Result<
 fn create_user(steps: &Steps) -> Result<String> {
     let mut login = format!("{USER}, whose first password is in {PASSWORD_FILE}");
 
-    if !Path::new(CONSOLE_USERS).exists() {
+    if !layout::exists(CONSOLE_USERS)? {
         let password = local::random_hex()?;
         let hash = console::hash_password(&password).map_err(|error| anyhow!("cannot hash the password: {error}"))?;
 
@@ -91,10 +90,16 @@ fn create_user(steps: &Steps) -> Result<String> {
     Ok(login)
 }
 
-fn free_address() -> Option<SocketAddr> {
-    PORTS
-        .map(|port| (Ipv4Addr::LOCALHOST, port).into())
-        .find(|address| TcpListener::bind(address).is_ok())
+fn free_address() -> Result<SocketAddr> {
+    for port in PORTS {
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        match TcpListener::bind(address) {
+            Ok(_) => return Ok(address),
+            Err(error) if error.kind() == ErrorKind::AddrInUse => {}
+            Err(error) => bail!("the console cannot listen at {address}: {error}; use --console-listen"),
+        }
+    }
+    bail!("no port is free for the console: use --console-listen")
 }
 
 fn installed_address() -> Result<Option<SocketAddr>> {

@@ -7,13 +7,13 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown};
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use support::text;
 
-use super::layout::{self, CREDENTIALS, GROUP, LOGINS};
+use super::layout::{self, CREDENTIALS, GROUP};
 use super::plan::Plan;
-use super::program;
 use super::steps::Steps;
+use super::{logins, program};
 use crate::settings::env;
 
 /// Mode of folders. With the setgid bit, new files get the folder's group.
@@ -22,11 +22,13 @@ const FOLDER_MODE: u32 = 0o2750;
 /// User ID and group ID of root.
 const ROOT: u32 = 0;
 
+/// Exit code of `getent` for an unknown name.
+const GETENT_NOT_FOUND: i32 = 2;
+
 /// Creates the folders and the settings file, and stores the files that were given as arguments.
 pub(super) fn store(steps: &Steps, plan: &Plan) -> Result<()> {
-    steps.create_folder(CREDENTIALS)?;
-    steps.create_folder(LOGINS)?;
-    if !layout::settings_file().exists() {
+    logins::create_folders(steps)?;
+    if !layout::exists(layout::settings_file())? {
         steps.write(&layout::settings_file(), "", 0o640)?;
     }
 
@@ -37,7 +39,7 @@ pub(super) fn store(steps: &Steps, plan: &Plan) -> Result<()> {
 
     for (path, content) in &plan.files {
         // The installed copy may have edits that the given file lacks.
-        if let Some(previous) = fs::read(path).ok().filter(|previous| previous != content) {
+        if let Some(previous) = layout::read(path)?.filter(|previous| previous != content) {
             steps.write(&path.with_added_extension("previous"), previous, 0o600)?;
         }
 
@@ -53,18 +55,18 @@ pub(super) fn store(steps: &Steps, plan: &Plan) -> Result<()> {
 
 /// Lets the roles, and no other user, read the folder.
 pub(super) fn protect(steps: &Steps, plan: &Plan) -> Result<()> {
-    if group_id().is_none() {
+    if group_id()?.is_none() {
         let create = || program::run("systemd-sysusers", &["--inline", &format!("g {GROUP} -")]);
         steps.change(format_args!("create the system group {GROUP}"), create)?;
     }
-    let group = group_id();
+    let group = group_id()?;
 
     // The folder itself becomes readable last, after its private files are protected.
-    let paths = layout::contents(Path::new(CREDENTIALS))
+    let paths = layout::contents(Path::new(CREDENTIALS))?
         .into_iter()
         .filter(|path| !path.is_symlink());
     for path in paths.chain([CREDENTIALS.into()]) {
-        if !path.is_file() {
+        if layout::metadata(&path)?.is_none_or(|found| !found.is_file()) {
             share(steps, &path, group, FOLDER_MODE)?;
         } else if is_private(&path, &text::read_bytes(&path)?, plan) {
             hide(steps, &path, group)?;
@@ -77,7 +79,7 @@ pub(super) fn protect(steps: &Steps, plan: &Plan) -> Result<()> {
 
 /// Gives a file or folder to root and the services' group, with this mode.
 fn share(steps: &Steps, path: &Path, group: Option<u32>, mode: u32) -> Result<()> {
-    if let Ok(file) = path.metadata() {
+    if let Some(file) = layout::metadata(path)? {
         let has_service_group = Some(file.gid()) == group;
         if file.uid() == ROOT && has_service_group && file.mode() & 0o7777 == mode {
             return Ok(());
@@ -125,8 +127,13 @@ fn is_private(path: &Path, content: &[u8], plan: &Plan) -> bool {
     is_url && !plan.named_files.iter().any(|named| named == path)
 }
 
-fn group_id() -> Option<u32> {
+fn group_id() -> Result<Option<u32>> {
+    let Some(entry) = program::look_up("getent", &["group", GROUP], GETENT_NOT_FOUND)? else {
+        return Ok(None);
+    };
+
     // The entry has the form `name:password:id:members`.
-    let entry = program::run("getent", &["group", GROUP]).ok()?;
-    entry.split(':').nth(2)?.parse().ok()
+    let id = entry.split(':').nth(2).and_then(|id| id.parse().ok());
+    id.map(Some)
+        .with_context(|| format!("`getent group {GROUP}` prints no ID: correct /etc/group"))
 }

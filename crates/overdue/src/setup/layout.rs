@@ -1,9 +1,10 @@
 //! Files and folders of an installation. `deploy/systemd` and docs/server.md name them too.
 
-use std::io::ErrorKind;
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail};
+use anyhow::{Result, anyhow, bail};
 
 use crate::installed::{EnvFile, SETTINGS_FILE, Variables};
 use crate::settings::{Role, SETTINGS_DIR};
@@ -41,11 +42,8 @@ pub(super) fn role_file(role: Role) -> PathBuf {
 }
 
 /// Returns the variables of a settings file, which may be missing. Fails if systemd would skip one.
-pub(super) fn variables(path: &Path) -> anyhow::Result<Variables> {
-    let file = match EnvFile::read(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => EnvFile::default(),
-        file => file.with_context(|| format!("cannot read {}", path.display()))?,
-    };
+pub(super) fn variables(path: &Path) -> Result<Variables> {
+    let file = if_present(path, EnvFile::read(path))?.unwrap_or_default();
 
     if let Some(problem) = file.problems.first() {
         bail!("{problem}");
@@ -54,15 +52,67 @@ pub(super) fn variables(path: &Path) -> anyhow::Result<Variables> {
 }
 
 /// Returns the paths below a folder in a fixed order, without following links.
-pub(super) fn contents(folder: &Path) -> Vec<PathBuf> {
+pub(super) fn contents(folder: &Path) -> Result<Vec<PathBuf>> {
+    let entries = folder.read_dir().and_then(Iterator::collect::<io::Result<Vec<_>>>);
+
     let mut paths = Vec::new();
-    for entry in folder.read_dir().into_iter().flatten().flatten() {
-        paths.push(entry.path());
-        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            paths.extend(contents(&entry.path()));
+    for entry in if_present(folder, entries)?.unwrap_or_default() {
+        let path = entry.path();
+        if if_present(&path, entry.file_type())?.is_some_and(|kind| kind.is_dir()) {
+            paths.extend(contents(&path)?);
         }
+        paths.push(path);
     }
 
     paths.sort();
-    paths
+    Ok(paths)
+}
+
+/// Returns true if the path exists. Unlike [`Path::exists`], this fails if that cannot be determined.
+pub(super) fn exists(path: impl AsRef<Path>) -> Result<bool> {
+    Ok(metadata(path.as_ref())?.is_some())
+}
+
+/// Returns the metadata of a file, or `None` if it is missing.
+pub(super) fn metadata(path: &Path) -> Result<Option<fs::Metadata>> {
+    if_present(path, path.metadata())
+}
+
+/// Returns the content of a file, or `None` if it is missing.
+pub(super) fn read(path: &Path) -> Result<Option<Vec<u8>>> {
+    if_present(path, fs::read(path))
+}
+
+fn if_present<T>(path: &Path, result: io::Result<T>) -> Result<Option<T>> {
+    match result {
+        Ok(value) => Ok(Some(value)),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(anyhow!("cannot read {}: {error}", path.display())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unreadable_path_does_not_count_as_missing() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("link");
+        assert!(!exists(&path).unwrap());
+        assert!(contents(&path).unwrap().is_empty());
+
+        // A link to itself is unreadable even for root.
+        std::os::unix::fs::symlink(&path, &path).unwrap();
+
+        for error in [
+            exists(&path).err(),
+            read(&path).err(),
+            contents(&path).err(),
+            variables(&path).err(),
+        ] {
+            let message = error.unwrap().to_string();
+            assert!(message.contains("link: ") && message.contains("os error"), "{message}");
+        }
+    }
 }

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result};
 use support::text;
 use url::Url;
 
-use super::layout::LOGINS;
+use super::layout::{self, CREDENTIALS, LOGINS};
 use super::steps::Steps;
 use crate::installed::{AMQP_URL_FILE, DATABASE_URL_FILE};
 use crate::settings::SETTINGS_DIR;
@@ -87,9 +87,15 @@ impl Server {
     }
 }
 
+/// Creates the folders for the files with URLs.
+pub(super) fn create_folders(steps: &Steps) -> Result<()> {
+    steps.create_folder(CREDENTIALS)?;
+    steps.create_folder(LOGINS)
+}
+
 /// Returns the URL in a file, or `None` if there is no file.
 pub(super) fn read_url(path: &Path) -> Result<Option<String>> {
-    if !path.exists() {
+    if !layout::exists(path)? {
         return Ok(None);
     }
 

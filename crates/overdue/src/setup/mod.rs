@@ -6,6 +6,7 @@ mod args;
 mod console;
 mod credentials;
 mod deployment;
+mod history;
 mod layout;
 mod logins;
 mod plan;
@@ -16,17 +17,19 @@ mod sandbox;
 mod services;
 mod steps;
 mod validation;
+mod versions;
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::path::Path;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{bail, ensure};
 
 pub(crate) use self::args::Args;
 use self::logins::Server;
 use self::plan::Plan;
 use self::postgresql::PostgreSql;
 use self::rabbitmq::RabbitMq;
+use self::services::Units;
 use self::steps::Steps;
 use crate::failure::Failure;
 use crate::installed::Invocation;
@@ -39,10 +42,10 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
 
     let steps = Steps::new(args.dry_run);
     let _lock = steps.require(lock_installation().map(Some))?;
-    steps.require(services::check_systemd())?;
 
     // Inspect and validate everything before the first change.
     let plan = Plan::new(args, &invocation.flags).await?;
+    let units = steps.require(Units::inspect(&plan))?;
     let postgresql = plan
         .manages(Server::PostgreSql)
         .then(|| steps.require(PostgreSql::inspect()))
@@ -53,9 +56,17 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
         .transpose()?;
     console::check_address(args.console_listen)?;
 
+    let has_database = match &postgresql {
+        Some(postgresql) => postgresql.open_database(&steps).await?,
+        None => true,
+    };
+    if has_database {
+        plan.check_history().await?;
+    }
+
     credentials::store(&steps, &plan)?;
     if let Some(postgresql) = postgresql {
-        postgresql.provision(&steps, plan.has_shop())?;
+        postgresql.provision(&steps, plan.has_shop()).await?;
     }
     if let Some(rabbitmq) = rabbitmq {
         rabbitmq.provision(&steps).await?;
@@ -66,14 +77,14 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     services::configure(&steps, &plan)?;
 
     // Restart only if something has changed or a service is down.
-    let inputs = services::inputs(&plan);
-    if !steps.is_applied(&inputs) || !services::are_running(&plan) {
-        deployment::prepare(&steps, &plan).await?;
-        services::restart(&steps, &plan).await?;
+    let inputs = services::inputs(&plan)?;
+    if !steps.is_applied(&inputs)? || !units.are_running {
+        deployment::prepare(&steps, &plan, has_database || !args.dry_run).await?;
+        units.restart(&steps, &plan).await?;
         steps.mark_applied(&inputs)?;
     }
 
-    if !Path::new(layout::NOTIFY_SCRIPT).exists() {
+    if !layout::exists(layout::NOTIFY_SCRIPT)? {
         steps.note(format!(
             "to be notified of problems, create {} (docs/server.md)",
             layout::NOTIFY_SCRIPT
@@ -86,20 +97,22 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
 
     let health = deployment::run_doctor().await;
     steps.finish()?;
-    print(format_args!("\n{console}\n{}", deployment::describe_mode().await?));
+    print(format_args!("\n{console}\n{}", deployment::describe_mode(&plan).await?));
     health
 }
 
 /// Checks that this is the packaged program, and excludes other runs until the returned file is closed.
 fn lock_installation() -> anyhow::Result<File> {
     ensure!(
-        std::env::current_exe()? == Path::new(layout::PROGRAM) && Path::new(layout::UNIT).exists(),
-        "the services run {0}: install the Debian package, and run `{0} setup`",
+        std::env::current_exe()? == Path::new(layout::PROGRAM) && layout::exists(layout::UNIT)?,
+        "the services run {0}: install the package or the archive (docs/install.md), and run `{0} setup`",
         layout::PROGRAM
     );
 
     let unit = File::open(layout::UNIT)?;
-    unit.try_lock()
-        .context("another `overdue setup` is running: wait until it has ended")?;
-    Ok(unit)
+    match unit.try_lock() {
+        Ok(()) => Ok(unit),
+        Err(TryLockError::WouldBlock) => bail!("another `overdue setup` is running: wait until it has ended"),
+        Err(TryLockError::Error(error)) => bail!("cannot lock {}: {error}", layout::UNIT),
+    }
 }

@@ -3,15 +3,18 @@
 
 use std::path::{Path, PathBuf};
 
+use database::Client;
 use secrecy::{ExposeSecret as _, SecretString};
 
 use super::args::{Args, is_stored};
+use super::history::History;
 use super::logins::{COMMANDS, Server, read_url};
 use super::{layout, sandbox, validation};
 use crate::failure::Failure;
 use crate::installed::Variables;
-use crate::settings::Role;
+use crate::servers;
 use crate::settings::env::{self, Variable};
+use crate::settings::{Role, RoleSettings, from_variables};
 
 #[derive(Default)]
 pub(super) struct Plan {
@@ -29,6 +32,8 @@ pub(super) struct Plan {
     pub(super) enables_reconciliation: bool,
     /// Settings that the services will have, with the arguments in place of the files that will store them.
     variables: Variables,
+    /// Validated settings, each with the file that they come from.
+    settings: Vec<(PathBuf, RoleSettings)>,
 }
 
 impl Plan {
@@ -41,7 +46,7 @@ impl Plan {
         plan.reject_unstored(flags)?;
         plan.choose_roles()?;
 
-        let is_new = !Server::PostgreSql.url_file().exists() && !Path::new(layout::APPLIED).exists();
+        let is_new = !layout::exists(Server::PostgreSql.url_file())? && !layout::exists(layout::APPLIED)?;
         plan.enables_reconciliation = is_new && !plan.variables.contains_key(env::OVERDUE_RECONCILE.name);
 
         plan.add_server(Server::PostgreSql, args.database.url_text()?)?;
@@ -67,6 +72,31 @@ impl Plan {
         [env::OVERDUE_SHOP_FILE, env::OVERDUE_SHOP_URL]
             .iter()
             .any(|setting| self.variables.contains_key(setting.name))
+    }
+
+    /// Returns a client with the login of commands.
+    pub(super) fn client(&self) -> Result<Client, Failure> {
+        let mut variables = self.variables.clone();
+
+        // A URL that this run has generated is only in its file.
+        if !variables.contains_key(env::OVERDUE_DATABASE_URL.name) {
+            let url_file = Server::PostgreSql.url_file().display().to_string();
+            variables.insert(env::OVERDUE_DATABASE_URL_FILE.to_string(), url_file);
+        }
+        servers::single_client(&from_variables(&variables)?)
+    }
+
+    /// Compares the settings with the records of earlier processes. The database must exist.
+    pub(super) async fn check_history(&self) -> Result<(), Failure> {
+        if let Some(history) = History::read(self.client()?).await? {
+            for (path, settings) in &self.settings {
+                history
+                    .check(settings)
+                    .await
+                    .map_err(|failure| concerning(path, failure))?;
+            }
+        }
+        Ok(())
     }
 
     /// Fails if the caller has settings that the services would not get, such as the exports of `overdue dev env`.
@@ -140,7 +170,7 @@ impl Plan {
         let url = stored.or(given);
         if url == generated {
             self.managed.push(server);
-        } else if server.login_file(Role::Relay.name()).exists() {
+        } else if layout::exists(server.login_file(Role::Relay.name()))? {
             return Err(Failure::settings(format!(
                 "{} differs from the URL that setup created, so all roles would share that login. To accept this, \
                  delete {}. Otherwise delete the first file, and setup creates it again",
@@ -189,11 +219,12 @@ impl Plan {
                 "{problem}: move it to a role's file, such as /etc/overdue/api.env"
             )));
         }
-        validation::check(&self.variables, &self.managed).await?;
+        let common = validation::check(&self.variables, &self.managed).await?;
+        self.settings.push((layout::settings_file(), common));
 
         for role in &self.roles {
             let path = layout::role_file(*role);
-            if !path.exists() {
+            if !layout::exists(&path)? {
                 continue;
             }
 
@@ -205,9 +236,10 @@ impl Plan {
             merged.retain(|name, _| !role_variables.keys().any(|other| env::is_same_setting(name, other)));
             merged.extend(role_variables);
 
-            validation::check(&merged, &self.managed)
+            let settings = validation::check(&merged, &self.managed)
                 .await
-                .map_err(|failure| failure.with_advice(&format!("This concerns {}.", path.display())))?;
+                .map_err(|failure| concerning(&path, failure))?;
+            self.settings.push((path, settings));
         }
         Ok(())
     }
@@ -247,6 +279,14 @@ impl Plan {
     }
 }
 
+/// Adds the name of a role's settings file to a failure.
+fn concerning(path: &Path, failure: Failure) -> Failure {
+    if path == layout::settings_file() {
+        return failure;
+    }
+    failure.with_advice(&format!("This concerns {}.", path.display()))
+}
+
 /// Returns true for a missing file that setup will create, or that systemd passes only to a running unit.
 fn is_provided_later(path: &Path) -> bool {
     !path.exists() && (path == Path::new(layout::CONSOLE_USERS) || path.starts_with("/run/credentials"))
@@ -255,7 +295,6 @@ fn is_provided_later(path: &Path) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::from_variables;
 
     fn key(value: &str) -> Variables {
         [(env::OVERDUE_SHOP_HOOK_KEY.to_string(), value.to_owned())].into()

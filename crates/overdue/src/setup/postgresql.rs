@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, bail};
+use database::DatabaseError;
 use serde::Deserialize;
 
-use super::logins::{COMMANDS, DEPLOYMENT, MARK, Server};
-use super::program;
+use super::logins::{self, COMMANDS, DEPLOYMENT, MARK, Server};
 use super::steps::Steps;
-use crate::settings::Role;
+use super::{layout, program, versions};
+use crate::failure::Failure;
+use crate::servers;
+use crate::settings::{Role, env, from_variables};
 
 /// User who owns the database. Commands log in with it.
 const OWNER: &str = "overdue_owner";
@@ -16,6 +19,7 @@ const OWNER: &str = "overdue_owner";
 /// State of the server.
 #[derive(Default, Deserialize)]
 pub(super) struct PostgreSql {
+    version: String,
     port: u16,
     /// Owner of the database, if it exists.
     owner: Option<String>,
@@ -31,14 +35,16 @@ struct DatabaseRole {
 }
 
 impl PostgreSql {
-    /// Reads the state. Fails if a database or role that setup needs exists, but was not created by setup.
+    /// Reads the state. Fails if the server is too old, or a database or role that setup needs exists, but was not
+    /// created by setup.
     pub(super) fn inspect() -> Result<Self> {
         let script = format!("\\set database {DEPLOYMENT}\n{}", include_str!("postgresql_state.sql"));
         let state = psql(&script).context(
-            "PostgreSQL does not run on this machine: run `apt install postgresql` or `systemctl start postgresql`, \
-             or name a database with --database-url-file",
+            "cannot query PostgreSQL on this machine (if it does not run: `apt install postgresql`, `systemctl start \
+             postgresql`, or name a database with --database-url-file)",
         )?;
-        let server: Self = serde_json::from_str(&state)?;
+        let server: Self = serde_json::from_str(&state).context("cannot parse the output of psql")?;
+        versions::check_postgresql(&server.version)?;
 
         let advice = "create a database yourself, or choose the existing one, and name it with --database-url-file";
         if server.owner.as_deref().is_some_and(|owner| owner != OWNER) {
@@ -58,8 +64,32 @@ impl PostgreSql {
         Ok(server)
     }
 
+    /// Returns true if the database exists and can be queried. If the owner's password is lost or outdated, as after
+    /// a restore, this sets it, because the settings cannot be checked without a login.
+    pub(super) async fn open_database(&self, steps: &Steps) -> Result<bool, Failure> {
+        if self.owner.is_none() {
+            return Ok(false);
+        }
+        if can_log_in(COMMANDS).await? {
+            return Ok(true);
+        }
+
+        logins::create_folders(steps)?;
+        let password = Server::PostgreSql.password(steps, COMMANDS, OWNER, self.port)?;
+        steps.change(format_args!("set the password of {OWNER}"), || {
+            commit(&allow_login(OWNER, &password))
+        })?;
+
+        if steps.is_dry_run {
+            steps.note(format!(
+                "{OWNER} cannot log in yet, so the settings were not compared with the database"
+            ));
+        }
+        Ok(!steps.is_dry_run)
+    }
+
     /// Creates the missing roles, users and database. `has_shop` is true if the shop stores the orders.
-    pub(super) fn provision(&self, steps: &Steps, has_shop: bool) -> Result<()> {
+    pub(super) async fn provision(&self, steps: &Steps, has_shop: bool) -> Result<(), Failure> {
         let groups = store::role_names();
         let missing: Vec<&str> = groups
             .iter()
@@ -73,9 +103,10 @@ impl PostgreSql {
             })?;
         }
 
-        self.provision_user(steps, COMMANDS, OWNER, &groups)?;
+        self.provision_user(steps, COMMANDS, OWNER, &groups).await?;
         for role in Role::ALL {
-            self.provision_user(steps, role.name(), &user_of(role), &groups_of(role, has_shop))?;
+            self.provision_user(steps, role.name(), &user_of(role), &groups_of(role, has_shop))
+                .await?;
         }
 
         if self.owner.is_none() {
@@ -93,12 +124,12 @@ impl PostgreSql {
         Ok(())
     }
 
-    fn provision_user(&self, steps: &Steps, login: &str, user: &str, groups: &[&str]) -> Result<()> {
+    async fn provision_user(&self, steps: &Steps, login: &str, user: &str, groups: &[&str]) -> Result<(), Failure> {
         let password = Server::PostgreSql.password(steps, login, user, self.port)?;
         let existing = self.roles.get(user);
 
         let is_member = |group: &&str| existing.is_some_and(|role| role.member_of.iter().any(|name| name == group));
-        if groups.iter().all(is_member) && self.can_log_in(user, &password) {
+        if groups.iter().all(is_member) && can_log_in(login).await? {
             return Ok(());
         }
 
@@ -110,23 +141,26 @@ impl PostgreSql {
             ("create", create_role(user))
         };
         let statements = format!(
-            "{create} alter role {user} login password '{password}'; grant {} to {user} {option};",
+            "{create} {} grant {} to {user} {option};",
+            allow_login(user, &password),
             groups.join(", ")
         );
-        steps.change(format_args!("{verb} the database user {user}"), || commit(&statements))
+        Ok(steps.change(format_args!("{verb} the database user {user}"), || commit(&statements))?)
+    }
+}
+
+/// Returns false if a login has no stored URL, or the server rejects it.
+async fn can_log_in(login: &str) -> Result<bool, Failure> {
+    let file = Server::PostgreSql.login_file(login);
+    if !layout::exists(&file)? {
+        return Ok(false);
     }
 
-    /// Returns true if the user can log in with this password.
-    fn can_log_in(&self, user: &str, password: &str) -> bool {
-        let url = format!(
-            "postgres://{user}@127.0.0.1:{}/{DEPLOYMENT}?connect_timeout=10",
-            self.port
-        );
-
-        let mut psql = program::command("psql");
-        psql.args(["--no-psqlrc", "--no-password", "--command=select", &url])
-            .env("PGPASSWORD", password);
-        psql.output().is_ok_and(|output| output.status.success())
+    let variables = [(env::OVERDUE_DATABASE_URL_FILE.to_string(), file.display().to_string())].into();
+    match servers::single_client(&from_variables(&variables)?)?.probe().await {
+        Ok(()) => Ok(true),
+        Err(DatabaseError::Rejected { .. }) => Ok(false),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -152,6 +186,10 @@ fn groups_of(role: Role, has_shop: bool) -> Vec<&'static str> {
 
 fn create_role(name: &str) -> String {
     format!("create role {name}; comment on role {name} is '{MARK}';")
+}
+
+fn allow_login(user: &str, password: &str) -> String {
+    format!("alter role {user} login password '{password}';")
 }
 
 /// Runs statements in one transaction, and keeps their passwords out of the server's log.

@@ -1,5 +1,6 @@
 -- State of the server as JSON, for `PostgreSql` in postgresql.rs. The psql variable `database` names the database.
 select json_build_object(
+    'version', current_setting('server_version'),
     'port', current_setting('port')::integer,
     'owner', (select pg_get_userbyid(datdba) from pg_database where datname = :'database'),
     'is_private', exists (

@@ -4,16 +4,17 @@
 use std::path::Path;
 
 use anyhow::{Context as _, Result, bail};
-use broker::BrokerUser;
+use broker::{BrokerError, BrokerUser};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::logins::{COMMANDS, DEPLOYMENT, MARK, Server};
 use super::steps::Steps;
-use super::{layout, program};
+use super::{layout, program, versions};
+use crate::failure::Failure;
 use crate::servers;
-use crate::settings::{BrokerSettings, Role, defaults};
+use crate::settings::{Role, env, from_variables};
 
 /// Recommended node settings, by path.
 const NODE_FILES: [(&str, &str); 2] = [
@@ -37,6 +38,7 @@ pub(super) struct RabbitMq {
 
 #[derive(Default, Deserialize)]
 struct Status {
+    rabbitmq_version: String,
     listeners: Vec<Listener>,
     config_files: Vec<String>,
 }
@@ -72,12 +74,15 @@ struct Queue {
 }
 
 impl RabbitMq {
-    /// Reads the state. Fails if a virtual host or user that setup needs exists, but was not created by setup.
+    /// Reads the state. Fails if the version is unsafe, or a virtual host or user that setup needs exists, but was not
+    /// created by setup.
     pub(super) fn inspect() -> Result<Self> {
-        let status = query(&["status", "--formatter=json"]).context(
-            "RabbitMQ does not run on this machine: run `apt install rabbitmq-server` or `systemctl start \
-             rabbitmq-server`, or name a virtual host with --amqp-url-file",
+        let status: Status = query(&["status", "--formatter=json"]).context(
+            "cannot query RabbitMQ on this machine (if it does not run: `apt install rabbitmq-server`, `systemctl \
+             start rabbitmq-server`, or name a virtual host with --amqp-url-file)",
         )?;
+        versions::check_rabbitmq(&status.rabbitmq_version)?;
+
         let vhosts = query(&["list_vhosts", "name", "description", "--formatter=json"])?;
         let node = Self {
             status,
@@ -106,7 +111,7 @@ impl RabbitMq {
     }
 
     /// Creates the missing virtual host, users and node settings.
-    pub(super) async fn provision(&self, steps: &Steps) -> Result<()> {
+    pub(super) async fn provision(&self, steps: &Steps) -> Result<(), Failure> {
         if !self.vhosts.iter().any(|vhost| vhost.name == DEPLOYMENT) {
             let add = || program::run("rabbitmqctl", &["add_vhost", DEPLOYMENT, "--description", MARK]);
             steps.change(format_args!("create the virtual host {DEPLOYMENT}"), add)?;
@@ -120,15 +125,15 @@ impl RabbitMq {
             }
         }
 
-        self.configure_node(steps)
+        Ok(self.configure_node(steps)?)
     }
 
-    async fn provision_user(&self, steps: &Steps, login: &str, template: &BrokerUser) -> Result<()> {
+    async fn provision_user(&self, steps: &Steps, login: &str, template: &BrokerUser) -> Result<(), Failure> {
         let user = user_of(login);
         let password = Server::RabbitMq.password(steps, login, &user, self.port().unwrap_or_default())?;
 
         let permission = template.permission(&user, DEPLOYMENT);
-        if self.definitions.permissions.contains(&permission) && can_log_in(login).await {
+        if self.definitions.permissions.contains(&permission) && can_log_in(login).await? {
             return Ok(());
         }
 
@@ -137,7 +142,7 @@ impl RabbitMq {
             "users": [{ "name": user, "password": password, "tags": tags }],
             "permissions": [permission],
         });
-        steps.change(format_args!("set up the RabbitMQ user {user}"), || import(&definitions))
+        Ok(steps.change(format_args!("set up the RabbitMQ user {user}"), || import(&definitions))?)
     }
 
     /// Installs the recommended settings, unless the node is shared or has a custom configuration.
@@ -147,7 +152,7 @@ impl RabbitMq {
             return Ok(());
         }
 
-        if self.is_shared() || self.has_other_configuration() {
+        if self.is_shared() || self.has_other_configuration()? {
             steps.note(
                 "RabbitMQ has other users or settings, so its configuration was left alone. Overdue works with the \
                  defaults; docs/server.md#rabbitmq has the commands for the recommended settings",
@@ -175,8 +180,8 @@ impl RabbitMq {
     }
 
     /// Returns true if the node has a configuration file that setup did not write.
-    fn has_other_configuration(&self) -> bool {
-        let mut files = layout::contents(Path::new("/etc/rabbitmq"));
+    fn has_other_configuration(&self) -> Result<bool> {
+        let mut files = layout::contents(Path::new("/etc/rabbitmq"))?;
         files.retain(|path| {
             path.extension()
                 .is_some_and(|extension| extension == "conf" || extension == "config")
@@ -184,10 +189,13 @@ impl RabbitMq {
         files.retain(|path| !path.ends_with("rabbitmq-env.conf"));
         files.extend(self.status.config_files.iter().map(Into::into));
 
-        let is_ours = |content: String| NODE_FILES.iter().any(|(_, ours)| *ours == content);
-        !files
-            .iter()
-            .all(|path| std::fs::read_to_string(path).is_ok_and(is_ours))
+        let is_ours = |content: Vec<u8>| NODE_FILES.iter().any(|(_, ours)| ours.as_bytes() == content);
+        for path in &files {
+            if !layout::read(path)?.is_some_and(is_ours) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     fn other_users(&self) -> impl Iterator<Item = &User> {
@@ -221,13 +229,22 @@ fn user_of(login: &str) -> String {
     format!("overdue-{login}")
 }
 
-/// Returns true if the stored URL of a login works.
-async fn can_log_in(login: &str) -> bool {
-    let Ok(mut settings) = defaults::<BrokerSettings>() else {
-        return false;
-    };
-    settings.amqp_url_file = Some(Server::RabbitMq.login_file(login));
-    servers::broker(&settings, "setup").await.is_ok()
+/// Returns false if a login has no stored URL, or the node rejects it.
+async fn can_log_in(login: &str) -> Result<bool, Failure> {
+    let file = Server::RabbitMq.login_file(login);
+    if !layout::exists(&file)? {
+        return Ok(false);
+    }
+
+    let variables = [(env::OVERDUE_AMQP_URL_FILE.to_string(), file.display().to_string())].into();
+    match servers::unprobed_broker(&from_variables(&variables)?, "setup")?
+        .probe()
+        .await
+    {
+        Ok(()) => Ok(true),
+        Err(BrokerError::AccessRefused(_)) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
 }
 
 /// Imports definitions from a private file, because RabbitMQ 4.0.5 hangs if it reads them from standard input.

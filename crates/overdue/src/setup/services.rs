@@ -1,17 +1,17 @@
 //! Configures and restarts the systemd units, and waits until they are ready.
 
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 use store::{ProcessRow, Processes};
 
 use super::layout::{self, CREDENTIALS, DROP_IN, GROUP, LOGINS, PROGRAM, UNIT};
 use super::logins::Server;
 use super::plan::Plan;
 use super::steps::Steps;
-use super::{deployment, program};
+use super::{program, versions};
 use crate::failure::Failure;
 use crate::settings::Role;
 
@@ -22,10 +22,61 @@ const TIMER: &str = "overdue-notify.timer";
 const START_TIMEOUT: Duration = Duration::from_mins(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-pub(super) fn check_systemd() -> Result<()> {
-    systemctl(&["show", "--property=Version"])
-        .map(drop)
-        .context("systemd does not run on this machine; docs/install.md has the steps for other systems")
+/// State of the units that a plan needs.
+#[derive(Default)]
+pub(super) struct Units {
+    /// Units that the operator has turned off.
+    masked: Vec<String>,
+    /// True if all other units are enabled and active.
+    pub(super) are_running: bool,
+}
+
+impl Units {
+    /// Reads the state. Fails if systemd is too old.
+    pub(super) fn inspect(plan: &Plan) -> Result<Self> {
+        let version = systemctl(&["show", "--value", "--property=Version"])
+            .context("cannot query systemd (docs/install.md has the steps for systems without it)")?;
+        versions::check_systemd(&version)?;
+
+        let mut masked = Vec::new();
+        let mut are_running = true;
+        for unit in units_of(plan) {
+            match property(&unit, "LoadState")?.as_str() {
+                "masked" => masked.push(unit),
+                "not-found" => bail!("{unit} is missing: install all units (docs/install.md)"),
+                _ => are_running &= property(&unit, "UnitFileState")? == "enabled" && is_active(&unit)?,
+            }
+        }
+
+        Ok(Self { masked, are_running })
+    }
+
+    /// Enables and restarts the units, and waits until each role works.
+    pub(super) async fn restart(&self, steps: &Steps, plan: &Plan) -> Result<(), Failure> {
+        let mut units = units_of(plan);
+        units.retain(|unit| !self.masked.contains(unit));
+        let units: Vec<&str> = units.iter().map(String::as_str).collect();
+
+        steps.change(format_args!("enable and restart {}", units.join(", ")), || {
+            systemctl(&[&["enable"], &units[..]].concat())?;
+            systemctl(&["daemon-reload"])?;
+            systemctl(&["restart", TARGET])?;
+            systemctl(&[&["start"], &units[..]].concat())
+        })?;
+
+        if steps.is_dry_run {
+            return Ok(());
+        }
+
+        let processes = Processes::new(plan.client()?);
+        for &role in &plan.roles {
+            if !self.masked.contains(&unit_of(role)) {
+                wait_for_heartbeat(&processes, role).await?;
+            }
+        }
+
+        Ok(())
+    }
 }
 
 /// Gives every role the credentials folder, and its own login at each managed server.
@@ -53,11 +104,11 @@ pub(super) fn configure(steps: &Steps, plan: &Plan) -> Result<()> {
 }
 
 /// Returns a fingerprint of the program and of every file that the services read at their start.
-pub(super) fn inputs(plan: &Plan) -> String {
+pub(super) fn inputs(plan: &Plan) -> Result<String> {
     let mut paths = vec![PROGRAM.into(), UNIT.into(), layout::settings_file()];
     paths.extend(Role::ALL.map(layout::role_file));
-    paths.extend(layout::contents(Path::new(CREDENTIALS)));
-    paths.extend(layout::contents(Path::new(LOGINS)));
+    paths.extend(layout::contents(Path::new(CREDENTIALS))?);
+    paths.extend(layout::contents(Path::new(LOGINS))?);
     paths.extend(
         plan.named_files
             .iter()
@@ -68,63 +119,33 @@ pub(super) fn inputs(plan: &Plan) -> String {
     paths.dedup();
 
     // The change time is used, because `dpkg` and `cp -p` set the modification time.
-    let describe = |path: &PathBuf| {
-        let file = path.metadata().ok()?;
-        Some(format!(
-            "{} {}.{:09}\n",
-            path.display(),
-            file.ctime(),
-            file.ctime_nsec()
-        ))
-    };
-    paths.iter().filter_map(describe).collect()
-}
-
-/// Returns true if all units are enabled and active.
-pub(super) fn are_running(plan: &Plan) -> bool {
-    units(plan)
-        .iter()
-        .all(|unit| property(unit, "UnitFileState") == "enabled" && property(unit, "ActiveState") == "active")
+    let mut lines = Vec::new();
+    for path in &paths {
+        if let Some(file) = layout::metadata(path)? {
+            lines.push(format!(
+                "{} {}.{:09}\n",
+                path.display(),
+                file.ctime(),
+                file.ctime_nsec()
+            ));
+        }
+    }
+    Ok(lines.concat())
 }
 
 /// Returns true if the operator has changed the unit of a role with `systemctl edit`.
-pub(super) fn has_override(role: Role) -> bool {
-    !layout::contents(Path::new(&format!("/etc/systemd/system/{}.d", unit_of(role)))).is_empty()
-}
-
-/// Enables and restarts the units, and waits until each role works.
-pub(super) async fn restart(steps: &Steps, plan: &Plan) -> Result<(), Failure> {
-    let units = units(plan);
-    let units: Vec<&str> = units.iter().map(String::as_str).collect();
-
-    steps.change(format_args!("enable and restart {}", units.join(", ")), || {
-        systemctl(&[&["enable"], &units[..]].concat())?;
-        systemctl(&["daemon-reload"])?;
-        systemctl(&["restart", TARGET])?;
-        systemctl(&[&["start"], &units[..]].concat())
-    })?;
-
-    if steps.is_dry_run {
-        return Ok(());
-    }
-
-    for &role in &plan.roles {
-        if !is_masked(&unit_of(role)) {
-            wait_for_heartbeat(role).await?;
-        }
-    }
-
-    Ok(())
+pub(super) fn has_override(role: Role) -> Result<bool> {
+    let folder = format!("/etc/systemd/system/{}.d", unit_of(role));
+    Ok(!layout::contents(Path::new(&folder))?.is_empty())
 }
 
 /// Waits for a heartbeat of the unit's process, which proves that it has accepted its settings and its database.
-async fn wait_for_heartbeat(role: Role) -> Result<(), Failure> {
+async fn wait_for_heartbeat(processes: &Processes, role: Role) -> Result<(), Failure> {
     let unit = unit_of(role);
-    let processes = Processes::new(deployment::client()?);
     let started = Instant::now();
 
-    while started.elapsed() < START_TIMEOUT && property(&unit, "ActiveState") == "active" {
-        let pid = property(&unit, "MainPID");
+    while started.elapsed() < START_TIMEOUT && is_active(&unit)? {
+        let pid = property(&unit, "MainPID")?;
         let is_unit = |process: &ProcessRow| process.serves(role.name()) && process.heartbeat.pid.to_string() == pid;
 
         if processes.all().await?.iter().any(is_unit) {
@@ -133,20 +154,19 @@ async fn wait_for_heartbeat(role: Role) -> Result<(), Failure> {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 
-    let log = program::run("journalctl", &["--unit", &unit, "--lines=8", "--output=cat"]).unwrap_or_default();
+    let log = program::run("journalctl", &["--unit", &unit, "--lines=8", "--output=cat"])
+        .unwrap_or_else(|error| format!("(unreadable, because {error})"));
     Err(Failure::other(format!(
         "{unit} has not started. Fix the cause, and run setup again. Its log ends with:\n{log}"
     )))
 }
 
-/// Returns the units to run. The operator turns one off by masking it.
-fn units(plan: &Plan) -> Vec<String> {
+fn units_of(plan: &Plan) -> Vec<String> {
     plan.roles
         .iter()
         .copied()
         .map(unit_of)
         .chain([TARGET, TIMER].map(str::to_owned))
-        .filter(|unit| !is_masked(unit))
         .collect()
 }
 
@@ -154,12 +174,12 @@ fn unit_of(role: Role) -> String {
     format!("overdue@{}.service", role.name())
 }
 
-fn is_masked(unit: &str) -> bool {
-    property(unit, "LoadState") == "masked"
+fn is_active(unit: &str) -> Result<bool> {
+    Ok(property(unit, "ActiveState")? == "active")
 }
 
-fn property(unit: &str, name: &str) -> String {
-    systemctl(&["show", "--value", "--property", name, unit]).unwrap_or_default()
+fn property(unit: &str, name: &str) -> Result<String> {
+    systemctl(&["show", "--value", "--property", name, unit])
 }
 
 fn systemctl(arguments: &[&str]) -> Result<String> {

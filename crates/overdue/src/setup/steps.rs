@@ -54,7 +54,7 @@ impl Steps {
         }
 
         // Delete the record of the last run first, so that the next run restarts the services after an interruption.
-        if Path::new(APPLIED).exists() {
+        if layout::exists(APPLIED)? {
             fs::remove_file(APPLIED)?;
         }
 
@@ -66,7 +66,7 @@ impl Steps {
 
     /// Creates a folder that only root can enter, unless it exists.
     pub(super) fn create_folder(&self, path: &str) -> Result<()> {
-        if Path::new(path).is_dir() {
+        if layout::metadata(Path::new(path))?.is_some_and(|found| found.is_dir()) {
             return Ok(());
         }
 
@@ -77,7 +77,7 @@ impl Steps {
 
     /// Replaces a file atomically, unless it has this content.
     pub(super) fn write(&self, path: &Path, content: impl AsRef<[u8]>, mode: u32) -> Result<()> {
-        if fs::read(path).is_ok_and(|current| current == content.as_ref()) {
+        if layout::read(path)?.is_some_and(|current| current == content.as_ref()) {
             return Ok(());
         }
 
@@ -103,8 +103,9 @@ impl Steps {
     }
 
     /// Returns true if the last run was complete and had these inputs, and this one has changed nothing.
-    pub(super) fn is_applied(&self, inputs: &str) -> bool {
-        !self.has_changes.get() && fs::read_to_string(APPLIED).is_ok_and(|applied| applied == inputs)
+    pub(super) fn is_applied(&self, inputs: &str) -> Result<bool> {
+        let applied = layout::read(Path::new(APPLIED))?;
+        Ok(!self.has_changes.get() && applied.as_deref() == Some(inputs.as_bytes()))
     }
 
     /// Records that the services run with these inputs.
@@ -142,7 +143,7 @@ impl Steps {
 /// Writes a file and its folder with modes that do not depend on the umask.
 fn write(path: &Path, content: &[u8], mode: u32) -> Result<()> {
     let folder = path.parent().unwrap_or(path);
-    if !folder.exists() {
+    if !layout::exists(folder)? {
         fs::create_dir(folder)?;
         fs::set_permissions(folder, Permissions::from_mode(0o755))?;
     }
