@@ -120,6 +120,7 @@ async fn state_files_of_earlier_releases_are_converted_without_a_message() {
     let (entries, mut with_codes): (Vec<&str>, _) = converted.lines().skip(1).partition(|line| line.contains("first"));
     assert_eq!(entries, [r#"["entry","refund_failed","first","first",null]"#]);
 
+    with_codes.retain(|line| !line.starts_with("unverified"));
     with_codes.extend(REFUND_WITH_CODES);
     with_codes.sort_unstable();
     std::fs::write(&file, with_codes.join("\n")).unwrap();
@@ -143,5 +144,27 @@ async fn a_check_that_cannot_run_is_reported_until_the_command_succeeds() {
     // After a successful delivery, only `--always` repeats the message.
     assert_eq!(notifier.message(&[], &invalid).await, None);
     assert!(notifier.message(&["--always"], &invalid).await.is_some());
+    notifier.world.close().await;
+}
+
+#[tokio::test]
+async fn problems_that_cannot_be_checked_are_not_reported_as_solved() {
+    let notifier = Notifier::new().await;
+    notifier.add_refund("first").await;
+    notifier.message(&[], &[]).await.unwrap();
+
+    notifier
+        .world
+        .execute("alter table unknown_payments rename to hidden")
+        .await;
+
+    let message = notifier.message(&[], &[]).await.unwrap();
+    for expected in [
+        "not checked now:\n- the rows of `overdue attention`",
+        "Not verified:\n- statements: ",
+    ] {
+        assert!(message.contains(expected), "{message}");
+    }
+    assert_eq!(notifier.message(&[], &[]).await, None);
     notifier.world.close().await;
 }

@@ -1,6 +1,7 @@
 //! `overdue notify`: passes the problems of `attention`, `doctor` and `audit` to a command when they change.
 
 mod earlier_state;
+mod obstacles;
 mod report;
 mod state;
 
@@ -11,10 +12,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use time::OffsetDateTime;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
 use self::report::Report;
+use self::state::State;
 use crate::failure::Failure;
 use crate::installed::Invocation;
 use crate::output::print;
@@ -37,22 +40,23 @@ pub(crate) struct Args {
 
 pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
     let report = Report::collect(&invocation.flags).await;
-    let state = state::of(&report);
     let sent = std::fs::read_to_string(&args.state_file).ok();
+    let today = OffsetDateTime::now_utc().to_julian_day();
+    let state = State::new(&report, sent.as_deref().unwrap_or_default(), today);
 
     if !args.always
         && let Some(sent) = sent.as_deref()
-        && (sent == state || earlier_state::is_current(sent, &report, &invocation.flags).await)
+        && (!state.has_news || earlier_state::is_current(sent, &report, &invocation.flags).await)
     {
         print("the findings have not changed");
-        if sent != state {
-            store_state(&args.state_file, state)?;
+        if sent != state.text {
+            store_state(&args.state_file, state.text)?;
         }
         return Ok(());
     }
 
     let sent_lines: HashSet<&str> = sent.as_deref().unwrap_or_default().lines().collect();
-    let message = report.message(|row| sent_lines.contains(state::line(row).as_str()));
+    let message = report.message(&state.unchecked, |row| sent_lines.contains(state::line(row).as_str()));
 
     send(&args.command, &message).await.map_err(|error| {
         Failure::other(format!(
@@ -60,10 +64,10 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
             args.command[0].display()
         ))
     })?;
-    print(format_args!("sent: {}", report.summary()));
+    print(format_args!("sent: {}", report.summary(&state.unchecked)));
 
     // The state is stored last, so that a crash repeats a message instead of losing it.
-    store_state(&args.state_file, state)
+    store_state(&args.state_file, state.text)
 }
 
 fn store_state(file: &Path, state: String) -> Result<(), Failure> {

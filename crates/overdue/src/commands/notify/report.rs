@@ -10,9 +10,11 @@ use support::finding::{Code, Diagnosis, Finding};
 use support::plural::counted;
 use tokio::process::Command;
 
+use super::obstacles;
 use crate::commands::attention::{Listing, Row};
 use crate::evidence_text;
 use crate::installed::Variables;
+use crate::output::escape;
 
 /// Time that one check may take.
 const CHECK_TIMEOUT: Duration = Duration::from_mins(10);
@@ -35,7 +37,12 @@ const ROWS_MAX: usize = 10;
 /// Results of all checks.
 #[derive(Default)]
 pub(super) struct Report {
+    /// Problems of `doctor` and `audit`, and commands that have failed.
     pub(super) findings: Vec<Finding>,
+    /// Output of `overdue doctor`, unless that has failed.
+    pub(super) diagnosis: Option<Diagnosis>,
+    /// True if `overdue audit` has returned a result.
+    pub(super) has_audit: bool,
     /// Output of `overdue attention`, unless that has failed.
     pub(super) attention: Option<Listing>,
 }
@@ -58,7 +65,10 @@ impl Report {
         let mut report = Self::default();
 
         match query::<Diagnosis>(&["doctor"], settings).await {
-            Ok(diagnosis) => report.findings = diagnosis.findings,
+            Ok(diagnosis) => {
+                report.findings.clone_from(&diagnosis.findings);
+                report.diagnosis = Some(diagnosis);
+            }
             Err(failure) => report.findings.push(failure),
         }
         if let Err(failure) = report.add_records(settings).await {
@@ -73,6 +83,8 @@ impl Report {
         self.attention = Some(query(&["attention", "--limit=100000"], settings).await?);
 
         let audit: Audit = query(&["audit"], settings).await?;
+        self.has_audit = true;
+
         for Rule { name, rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
             let problem = format!("the rule \"{rule}\" is broken by {}", counted(violations, "row"));
             self.findings.push(
@@ -92,33 +104,65 @@ impl Report {
         self.attention.as_ref().map_or(&[], |listing| &listing.items)
     }
 
+    pub(super) fn not_verified(&self) -> &[Finding] {
+        self.diagnosis.as_ref().map_or(&[], |diagnosis| &diagnosis.not_verified)
+    }
+
     /// Returns the findings that repeat no row. If rows may be missing, that is all of them.
     pub(super) fn other_findings(&self) -> Vec<Finding> {
-        let has_all_rows = self.attention.as_ref().is_some_and(|listing| !listing.has_more);
-        let is_listed = |finding: &Finding| match finding.identity() {
-            (Code::AuditRuleViolated, _, Some(rule)) => LISTED_RULES.contains(&rule),
-            (code, ..) => LISTED_CODES.contains(&code),
-        };
-
         self.findings
             .iter()
-            .filter(|finding| !(has_all_rows && is_listed(finding)))
+            .filter(|finding| !self.is_in_rows(finding.code, finding.part.as_deref()))
             .cloned()
             .collect()
     }
 
-    pub(super) fn summary(&self) -> String {
-        let host = whoami::hostname().unwrap_or_else(|_| "this machine".to_owned());
-
-        match self.rows().len() + self.other_findings().len() {
-            0 => format!("Overdue on {host}: no problems found"),
-            count => format!("Overdue on {host}: {} found", counted(count, "problem")),
+    /// Returns true if the check for this finding has run, so that its absence means that it is solved.
+    pub(super) fn has_checked(&self, code: Code, object: &str, part: Option<&str>) -> bool {
+        match code {
+            _ if self.is_in_rows(code, part) => true,
+            Code::CheckFailed => true,
+            Code::AuditRuleViolated => self.has_audit,
+            _ => self
+                .diagnosis
+                .as_ref()
+                .is_some_and(|diagnosis| !obstacles::may_hide(diagnosis, code, object)),
         }
     }
 
+    fn is_in_rows(&self, code: Code, part: Option<&str>) -> bool {
+        let has_all_rows = self.attention.as_ref().is_some_and(|listing| !listing.has_more);
+        let is_listed = match (code, part) {
+            (Code::AuditRuleViolated, Some(rule)) => LISTED_RULES.contains(&rule),
+            _ => LISTED_CODES.contains(&code),
+        };
+
+        has_all_rows && is_listed
+    }
+
+    /// Returns the first line of the message. `unchecked` names the earlier problems whose checks could not run.
+    pub(super) fn summary(&self, unchecked: &[String]) -> String {
+        let host = whoami::hostname().unwrap_or_else(|_| "this machine".to_owned());
+
+        let mut parts = Vec::new();
+        match self.rows().len() + self.other_findings().len() {
+            0 if unchecked.is_empty() => parts.push("no problems found".to_owned()),
+            0 => {}
+            count => parts.push(format!("{} found", counted(count, "problem"))),
+        }
+        if !unchecked.is_empty() {
+            parts.push(format!("{} may persist", counted(unchecked.len(), "earlier problem")));
+        }
+        if !self.not_verified().is_empty() {
+            parts.push(format!("{} not verified", counted(self.not_verified().len(), "point")));
+        }
+
+        format!("Overdue on {host}: {}", parts.join(", "))
+    }
+
     /// Returns the message. New rows precede those that were sent before, so that a backlog does not hide them.
-    pub(super) fn message(&self, was_sent: impl Fn(&Row) -> bool) -> String {
-        let mut paragraphs = vec![self.summary()];
+    pub(super) fn message(&self, unchecked: &[String], was_sent: impl Fn(&Row) -> bool) -> String {
+        let mut paragraphs = vec![self.summary(unchecked)];
         paragraphs.extend(evidence_text::items(&Finding::summarize(&self.other_findings())));
 
         let mut rows: Vec<&Row> = self.rows().iter().collect();
@@ -131,6 +175,18 @@ impl Report {
                 rows.len() - ROWS_MAX
             ));
         }
+
+        if !unchecked.is_empty() {
+            let mut items: Vec<String> = unchecked.iter().map(|name| format!("- {}", escape(name))).collect();
+            items.sort();
+            items.dedup();
+            paragraphs.push(format!("Reported earlier, and not checked now:\n{}", items.join("\n")));
+        }
+        if !self.not_verified().is_empty() {
+            let items = evidence_text::items(&Finding::summarize(self.not_verified()));
+            paragraphs.push(format!("Not verified:\n{}", items.join("\n")));
+        }
+
         paragraphs.join("\n\n") + "\n"
     }
 }
