@@ -50,12 +50,13 @@ const SOURCE_CHECKS: [Check; 14] = [
     ("release workflow", || Box::pin(release::workflow())),
 ];
 
-const RELEASE_CHECKS: [Check; 11] = [
+const RELEASE_CHECKS: [Check; 12] = [
     ("program", || Box::pin(package::program())),
     ("Debian package", || Box::pin(package::debian())),
     ("setup, five commands", || Box::pin(setup::five_commands())),
     ("setup, interrupted", || Box::pin(setup::interrupted())),
     ("setup, shared servers", || Box::pin(setup::shared_servers())),
+    ("setup, archive and faults", || Box::pin(setup::from_archive())),
     ("setup, upgrade", || Box::pin(setup::upgrade())),
     ("setup, before a release", || Box::pin(setup::release_gate())),
     ("systemd sandbox", || Box::pin(systemd::sandbox())),

@@ -1,6 +1,8 @@
 //! `overdue setup` from the built package, on a clean Debian system with systemd and Debian's servers.
 
+mod archive;
 mod daily_use;
+mod faults;
 mod first_run;
 mod interruptions;
 mod machine;
@@ -9,6 +11,7 @@ mod release_gate;
 mod shared_servers;
 mod upgrade;
 
+pub(crate) use self::archive::from_archive;
 pub(crate) use self::first_run::five_commands;
 pub(crate) use self::interruptions::interrupted;
 pub(crate) use self::release_gate::release_gate;
