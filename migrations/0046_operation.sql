@@ -38,3 +38,7 @@ begin
     end loop;
 end
 $$;
+
+alter table processes add column startup jsonb;
+comment on column processes.startup is
+    'Fingerprint of the loaded shop file, and the supervisor. Null if the version of the process does not report them.';

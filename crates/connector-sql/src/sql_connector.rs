@@ -65,6 +65,7 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
         payment_hook: file.payment.hook().map(str::to_owned),
         backdates: orders.is_backdated,
         time_zone: file.time_zone.as_ref().map(|zone| zone.as_str().to_owned()),
+        file_fingerprint: file.fingerprint.clone(),
         clock_settings: format!(
             "time_zone={zone} backdated={} created={}",
             orders.is_backdated, orders.created.text

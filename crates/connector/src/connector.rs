@@ -149,6 +149,8 @@ pub struct Profile {
     pub time_zone: Option<String>,
     /// Fingerprint of the settings that determine an order's time of creation. Deployments store this value.
     pub clock_settings: String,
+    /// Hash of the shop file, without its comments and layout.
+    pub file_fingerprint: String,
 }
 
 impl Profile {

@@ -42,6 +42,7 @@ pub(crate) fn process() -> ProcessRow {
         is_first: false,
         follows_mode: false,
         delayed_loops: Some(Vec::new()),
+        startup: None,
         sweep_leader: true,
         held_orders: 318,
         counters: BTreeMap::new(),

@@ -45,7 +45,7 @@ impl<'a> Examination<'a> {
         };
         if clock.is_some() {
             examination.report.notes.extend(notes::of_deployment(deployment).await);
-            examination.list_unchecked_loops().await;
+            examination.examine_heartbeats().await;
             examination.examine_payments().await;
             examination.examine_statements().await;
         }
@@ -99,13 +99,17 @@ impl<'a> Examination<'a> {
     }
 
     /// Errors are ignored, because `postgresql.rs` reports them as findings.
-    async fn list_unchecked_loops(&mut self) {
+    async fn examine_heartbeats(&mut self) {
         if let Ok(processes) = Processes::new(self.deployment.client.clone()).all().await {
             let loops = store::unchecked_loops(&processes);
             self.report.add_unverified(loops.into_iter().map(|point| Finding {
                 object: escape(&point.object),
                 ..point
             }));
+
+            let tables = self.deployment.orders.tables;
+            let current = tables.map(|tables| tables.profile().file_fingerprint.as_str());
+            store::compare_shop_files(&processes, current, &mut self.report);
         }
     }
 

@@ -81,7 +81,7 @@ pub(crate) async fn examine_in_parts(
     broker_check: BrokerCheck,
 ) -> Result<(Diagnosis, Evidence), Failure> {
     let gateways = gateways(&scope.gateways)?;
-    let location = OrderLocation::for_reading(&scope.shop)?;
+    let location = order_location(&scope.shop)?;
     let client = servers::single_client(&scope.database)?;
 
     let deployment = Deployment {
@@ -115,6 +115,12 @@ pub(crate) async fn examine_in_parts(
         None => Evidence::default(),
     };
     Ok((diagnosis, pings))
+}
+
+/// Reads the shop file anew, also within a running process, so that edits are found.
+fn order_location(settings: &ShopSettings) -> Result<OrderLocation, Failure> {
+    let advice = "Fix this before a restart: running processes keep their settings, but none can start with these.";
+    OrderLocation::for_reading(settings).map_err(|failure| failure.with_advice(advice))
 }
 
 async fn examine_broker(scope: &Scope, examination: Examination<'_>) -> Result<Diagnosis, Failure> {

@@ -22,6 +22,7 @@ mod run;
 mod servers;
 mod settings;
 mod setup;
+mod supervisor;
 mod telemetry;
 mod watch_report;
 

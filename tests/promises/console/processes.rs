@@ -43,6 +43,7 @@ fn heartbeat(id: &str, work: Work) -> Heartbeat {
         is_first: true,
         follows_mode: false,
         delayed_loops: Some(Vec::new()),
+        startup: None,
         sweep_leader: false,
         held_orders: 3,
         counters: [("closed".to_owned(), closed)].into(),

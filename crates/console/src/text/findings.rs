@@ -88,6 +88,7 @@ findings! {
     NoProcess: "没有进程在运行，订单不会关闭", "运行 `overdue run`。";
     RoleMissing: "必需的角色没有进程在运行", "用 `overdue run --only` 加角色名启动进程。";
     VersionsMixed: "各进程的版本不一致", "完成或回退升级，重启另一版本的进程。";
+    ShopFileDiffers: "有进程加载的商城配置文件版本不一致", "确认各机器上的商城配置文件相同，然后重启这些进程。";
     HeartbeatMissing: "进程已停止发送心跳", "确认该进程在运行，且能连接数据库。";
     LogLinesDropped: "进程丢弃了部分日志", "检查日志收集程序，然后重启该进程。";
     LoopStopped: "后台任务卡住或持续失败", "排除其依赖的服务器的故障；如仍无进展，重启该进程。";

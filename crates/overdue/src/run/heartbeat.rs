@@ -7,7 +7,9 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{CircuitTarget, DelayedLoop, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes, StoreError};
+use store::{
+    CircuitTarget, DelayedLoop, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes, Startup, StoreError,
+};
 use support::retry;
 use time::OffsetDateTime;
 use uuid::Uuid;
@@ -21,6 +23,7 @@ use crate::telemetry::dropped_lines;
 pub(super) struct HeartbeatSource {
     pub(super) roles: Vec<String>,
     pub(super) follows_mode: bool,
+    pub(super) startup: Startup,
     pub(super) metrics: RoleMetrics,
     pub(super) gateways: Gateways,
     pub(super) endpoints: EndpointStates,
@@ -117,6 +120,7 @@ impl HeartbeatWriter {
         let HeartbeatSource {
             roles,
             follows_mode,
+            startup,
             metrics,
             gateways,
             endpoints,
@@ -135,6 +139,7 @@ impl HeartbeatWriter {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             roles: roles.clone(),
             started_at: self.started_at,
+            startup: Some(startup.clone()),
             is_first: !self.is_stored,
             follows_mode: *follows_mode,
             sweep_leader: self.runner.leadership().is_leader(),

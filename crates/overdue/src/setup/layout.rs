@@ -12,9 +12,6 @@ use crate::settings::{Role, SETTINGS_DIR};
 pub(super) const PROGRAM: &str = "/usr/bin/overdue";
 pub(super) const UNIT: &str = "/usr/lib/systemd/system/overdue@.service";
 
-/// Additions to the unit. The name sorts before `override.conf`, so that `systemctl edit` wins.
-pub(super) const DROP_IN: &str = "/etc/systemd/system/overdue@.service.d/10-setup.conf";
-
 /// Folder with the shop file and keys, which the roles read as members of [`GROUP`].
 pub(super) const CREDENTIALS: &str = "/etc/overdue/credentials";
 pub(super) const GROUP: &str = "overdue-credentials";

@@ -7,13 +7,14 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, bail};
 use store::{ProcessRow, Processes};
 
-use super::layout::{self, CREDENTIALS, DROP_IN, GROUP, LOGINS, PROGRAM, UNIT};
+use super::layout::{self, CREDENTIALS, GROUP, LOGINS, PROGRAM, UNIT};
 use super::logins::Server;
 use super::plan::Plan;
 use super::steps::Steps;
 use super::{program, versions};
 use crate::failure::Failure;
 use crate::settings::Role;
+use crate::supervisor::DROP_IN;
 
 const TARGET: &str = "overdue.target";
 const TIMER: &str = "overdue-notify.timer";

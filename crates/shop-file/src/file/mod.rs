@@ -4,6 +4,7 @@ mod cancelled_status;
 mod checks;
 mod document;
 mod draft_marks;
+mod fingerprint;
 mod methods;
 mod parts;
 mod settlement;
@@ -67,6 +68,8 @@ pub struct ShopFile {
     pub ignored: Vec<String>,
     /// Keys that `overdue shop init` has guessed and the owner has not confirmed.
     pub guessed_keys: Vec<String>,
+    /// Hash of the settings. Comments and layout do not affect it.
+    pub fingerprint: String,
 }
 
 impl ShopFile {
@@ -156,6 +159,7 @@ impl ShopFile {
             orders,
             ignored: document.compare.ignore,
             guessed_keys: draft_marks::guessed_keys(text),
+            fingerprint: fingerprint::of(source.toml()?, source.syntax),
         })
     }
 

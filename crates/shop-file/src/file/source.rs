@@ -1,5 +1,6 @@
 //! Parses the SQL in the keys of a shop file, and adds the file and line to each error.
 
+use serde::de::DeserializeOwned;
 use support::text;
 use toml::Spanned;
 
@@ -25,12 +26,17 @@ impl Source<'_> {
         BadShopFile(format!("{}, line {}: {problem}", self.name, self.line(position)))
     }
 
-    /// Reads the TOML, and keeps these sections.
-    pub(super) fn document(&self, sections: Sections) -> Result<Document, BadShopFile> {
-        let document: Document = toml::from_str(self.text).map_err(|error| {
+    /// Deserializes the whole file.
+    pub(super) fn toml<T: DeserializeOwned>(&self) -> Result<T, BadShopFile> {
+        toml::from_str(self.text).map_err(|error| {
             let start = error.span().map_or(0, |span| span.start);
             self.error_at(start, &error.message().replace('\n', " "))
-        })?;
+        })
+    }
+
+    /// Reads the TOML, and keeps these sections.
+    pub(super) fn document(&self, sections: Sections) -> Result<Document, BadShopFile> {
+        let document: Document = self.toml()?;
 
         match sections {
             Sections::All if document.close.is_none() => Err(self.error_at(

@@ -195,3 +195,21 @@ fn only_is_a_condition_for_the_statements_of_a_payment() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn the_fingerprint_changes_with_settings_but_not_with_comments_or_layout() {
+    for (from, to, is_same) in [
+        ("\n", "\r\n", true),
+        ("minutes = 30", "minutes=30 # as before", true),
+        ("status = 0 -- new", "status=0 /* unpaid */", true),
+        ("[close]", "[compare]\nignore = ['log']\n[close]", true),
+        ("minutes = 30", "minutes = 60", false),
+        ("overdue@db", "overdue:secret@db", false),
+        ("free + :n", "free - :n", false),
+        ("free + :n", "free + :n /*! + 1 */", false),
+        ("may_change", "must_change", false),
+    ] {
+        let edited = ShopFile::parse("copy.toml", &FILE.replace(from, to)).unwrap();
+        assert_eq!(edited.fingerprint == sample().fingerprint, is_same, "{to}");
+    }
+}

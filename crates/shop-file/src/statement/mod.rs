@@ -92,8 +92,7 @@ impl Statement {
         }
 
         // The parser cannot see SQL that MySQL executes inside comments, so an outline would be incomplete.
-        let has_hidden_sql = EXECUTABLE_COMMENTS.iter().any(|opening| text.contains(opening));
-        let outline = if has_hidden_sql {
+        let outline = if has_hidden_sql(text) {
             None
         } else {
             parser::outline(&tokens, syntax)
@@ -111,6 +110,18 @@ impl Statement {
     /// Returns the effect of the statement, or `None` if the parser does not understand it.
     pub fn action(&self) -> Option<Action> {
         self.outline.as_ref().map(|outline| outline.action)
+    }
+
+    /// Returns the tokens without comments and layout, or the whole text if a comment affects the server.
+    pub(crate) fn significant_parts(&self) -> Vec<&str> {
+        if has_hidden_sql(&self.text) || self.text.contains("/*+") {
+            return vec![self.text.as_str()];
+        }
+
+        self.tokens
+            .iter()
+            .map(|token| &self.text[token.bytes.clone()])
+            .collect()
     }
 
     /// Returns the first word in lower case, such as `update`.
@@ -263,6 +274,10 @@ impl Statement {
         query.text(&self.text[position..bytes.end]).text("\n");
         Ok(())
     }
+}
+
+fn has_hidden_sql(text: &str) -> bool {
+    EXECUTABLE_COMMENTS.iter().any(|opening| text.contains(opening))
 }
 
 #[cfg(test)]

@@ -145,7 +145,7 @@ fn is_replaced(silent: &ProcessRow, alive: &[&ProcessRow]) -> bool {
     })
 }
 
-fn name(process: &ProcessRow) -> String {
+pub(super) fn name(process: &ProcessRow) -> String {
     format!("process {} on {}", process.heartbeat.pid, process.heartbeat.host)
 }
 
@@ -178,6 +178,7 @@ pub(crate) mod tests {
             is_first: false,
             follows_mode: false,
             delayed_loops: Some(Vec::new()),
+            startup: None,
             sweep_leader: false,
             held_orders: 0,
             counters: BTreeMap::new(),

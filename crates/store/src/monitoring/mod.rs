@@ -10,6 +10,7 @@ mod overview;
 mod processes;
 mod recoveries;
 mod results;
+mod startup;
 mod step_log;
 mod totals;
 
@@ -21,5 +22,6 @@ pub use self::overview::{COUNT_MAX, Count, OutboxCounts, Overview, Waiting, over
 pub use self::processes::{HEARTBEAT_EVERY, Heartbeat, ProbeRequest, ProcessRow, Processes, SILENT_AFTER};
 pub use self::recoveries::{RecoveredPayment, recovered_payments};
 pub use self::results::{AmountTotals, PeriodResult, Results, results_since};
+pub use self::startup::{Startup, Supervisor};
 pub use self::step_log::{OrderStep, OrderStepRow, StepLog, StepLogWriter, delete_old_steps, order_steps};
 pub use self::totals::{TOTALS_RETENTION, Totals, record_minute, totals};

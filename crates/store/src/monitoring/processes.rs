@@ -11,7 +11,7 @@ use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
 use crate::sql::{bigint, seconds, unsigned};
-use crate::{CircuitState, CircuitTarget, DelayedLoop, Lateness, StoreError, TOTALS_RETENTION};
+use crate::{CircuitState, CircuitTarget, DelayedLoop, Lateness, Startup, StoreError, TOTALS_RETENTION};
 
 /// Processes that use a database.
 #[derive(Clone)]
@@ -34,6 +34,8 @@ pub struct Heartbeat {
     pub roles: Vec<String>,
     /// Time at which the process started.
     pub started_at: OffsetDateTime,
+    /// Configuration at that time. `None` if the version of the process does not report it.
+    pub startup: Option<Startup>,
     /// True for the first heartbeat of the process. The totals per minute grow by the difference between a heartbeat
     /// and the stored one before it. If none is stored, a first heartbeat counts in full. A later one adds nothing,
     /// because its row was deleted and the difference is unknown.
@@ -92,7 +94,7 @@ pub const SILENT_AFTER: Duration = Duration::from_secs(15);
 
 const COLUMNS: &str = "id::text as id, host, pid, version, roles, started_at, seen_at, follows_mode, sweep_leader,
     held_orders, counters::text as counters, circuits::text as circuits, late, paid, fired, rescued,
-    delayed_loops::text as delayed_loops,
+    delayed_loops::text as delayed_loops, startup::text as startup,
     extract(epoch from clock_timestamp() - seen_at)::float8 as silent_s,
     extract(epoch from clock_timestamp() - started_at)::float8 as up_s";
 
@@ -121,9 +123,13 @@ impl Processes {
             .delayed_loops
             .as_ref()
             .map(|loops| serde_json::json!(loops).to_string());
+        let startup = beat
+            .startup
+            .as_ref()
+            .map(|startup| serde_json::json!(startup).to_string());
         let late: Vec<i64> = beat.lateness.counts.iter().copied().map(bigint).collect();
 
-        let values: [&(dyn ToSql + Sync); 18] = [
+        let values: [&(dyn ToSql + Sync); 19] = [
             &beat.id,
             &beat.host,
             &i64::from(beat.pid),
@@ -142,6 +148,7 @@ impl Processes {
             &bigint(beat.paid),
             &beat.follows_mode,
             &delayed_loops,
+            &startup,
         ];
 
         let rows = self.client.query(include_str!("record_heartbeat.sql"), &values).await?;
@@ -217,6 +224,7 @@ fn probe(row: &Row) -> Result<Option<ProbeRequest>, StoreError> {
 
 fn process(row: &Row) -> Result<ProcessRow, StoreError> {
     let delayed_loops: Option<&str> = row.try_get("delayed_loops")?;
+    let startup: Option<&str> = row.try_get("startup")?;
     let heartbeat = Heartbeat {
         id: row.try_get("id")?,
         host: row.try_get("host")?,
@@ -232,6 +240,7 @@ fn process(row: &Row) -> Result<ProcessRow, StoreError> {
         counters: serde_json::from_str(row.try_get("counters")?).unwrap_or_default(),
         circuits: serde_json::from_str(row.try_get("circuits")?).unwrap_or_default(),
         delayed_loops: delayed_loops.and_then(|loops| serde_json::from_str(loops).ok()),
+        startup: startup.and_then(|startup| serde_json::from_str(startup).ok()),
         lateness: Lateness::from_columns(row.try_get("late")?, 0),
         paid: unsigned(row.try_get("paid")?),
         fired: unsigned(row.try_get("fired")?),

@@ -19,15 +19,16 @@
 -- $16: paid orders.
 -- $17: true if the process watches without --watch.
 -- $18: loops that fail or make no progress.
+-- $19: shop file and supervisor.
 with before as (
     select late, paid, fired, rescued from processes where id = $1::text::uuid
 ),
 
 heartbeat as (
     insert into processes (id, host, pid, version, roles, started_at, sweep_leader, held_orders, counters, circuits,
-                           late, fired, rescued, paid, follows_mode, obeys_pauses, delayed_loops)
+                           late, fired, rescued, paid, follows_mode, obeys_pauses, delayed_loops, startup)
     values ($1::text::uuid, $2, $3, $4, $5, $6, $7, $8, $9::text::jsonb, $10::text::jsonb, $11, $13, $14, $16, $17,
-            true, $18::text::jsonb)
+            true, $18::text::jsonb, $19::text::jsonb)
     on conflict (id) do update
     set seen_at = clock_timestamp(), roles = excluded.roles, sweep_leader = excluded.sweep_leader,
         held_orders = excluded.held_orders,

@@ -144,6 +144,8 @@ pub enum Code {
     RoleMissing,
     /// Processes run in different versions.
     VersionsMixed,
+    /// A running process has loaded another version of the shop file.
+    ShopFileDiffers,
     /// A process has stopped sending heartbeats.
     HeartbeatMissing,
     /// A process has dropped lines of its log.

@@ -20,7 +20,7 @@ use ::webhook::EndpointStates;
 use ::worker::send_reminders;
 use database::{Client, Purpose};
 use futures_util::FutureExt as _;
-use store::{Mode, Reminders};
+use store::{Mode, Reminders, Startup};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -41,6 +41,7 @@ use super::tasks::Tasks;
 use crate::failure::{Failure, Kind};
 use crate::servers;
 use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings};
+use crate::supervisor;
 
 /// The roles that run in this process.
 pub(crate) struct Roles {
@@ -133,6 +134,13 @@ impl Roles {
             serve(&mut context, port, stores, &metrics, monitoring.clone(), &mut tasks)?;
         }
 
+        let startup = Startup {
+            shop_file: context
+                .orders
+                .tables()
+                .map(|tables| tables.profile().file_fingerprint.clone()),
+            supervisor: supervisor::detect(),
+        };
         let Context {
             roles,
             gateways,
@@ -149,6 +157,7 @@ impl Roles {
         let source = HeartbeatSource {
             roles: names.iter().map(|&name| name.to_owned()).collect(),
             follows_mode: process_mode.is_following(),
+            startup,
             metrics: metrics.clone(),
             gateways: gateways.clone(),
             endpoints,
