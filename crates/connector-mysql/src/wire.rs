@@ -1,7 +1,7 @@
 //! Sends statements: queries as prepared statements, and changes as text, several per packet.
 
 use connector_sql::{Executed, SqlError};
-use futures_util::StreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use shop_file::{Query, Row};
 use sqlx::AssertSqlSafe;
 use sqlx::mysql::{MySqlArguments, MySqlConnection};
@@ -22,10 +22,13 @@ pub(crate) async fn fetch(query: &Query, connection: &mut MySqlConnection) -> Re
     let mut arguments = MySqlArguments::default();
     let sql = query.render(|value| bind(value, &mut arguments));
 
-    let rows = sqlx::query_with(AssertSqlSafe(sql), arguments)
-        .fetch_all(connection)
-        .await
-        .map_err(sql_error)?;
+    let mut result = sqlx::query_with(AssertSqlSafe(sql), arguments).fetch(connection);
+    let mut rows = Vec::new();
+    while let Some(row) = result.try_next().await.map_err(sql_error)? {
+        if rows.len() < query.rows_kept() {
+            rows.push(row);
+        }
+    }
 
     rows.iter().map(|row| read_row(row).map_err(sql_error)).collect()
 }

@@ -48,7 +48,8 @@ impl PostgresSession {
 
         let started = Instant::now();
         let statements: Vec<_> = statements.iter().map(String::as_str).collect();
-        let Responses { completed, error } = self.wire.run(&statements, Scope::Shared).await;
+        let rows_kept = queries.iter().map(|query| query.rows_kept()).max().unwrap_or(0);
+        let Responses { completed, error } = self.wire.run_keeping(&statements, Scope::Shared, rows_kept).await;
 
         // The first and the last response belong to the lock timeout.
         let mut results = Vec::new();
@@ -104,7 +105,9 @@ impl Session for PostgresSession {
     }
 
     async fn fetch(&mut self, query: &Query) -> Result<Vec<Row>, SqlError> {
-        self.wire.fetch(&query.render(literal)).await
+        let sql = query.render(literal);
+        let responses = self.wire.run_keeping(&[&sql], Scope::Shared, query.rows_kept()).await;
+        self.wire.decode(&responses.into_last_rows()?).await
     }
 
     async fn execute(&mut self, queries: &[&Query], wait: LockWait) -> Vec<Result<Executed, SqlError>> {

@@ -113,7 +113,7 @@ impl Wire {
 
     /// Sends SQL as it is, and discards the result.
     pub(crate) async fn command(&mut self, sql: &str) -> Result<(), SqlError> {
-        self.send(sql.to_owned()).await.into_last_rows().map(drop)
+        self.send(sql.to_owned(), 0).await.into_last_rows().map(drop)
     }
 
     pub(crate) async fn fetch(&mut self, sql: &str) -> Result<Vec<Row>, SqlError> {
@@ -123,6 +123,11 @@ impl Wire {
 
     /// Runs statements in one round trip. Outside of a transaction, they get their own.
     pub(crate) async fn run(&mut self, statements: &[&str], scope: Scope) -> Responses {
+        self.run_keeping(statements, scope, usize::MAX).await
+    }
+
+    /// As [`Self::run`], but discards the rows of each statement after the first `rows_kept`.
+    pub(crate) async fn run_keeping(&mut self, statements: &[&str], scope: Scope, rows_kept: usize) -> Responses {
         let Envelope {
             opening,
             closing,
@@ -131,7 +136,7 @@ impl Wire {
         let opening_count = opening.len();
         let sql = [&opening, statements, &[closing]].concat().join("\n;\n");
 
-        let Responses { completed, mut error } = self.send(sql).await;
+        let Responses { completed, mut error } = self.send(sql, rows_kept).await;
 
         // If not even the opening has run, there is nothing to undo.
         let needs_recovery = error.is_some() && !completed.is_empty();
@@ -170,14 +175,15 @@ impl Wire {
         }
     }
 
-    async fn send(&mut self, sql: String) -> Responses {
+    async fn send(&mut self, sql: String, rows_kept: usize) -> Responses {
         let mut messages = sqlx::raw_sql(AssertSqlSafe(sql)).fetch_many(&mut self.connection);
         let mut completed = Vec::new();
         let mut rows = Vec::new();
 
         while let Some(message) = messages.next().await {
             match message {
-                Ok(Either::Right(row)) => rows.push(row),
+                Ok(Either::Right(row)) if rows.len() < rows_kept => rows.push(row),
+                Ok(Either::Right(_)) => {}
                 Ok(Either::Left(done)) => {
                     completed.push(Response {
                         rows: std::mem::take(&mut rows),

@@ -13,6 +13,7 @@ mod driver;
 mod full_reads;
 mod orders;
 mod recording_signal;
+mod row_limits;
 mod search;
 mod settle;
 mod sql_connector;

@@ -3,6 +3,8 @@
 //! While the trial runs, [`ChangedRows::add`] records each row when a statement first touches it. Just before the
 //! rollback, [`ChangedRows::compare`] reads these rows again by primary key, and lists the columns that differ.
 
+use std::collections::BTreeSet;
+
 use connector::{ColumnChange, RowChange, RowChangeKind};
 use shop_file::{Catalog, Query, Row, Table, TableName, Value};
 
@@ -12,6 +14,8 @@ use crate::driver::{Connection, Dialect, Fetch as _, SqlError};
 #[derive(Default)]
 pub(super) struct ChangedRows {
     touched: Vec<TouchedRow>,
+    /// Table and key of each touched row. `Value` is not `Ord`, so a key is represented by its debug output.
+    keys: BTreeSet<(TableName, String)>,
     /// Changes whose rows cannot be identified.
     summaries: Vec<RowChange>,
 }
@@ -53,7 +57,7 @@ impl ChangedRows {
     pub(super) fn add(&mut self, name: &TableName, table: &Table, rows: Vec<Row>, kind: RowChangeKind) {
         for row in rows {
             let key = primary_key_of(&row, table);
-            if self.contains(name, &key) {
+            if !self.keys.insert((name.clone(), format!("{key:?}"))) {
                 continue;
             }
 
@@ -68,10 +72,6 @@ impl ChangedRows {
                 before,
             });
         }
-    }
-
-    fn contains(&self, table: &TableName, key: &[Value]) -> bool {
-        self.touched.iter().any(|row| row.table == *table && row.key == key)
     }
 
     /// Records a summary, such as a row count, for a change whose rows cannot be identified.

@@ -26,7 +26,7 @@ use self::orders::ChosenOrders;
 pub(crate) use self::preview::Preview;
 pub(crate) use self::trial::advice;
 use crate::database::Database;
-use crate::driver::{Connection, SqlError};
+use crate::driver::{Cause, Connection, SqlError};
 use crate::orders::{Columns, GroupState};
 
 impl Database {
@@ -77,6 +77,19 @@ impl Check<'_> {
             .push("the tables, columns and privileges of all statements exist".to_owned());
 
         let columns = Columns::read(self.connection, self.file).await?;
+        match self.examine_orders(columns, ids, gateways).await {
+            Err(error) if error.cause == Cause::TooManyRows => {
+                self.report.error(Code::TrialFailed, None, &error, advice(&error));
+            }
+            result => result?,
+        }
+
+        self.list_limits();
+        Ok(self.report)
+    }
+
+    /// Runs the file's statements for real orders.
+    async fn examine_orders(&mut self, columns: Columns, ids: &[OrderId], gateways: &[String]) -> Result<(), SqlError> {
         self.examine_newest(columns, gateways).await?;
         let orders = self.choose_orders(columns, ids).await?;
         if let Some((id, _)) = orders.shown.first() {
@@ -94,9 +107,7 @@ impl Check<'_> {
             }
         }
 
-        self.run_trials(columns, orders).await?;
-        self.list_limits();
-        Ok(self.report)
+        self.run_trials(columns, orders).await
     }
 
     /// Closes each order on trial, and then all of them together.

@@ -11,8 +11,9 @@ use shop_file::{Action, Catalog, Parameters, Query, Statement, Table, TableUse, 
 
 use super::changed_rows::{ChangedRows, select_list};
 use super::coverage::Coverage;
-use crate::driver::{Cause, Connection, Dialect, Executed, Fetch as _, FullRead, SqlError};
+use crate::driver::{Cause, Connection, Dialect, Executed, FullRead, SqlError};
 use crate::full_reads::{describe, table_of};
+use crate::row_limits::RowLimit;
 use crate::settle::Observer;
 
 /// Observations of one trial.
@@ -99,11 +100,11 @@ impl<'a> Preview<'a> {
         query: Option<Query>,
         kind: RowChangeKind,
     ) -> Result<bool, SqlError> {
-        let (Some(query), Some(table)) = (query, self.table_with_key(target)) else {
+        let (Some(mut query), Some(table)) = (query, self.table_with_key(target)) else {
             return Ok(false);
         };
 
-        let rows = query.rows(connection).await?;
+        let rows = RowLimit::STEP.fetch(connection, &mut query).await?;
 
         let is_found = !rows.is_empty();
         self.rows.add(&target.name, table, rows, kind);
@@ -167,6 +168,7 @@ impl Observer for Preview<'_> {
         if let Some((target, table)) = self.returning_target(statement) {
             let columns = select_list(connection.dialect(), table, &target.alias);
             query.text(&format!("returning {columns}"));
+            query.keep_rows(RowLimit::STEP.rows_to_read());
         }
 
         let is_first_use = self.approved.insert(statement.text.clone());

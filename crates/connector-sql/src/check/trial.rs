@@ -10,6 +10,7 @@ use super::examination::Check;
 use super::preview::Preview;
 use crate::driver::{Cause, Rollback, SqlError};
 use crate::orders::{Columns, GroupState, Schema, excluded, ids_meeting, lock_orders};
+use crate::row_limits;
 use crate::settle::{Job, LockedRows, Locking, Observer, TRANSACTION_ORDERS_MAX, payment_parameters, run};
 
 /// Orders and statements of a trial. A single group is previewed; several groups run with the batched plan.
@@ -127,6 +128,8 @@ impl Check<'_> {
                 .report
                 .verified
                 .push("several orders close in one transaction".to_owned()),
+            // A worker would divide these orders among several transactions.
+            Err(error) if error.cause == Cause::TooManyRows => {}
             Err(error) if matches!(error.kind, ErrorKind::Slow | ErrorKind::Busy) => {
                 let finding = Finding::new(
                     Code::TrialSkipped,
@@ -310,6 +313,7 @@ pub(crate) fn advice(error: &SqlError) -> &'static str {
         (_, Cause::NoMatch) => {
             "correct that row or the statement; if no row needs to match, as for unlimited stock, use `may_change`"
         }
+        (_, Cause::TooManyRows) => row_limits::ADVICE,
         (_, Cause::FullRead) => "return the primary keys of these rows in `rows`, and change the rows by primary key",
         (_, Cause::TablePrivilege | Cause::OtherPrivilege | Cause::RowSecurity) => {
             "grant this privilege, which a trigger or default may need"

@@ -26,6 +26,8 @@ pub enum Cause {
     NoMatch,
     /// A trial has stopped a change that would lock a whole table.
     FullRead,
+    /// A statement has returned or matched more rows than an order may have.
+    TooManyRows,
     /// The server rejected user or password.
     Login,
     /// The user may not use the database.

@@ -4,8 +4,9 @@ use std::collections::HashSet;
 
 use order::OrderId;
 
+use super::batches::LOAD_MAX;
 use super::columns::Schema;
-use super::load::{LOAD_MAX, ids_meeting, read};
+use super::load::{ids_meeting, read};
 use super::row::OrderRow;
 use crate::driver::{Connection, SqlError};
 

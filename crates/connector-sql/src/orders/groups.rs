@@ -5,7 +5,7 @@
 //! - Linked orders with exactly the same trades form a *group*, which closes together or not at all. An order with an
 //!   additional trade is in another group, because that trade must be queried first.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use connector::{Lookup, OrderError, ShopStatus, Trade};
 use order::{Deadline, OrderId};
@@ -143,9 +143,10 @@ impl<'a> TradeGraph<'a> {
     fn linked_orders(&self, start: &'a OrderId) -> BTreeSet<&'a OrderId> {
         let mut linked = BTreeSet::from([start]);
         let mut unvisited = vec![start];
+        let mut seen_trades = HashSet::new();
 
         while let Some(id) = unvisited.pop() {
-            for trade in self.trades_of(id) {
+            for trade in self.trades_of(id).iter().filter(|trade| seen_trades.insert(*trade)) {
                 for &other in self.orders_of(trade) {
                     if linked.insert(other) {
                         unvisited.push(other);

@@ -4,13 +4,13 @@ use std::collections::{BTreeSet, HashMap};
 
 use connector::{Listing, ShopOrder, ShopStatus, Trade};
 use order::OrderId;
-use shop_file::{Row, ShopFile, Value};
+use shop_file::Row;
 
 use super::columns::Schema;
-use super::load::{duplicate_id, order_rows, parse_trades};
+use super::load::{duplicate_id, order_rows};
 use super::row::{OrderRow, status};
-use super::trades::paid_with;
-use crate::driver::{Connection, Fetch as _, SqlError};
+use super::trades::{paid_with, trades_of};
+use crate::driver::{Connection, SqlError};
 
 /// Adds distinct orders to the listing, and returns other orders of their trades. After an error, nothing was added.
 /// `trades_prefix` is SQL that precedes the query `trades`.
@@ -37,7 +37,7 @@ pub(crate) async fn add_to_listing(
     }
 
     let mut trades_by_order: HashMap<OrderId, BTreeSet<Trade>> = HashMap::with_capacity(ids.len());
-    for (id, trade) in prefixed_trades(connection, schema.file, &values, trades_prefix).await? {
+    for (id, trade) in trades_of(connection, schema.file, &values, trades_prefix).await? {
         trades_by_order.entry(id).or_default().insert(trade);
     }
     listing.paid_with.extend(paid_with(connection, schema, &paid).await?);
@@ -78,20 +78,4 @@ pub(crate) async fn without_trades(
 
     let rows = order_rows(connection, schema, &values).await?;
     Ok(rows.iter().filter_map(parse).collect())
-}
-
-/// Runs the query `trades` once for all these orders.
-async fn prefixed_trades(
-    connection: &mut Connection,
-    file: &ShopFile,
-    ids: &[Value],
-    prefix: &str,
-) -> Result<Vec<(OrderId, Trade)>, SqlError> {
-    let Some(trades) = &file.orders.trades else {
-        return Ok(Vec::new());
-    };
-
-    let mut query = trades.for_orders(ids).map_err(SqlError::missing_parameter)?;
-    let rows = query.prepend(prefix).rows(connection).await;
-    parse_trades(rows.map_err(|error| error.at(file, trades.line))?, file, trades)
 }

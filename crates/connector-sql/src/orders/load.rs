@@ -8,12 +8,12 @@ use order::OrderId;
 use shop_file::{Query, Row, ShopFile, Statement, Value};
 use time::OffsetDateTime;
 
+use super::batches::Batches;
 use super::columns::Schema;
 use super::row::{OrderRow, select_orders};
+use super::trades::trades_of;
 use crate::driver::{Connection, Fetch as _, SqlError};
-
-/// Maximum number of orders that one statement reads.
-pub(super) const LOAD_MAX: usize = 512;
+use crate::row_limits::RowLimit;
 
 /// Orders, and all others with which they share a trade. `read` needs several queries, so orders that are not locked
 /// may change in between.
@@ -51,12 +51,19 @@ pub(crate) async fn read(
     let mut trades = BTreeSet::new();
     let mut requested = BTreeSet::new();
     let mut unread = ids.to_vec();
+    unread.sort_unstable();
+    unread.dedup();
 
     for _ in 0..ROUNDS_MAX {
-        for chunk in unread.chunks(LOAD_MAX) {
-            trades.extend(read_chunk(connection, schema, chunk, &mut rows).await?);
+        let mut batches = Batches::new(&unread);
+        while let Some(batch) = batches.pop() {
+            match read_batch(connection, schema, batch, &mut rows).await {
+                Ok(found) => trades.extend(found),
+                Err(error) => batches.divide(batch, error)?,
+            }
         }
 
+        rows.extend(batches.oversized.into_iter().map(|(id, problem)| (id, Err(problem))));
         requested.extend(unread);
 
         // The trades are sorted by order, so duplicate IDs are adjacent.
@@ -83,8 +90,8 @@ pub(crate) async fn read(
     Err(SqlError::rejected("too many orders are linked by shared trades").at(file, file.orders.table.line))
 }
 
-/// Adds up to [`LOAD_MAX`] orders to `rows`, and returns their trades.
-async fn read_chunk(
+/// Adds a batch of orders to `rows`, and returns their trades. After an error, nothing was added.
+async fn read_batch(
     connection: &mut Connection,
     schema: Schema<'_>,
     ids: &[OrderId],
@@ -96,7 +103,10 @@ async fn read_chunk(
         return Ok(Vec::new());
     }
 
-    for row in order_rows(connection, schema, &id_values).await? {
+    let found = order_rows(connection, schema, &id_values).await?;
+    let trades = trades_of(connection, file, &id_values, "").await?;
+
+    for row in found {
         // Rows with another ID are skipped: a case-insensitive collation also finds `a1` for `A1`.
         let Some(id) = row.order_id().filter(|id| ids.contains(id)) else {
             continue;
@@ -111,10 +121,7 @@ async fn read_chunk(
         rows.insert(id, order);
     }
 
-    match &file.orders.trades {
-        Some(query) => trades_of(connection, file, query, &id_values).await,
-        None => Ok(Vec::new()),
-    }
+    Ok(trades)
 }
 
 /// Returns the problem of an order whose ID is not unique.
@@ -195,76 +202,22 @@ pub(super) async fn order_rows(
     ids: &[Value],
 ) -> Result<Vec<Row>, SqlError> {
     let orders = &schema.file.orders;
+    let limit = RowLimit::of_load(ids.len());
 
-    select_orders(schema)
-        .text(&format!(" where {}\n in (", orders.id.text))
-        .values(ids)
-        .text(")")
-        .rows(connection)
+    let mut query = select_orders(schema);
+    query.text(&format!(" where {}\n in (", orders.id.text)).values(ids);
+    query.text(&format!(") limit {}", limit.rows_to_read()));
+
+    limit
+        .fetch(connection, &mut query)
         .await
         .map_err(|error| error.at(schema.file, orders.table.line))
 }
 
-/// Runs the query `trades` for these orders.
-pub(super) async fn trades_of(
-    connection: &mut Connection,
-    file: &ShopFile,
-    trades: &Statement,
-    ids: &[Value],
-) -> Result<Vec<(OrderId, Trade)>, SqlError> {
-    parse_trades(rows_of(connection, file, trades, ids).await?, file, trades)
-}
-
-/// Converts the result of the query `trades`.
-pub(super) fn parse_trades(
-    rows: Vec<Row>,
-    file: &ShopFile,
-    trades: &Statement,
-) -> Result<Vec<(OrderId, Trade)>, SqlError> {
-    let mut found = Vec::new();
-
-    for row in rows {
-        let column = |name| trade_column(&row, name).map_err(|error| error.at(file, trades.line));
-        let order_id = column("order_id")?;
-        let gateway = column("gateway")?;
-        let trade_no = column("trade_no")?;
-
-        // A trade without a number has not started.
-        if let (Some(order_id), Some(gateway), Some(trade_no)) = (order_id, gateway, trade_no)
-            && let Ok(id) = OrderId::new(&order_id)
-        {
-            found.push((id, Trade { gateway, trade_no }));
-        }
-    }
-
-    Ok(found)
-}
-
-/// Returns a column of the query `trades`, or `None` if it is null or empty.
-fn trade_column(row: &Row, name: &str) -> Result<Option<String>, SqlError> {
-    match row.get(name) {
-        Some(value) => Ok(value.non_empty_key()),
-        None => Err(SqlError::misconfigured(format!(
-            "the query must return order_id, gateway and trade_no, but has no {name}"
-        ))),
-    }
-}
-
 /// Locks the rows of these orders until the transaction ends.
 pub(crate) async fn lock_orders(transaction: &mut Connection, file: &ShopFile, ids: &[Value]) -> Result<(), SqlError> {
-    rows_of(transaction, file, &file.lock, ids).await.map(drop)
-}
+    let mut query = file.lock.for_orders(ids).map_err(SqlError::missing_parameter)?;
+    let result = query.keep_rows(0).rows(transaction).await;
 
-/// Runs a query of the file with `ids` as `:orders`.
-async fn rows_of(
-    connection: &mut Connection,
-    file: &ShopFile,
-    statement: &Statement,
-    ids: &[Value],
-) -> Result<Vec<Row>, SqlError> {
-    let query = statement.for_orders(ids).map_err(SqlError::missing_parameter)?;
-    query
-        .rows(connection)
-        .await
-        .map_err(|error| error.at(file, statement.line))
+    result.map(drop).map_err(|error| error.at(file, file.lock.line))
 }

@@ -1,6 +1,7 @@
 //! Reads orders from the shop's tables. Start with `load`.
 
 mod amount;
+mod batches;
 mod columns;
 mod exclusions;
 mod groups;

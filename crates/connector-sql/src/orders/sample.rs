@@ -10,7 +10,8 @@ use super::columns::Schema;
 use super::load::newest_ids;
 use super::row;
 use super::trades::trades;
-use crate::driver::{Connection, Fetch as _, SqlError};
+use crate::driver::{Connection, SqlError};
+use crate::row_limits::RowLimit;
 
 /// Size of a sample.
 const ORDERS_MAX: usize = 500;
@@ -39,12 +40,17 @@ pub(crate) async fn sample(
     }
 
     let (columns, expressions) = status_columns(connection, file, detail).await?;
-    let rows = row::select_orders_with(schema, &expressions)
+    let limit = RowLimit::of_load(ids.len());
+    let mut query = row::select_orders_with(schema, &expressions);
+    query
         .text(&format!(" where {}\n in (", file.orders.id.text))
         .values(&schema.columns.padded_ids(&ids))
-        .text(")")
-        .rows(connection)
-        .await?;
+        .text(&format!(") limit {}", limit.rows_to_read()));
+
+    let rows = limit
+        .fetch(connection, &mut query)
+        .await
+        .map_err(|error| error.at(file, file.orders.table.line))?;
     let rows: HashMap<OrderId, &Row> = rows.iter().filter_map(|row| Some((row.order_id()?, row))).collect();
 
     let mut trades_by_order: HashMap<OrderId, Vec<Trade>> = HashMap::new();

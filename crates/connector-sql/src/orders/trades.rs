@@ -4,28 +4,97 @@ use std::collections::HashMap;
 
 use connector::Trade;
 use order::OrderId;
-use shop_file::{Query, Statement};
+use shop_file::{ORDER_ID, Query, Row, ShopFile, Statement, Value};
 
+use super::batches::{Batches, LOAD_MAX};
 use super::columns::Schema;
-use super::load::{LOAD_MAX, trades_of};
 use crate::driver::{Connection, Fetch as _, SqlError};
+use crate::row_limits::{LOAD_ROWS_MAX, RowLimit};
 
-/// Returns the trades of these orders, and of the orders that share them.
+/// Returns the trades of these orders, and of the orders that share them. Orders with too many are left out; a load
+/// reports them as invalid.
 pub(crate) async fn trades(
     connection: &mut Connection,
     Schema { file, columns }: Schema<'_>,
     ids: &[OrderId],
 ) -> Result<Vec<(OrderId, Trade)>, SqlError> {
-    let Some(query) = &file.orders.trades else {
-        return Ok(Vec::new());
-    };
-
     let mut trades = Vec::new();
-    for part in ids.chunks(LOAD_MAX) {
-        trades.extend(trades_of(connection, file, query, &columns.padded_ids(part)).await?);
+    let mut batches = Batches::new(ids);
+
+    while let Some(batch) = batches.pop() {
+        match trades_of(connection, file, &columns.padded_ids(batch), "").await {
+            Ok(found) => trades.extend(found),
+            Err(error) => batches.divide(batch, error)?,
+        }
     }
 
     Ok(trades)
+}
+
+/// Runs the query `trades` once for all these orders, with the SQL of `prefix` before it.
+pub(super) async fn trades_of(
+    connection: &mut Connection,
+    file: &ShopFile,
+    ids: &[Value],
+    prefix: &str,
+) -> Result<Vec<(OrderId, Trade)>, SqlError> {
+    let Some(statement) = file.orders.trades.as_ref().filter(|_| !ids.is_empty()) else {
+        return Ok(Vec::new());
+    };
+    let locate = |error: SqlError| error.at(file, statement.line);
+
+    let limit = RowLimit::of_load(ids.len());
+    let mut query = statement
+        .for_orders_with_limit(ids, limit.rows_to_read())
+        .map_err(SqlError::missing_parameter)?;
+    let rows = limit.fetch(connection, query.prepend(prefix)).await.map_err(locate)?;
+
+    // The limit of a batch is higher than that of one order.
+    if rows.len() > LOAD_ROWS_MAX && most_rows_of_an_order(&rows) > LOAD_ROWS_MAX {
+        return Err(locate(limit.error()));
+    }
+
+    parse_trades(rows, file, statement)
+}
+
+fn most_rows_of_an_order(rows: &[Row]) -> usize {
+    let mut counts: HashMap<_, usize> = HashMap::new();
+    for row in rows {
+        *counts.entry(row.get(ORDER_ID).map(Value::to_key)).or_default() += 1;
+    }
+
+    counts.into_values().max().unwrap_or(0)
+}
+
+/// Converts the result of the query `trades`.
+fn parse_trades(rows: Vec<Row>, file: &ShopFile, trades: &Statement) -> Result<Vec<(OrderId, Trade)>, SqlError> {
+    let mut found = Vec::new();
+
+    for row in rows {
+        let column = |name| trade_column(&row, name).map_err(|error| error.at(file, trades.line));
+        let order_id = column("order_id")?;
+        let gateway = column("gateway")?;
+        let trade_no = column("trade_no")?;
+
+        // A trade without a number has not started.
+        if let (Some(order_id), Some(gateway), Some(trade_no)) = (order_id, gateway, trade_no)
+            && let Ok(id) = OrderId::new(&order_id)
+        {
+            found.push((id, Trade { gateway, trade_no }));
+        }
+    }
+
+    Ok(found)
+}
+
+/// Returns a column of the query `trades`, or `None` if it is null or empty.
+fn trade_column(row: &Row, name: &str) -> Result<Option<String>, SqlError> {
+    match row.get(name) {
+        Some(value) => Ok(value.non_empty_key()),
+        None => Err(SqlError::misconfigured(format!(
+            "the query must return order_id, gateway and trade_no, but has no {name}"
+        ))),
+    }
 }
 
 /// Returns the value of `paid_with` for those of these existing orders that have one.

@@ -10,8 +10,9 @@ use shop_file::{KeyedUpdate, ORDER_ID, Operation, Row, Stage, Triggers, Value};
 use super::job::{Job, Observer};
 use super::sender::Sender;
 use super::write::{Input, Write, lock_order};
-use crate::driver::{Connection, NoWait, SqlError};
+use crate::driver::{Cause, Connection, NoWait, SqlError};
 use crate::orders::padded;
+use crate::row_limits::CHANGE_RUNS_MAX;
 
 /// Time after which a stage that runs order by order leaves the remaining groups to another transaction, because
 /// customers wait for the rows that it has locked.
@@ -39,6 +40,7 @@ pub(crate) async fn run<'a>(
         job,
         orders,
         sender: Sender::new(connection, job, observer),
+        change_runs: 0,
     };
 
     for stage in &job.plan.stages {
@@ -58,6 +60,8 @@ struct Runner<'a> {
     job: Job<'a>,
     orders: Vec<Order<'a>>,
     sender: Sender<'a>,
+    /// Number of changes that the rows so far require.
+    change_runs: usize,
 }
 
 struct Order<'a> {
@@ -132,16 +136,8 @@ impl Runner<'_> {
         update: Option<&KeyedUpdate>,
     ) -> Result<(), SqlError> {
         let job = self.job;
-        let keys = self.orders[orders.clone()]
-            .iter()
-            .map(|order| order.key.clone())
-            .collect();
-
         let result = match operation {
-            Operation::Rows { step } => {
-                let rows = self.sender.query(operation, &padded(keys)).await?;
-                distribute(rows, step, &mut self.orders[orders])
-            }
+            Operation::Rows { step } => return self.read_rows(step, orders).await,
             Operation::Set => {
                 let set = if self.is_sibling(orders.start) {
                     &job.settlement.set_sibling
@@ -149,16 +145,64 @@ impl Runner<'_> {
                     &job.settlement.set
                 };
 
-                Write::set(job, set, keys).map(|write| self.sender.queue.push(write))
+                Write::set(job, set, self.keys(orders)).map(|write| self.sender.queue.push(write))
             }
             Operation::Change { step, change } => self.queue_change(step, change, orders, update),
             Operation::Verify => {
-                let unsettled = self.sender.query(operation, &padded(keys)).await?;
+                let unsettled = self.sender.query(operation, &padded(self.keys(orders))).await?;
                 reject_unsettled(&unsettled, job)
             }
         };
 
         result.map_err(|error| job.locate(error, operation))
+    }
+
+    fn keys(&self, orders: Range<usize>) -> Vec<Value> {
+        self.orders[orders].iter().map(|order| order.key.clone()).collect()
+    }
+
+    /// Runs the query of a step. If the orders exceed the limit of rows together, each is queried alone.
+    async fn read_rows(&mut self, step: usize, orders: Range<usize>) -> Result<(), SqlError> {
+        let operation = Operation::Rows { step };
+        let mut ranges = Vec::from([orders]);
+
+        // An error of an earlier change must not pass for one of the query.
+        self.sender.flush().await?;
+
+        while let Some(range) = ranges.pop() {
+            let keys = padded(self.keys(range.clone()));
+            match self.sender.query(operation, &keys).await {
+                Ok(rows) => self
+                    .count_changes(step, rows.len())
+                    .and_then(|()| distribute(rows, step, &mut self.orders[range]))
+                    .map_err(|error| self.job.locate(error, operation))?,
+                Err(error) if error.cause != Cause::TooManyRows => return Err(error),
+                Err(_) if range.len() > 1 => ranges.extend(range.rev().map(|position| position..position + 1)),
+                Err(mut error) => {
+                    error.blame.orders = vec![self.orders[range.start].id.clone()];
+                    return Err(error);
+                }
+            }
+        }
+
+        Ok(())
+    }
+
+    /// Fails if these rows of a step make the transaction too large. The error blames no order, so a batch is halved.
+    fn count_changes(&mut self, step: usize, rows: usize) -> Result<(), SqlError> {
+        let changes = &self.job.settlement.steps[step].changes;
+        let runs_per_row: usize = changes
+            .iter()
+            .map(|change| change.statement.text.len().div_ceil(1024))
+            .sum();
+
+        self.change_runs += rows * runs_per_row;
+        if self.change_runs > CHANGE_RUNS_MAX {
+            let text = format!("with these rows, the steps exceed the limit of {CHANGE_RUNS_MAX} changes");
+            return Err(SqlError::rejected(text).with_cause(Cause::TooManyRows));
+        }
+
+        Ok(())
     }
 
     /// Queues a change for each row of its step. `step` and `change` are indexes into the settlement.

@@ -8,6 +8,7 @@ use super::job::{Job, Observer};
 use super::row_locks::{RowLocks, Target, wait_for_conflicting_row};
 use super::write::Write;
 use crate::driver::{Cause, Connection, LockWait, SqlError};
+use crate::row_limits::RowLimit;
 
 /// Open transaction with its queued changes.
 pub(super) struct Sender<'a> {
@@ -35,7 +36,9 @@ impl<'a> Sender<'a> {
         self.flush().await?;
 
         let statement = operation.statement(self.job.settlement);
-        let mut query = statement.for_orders(orders).map_err(SqlError::missing_parameter)?;
+        let mut query = statement
+            .for_orders_with_limit(orders, RowLimit::STEP.rows_to_read())
+            .map_err(SqlError::missing_parameter)?;
 
         let mut wait = LockWait::Wait;
         if statement.is_for_update() {
@@ -46,10 +49,13 @@ impl<'a> Sender<'a> {
             }
         }
 
-        let rows = self.connection.fetch(&query).await.map_err(|mut error| {
-            error.blame.is_conflict = wait == LockWait::Fail && error.is_locked();
-            self.job.locate(error, operation)
-        })?;
+        let rows = RowLimit::STEP
+            .fetch(self.connection, &mut query)
+            .await
+            .map_err(|mut error| {
+                error.blame.is_conflict = wait == LockWait::Fail && error.is_locked();
+                self.job.locate(error, operation)
+            })?;
 
         if !rows.is_empty()
             && let Some(observer) = &mut self.observer
@@ -71,7 +77,7 @@ impl<'a> Sender<'a> {
     }
 
     /// Locks the rows of the queued changes, and runs the changes.
-    async fn flush(&mut self) -> Result<(), SqlError> {
+    pub(super) async fn flush(&mut self) -> Result<(), SqlError> {
         let mut writes = std::mem::take(&mut self.queue);
         if writes.is_empty() {
             return Ok(());
@@ -108,7 +114,8 @@ impl<'a> Sender<'a> {
             for write in writes {
                 observer
                     .before(self.connection, &write.change.statement, write.parameters(self.job))
-                    .await?;
+                    .await
+                    .map_err(|error| self.job.locate(error, write.operation))?;
             }
         }
 

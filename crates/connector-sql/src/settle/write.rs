@@ -10,6 +10,7 @@ use support::plural::counted;
 
 use super::job::Job;
 use crate::driver::{Cause, SqlError};
+use crate::row_limits::{RowLimit, STEP_ROWS_MAX};
 
 /// Maximum number of keys in a combined update.
 const KEYS_MAX: usize = 128;
@@ -103,6 +104,9 @@ impl<'a> Write<'a> {
     pub(super) fn check_matched(&self, matched: u64) -> Result<(), SqlError> {
         if self.operation == Operation::Set {
             return check_orders_matched(matched, self.orders.len() as u64);
+        }
+        if matched > STEP_ROWS_MAX as u64 {
+            return Err(RowLimit::STEP.error());
         }
         if !self.change.must_match || matched >= self.inputs.len() as u64 {
             return Ok(());

@@ -28,6 +28,14 @@ pub(super) struct Document {
     pub(super) compare: CompareTable,
 }
 
+impl Document {
+    /// Returns the steps of the close, and those of the payment.
+    pub(super) fn step_lists(&self) -> impl Iterator<Item = &[Spanned<StepTable>]> {
+        let close = self.close.iter().map(|close| close.get_ref().step.as_slice());
+        close.chain(self.payment.iter().map(|payment| payment.get_ref().step.as_slice()))
+    }
+}
+
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct CompareTable {

@@ -5,6 +5,7 @@ mod checks;
 mod document;
 mod draft_marks;
 mod fingerprint;
+mod limits;
 mod methods;
 mod parts;
 mod settlement;
@@ -16,12 +17,12 @@ use std::path::Path;
 
 use order::is_currency;
 use secrecy::SecretString;
-use support::text;
 use toml::Spanned;
 
 use self::checks::check_expression;
 use self::document::{OrdersTable, Sections};
 pub use self::draft_marks::{BLANK, GUESS};
+use self::limits::read_text;
 pub use self::methods::{CloseMethod, PaymentRecord};
 pub use self::parts::{BadShopFile, Change, Orders, Step};
 pub use self::settlement::{PAYMENT_PARAMETERS, Settlement};
@@ -213,10 +214,6 @@ impl ShopFile {
     pub fn place(&self, line: usize) -> String {
         format!("{}, line {line}", self.name)
     }
-}
-
-fn read_text(path: &Path) -> Result<String, BadShopFile> {
-    text::read(path).map_err(|error| BadShopFile(format!("cannot read {}: {error}", path.display())))
 }
 
 fn read_orders(source: &Source<'_>, section: OrdersTable) -> Result<Orders, BadShopFile> {

@@ -6,6 +6,7 @@ use toml::Spanned;
 
 use super::checks::{check_change, check_query};
 use super::document::{Document, Sections, StepTable};
+use super::limits;
 use super::parts::{BadShopFile, Change, Step};
 use crate::statement::Statement;
 use crate::syntax::Syntax;
@@ -37,6 +38,9 @@ impl Source<'_> {
     /// Reads the TOML, and keeps these sections.
     pub(super) fn document(&self, sections: Sections) -> Result<Document, BadShopFile> {
         let document: Document = self.toml()?;
+        if let Some((position, problem)) = document.step_lists().find_map(limits::excess_in) {
+            return Err(self.error_at(position, &problem));
+        }
 
         match sections {
             Sections::All if document.close.is_none() => Err(self.error_at(
@@ -62,7 +66,7 @@ impl Source<'_> {
         let start = value.span().start;
         let locate = |problem: String| self.error_at(start, &format!("`{key}`: {problem}"));
 
-        let statement = Statement::parse(value.get_ref(), self.line(start), self.syntax).map_err(locate)?;
+        let statement = limits::parse_statement(value.get_ref(), self.line(start), self.syntax).map_err(locate)?;
         check(&statement).map_err(locate)?;
 
         Ok(statement)

@@ -213,3 +213,41 @@ fn the_fingerprint_changes_with_settings_but_not_with_comments_or_layout() {
         assert_eq!(edited.fingerprint == sample().fingerprint, is_same, "{to}");
     }
 }
+
+#[test]
+fn the_first_line_beyond_a_limit_is_named() {
+    let change = "'delete from log where id = :order_id',\n";
+    let steps = |count| FILE.to_owned() + &format!("[[close.step]]\nmay_change = [{change}]\n").repeat(count);
+    let changes = |count| format!("{FILE}[[close.step]]\nmay_change = [\n{}]", change.repeat(count));
+    let nested = |count| FILE.replace("total", &format!("{}total{}", "(".repeat(count), ")".repeat(count)));
+    let long = |count| FILE.replace("total * 100", &"1".repeat(count));
+
+    for (at_limit, beyond, expected) in [
+        (steps(198), steps(199), "line 620: a section can have at most 200 steps"),
+        (
+            changes(497),
+            changes(498),
+            "line 525: a section can have at most 500 changes",
+        ),
+        (
+            nested(100),
+            nested(101),
+            "line 11: `amount_minor`: it exceeds the limit of 100",
+        ),
+        (
+            long(65_536),
+            long(65_537),
+            "line 11: `amount_minor`: it exceeds the limit of 64 KiB",
+        ),
+    ] {
+        ShopFile::parse("shop.toml", &at_limit).unwrap();
+        let error = ShopFile::parse("shop.toml", &beyond).unwrap_err().0;
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn an_endless_file_is_rejected() {
+    let error = ShopFile::read(Path::new("/dev/zero"), None).unwrap_err().0;
+    assert!(error.contains("line 1: the file exceeds the limit"), "{error}");
+}

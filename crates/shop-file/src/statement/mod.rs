@@ -8,6 +8,7 @@ mod outline;
 mod parser;
 mod query;
 mod references;
+mod row_limit;
 mod targets;
 mod tokens;
 
@@ -122,6 +123,11 @@ impl Statement {
             .iter()
             .map(|token| &self.text[token.bytes.clone()])
             .collect()
+    }
+
+    /// Returns the greatest number of parentheses that are open at once.
+    pub(crate) fn nesting(&self) -> usize {
+        self.tokens.iter().map(|token| token.depth).max().unwrap_or(0)
     }
 
     /// Returns the first word in lower case, such as `update`.

@@ -8,6 +8,7 @@ pub struct Query {
     sql: String,
     /// Values, each with its byte offset in `sql`.
     arguments: Vec<(usize, Value)>,
+    rows_kept: Option<usize>,
 }
 
 impl Query {
@@ -15,7 +16,7 @@ impl Query {
     pub fn new(text: &str) -> Self {
         Self {
             sql: text.to_owned(),
-            arguments: Vec::new(),
+            ..Self::default()
         }
     }
 
@@ -57,6 +58,17 @@ impl Query {
     /// Appends a string value.
     pub fn string(&mut self, value: &str) -> &mut Self {
         self.values(&[Value::Text(value.to_owned())])
+    }
+
+    /// Makes the driver discard the rows of the result after the first `count`.
+    pub fn keep_rows(&mut self, count: usize) -> &mut Self {
+        self.rows_kept = Some(count);
+        self
+    }
+
+    /// Returns the number of rows that a driver keeps at most.
+    pub fn rows_kept(&self) -> usize {
+        self.rows_kept.unwrap_or(usize::MAX)
     }
 
     /// Returns the values in the order of the text.
