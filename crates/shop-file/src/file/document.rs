@@ -29,11 +29,32 @@ pub(super) struct Document {
 }
 
 impl Document {
+    /// Returns the names and addresses with their keys. URLs lack the parts that may hold a password.
+    pub(super) fn plain_values(&self) -> Vec<(&'static str, &str)> {
+        let close = self.close.iter().flat_map(|close| &close.get_ref().hook);
+        let payment = self.payment.iter().flat_map(|payment| &payment.get_ref().hook);
+        let gateways = &self.orders.unqueried_gateways;
+
+        let mut values = Vec::new();
+        values.extend(self.url.iter().map(|url| ("url", address(url))));
+        values.extend(close.chain(payment).map(|hook| ("hook", address(hook.get_ref()))));
+        values.extend(self.time_zone.iter().map(|zone| ("time_zone", zone.get_ref().trim())));
+        values.extend(gateways.iter().map(|name| ("unqueried_gateways", name.as_str())));
+        values.extend(self.compare.ignore.iter().map(|name| ("ignore", name.as_str())));
+        values
+    }
+
     /// Returns the steps of the close, and those of the payment.
     pub(super) fn step_lists(&self) -> impl Iterator<Item = &[Spanned<StepTable>]> {
         let close = self.close.iter().map(|close| close.get_ref().step.as_slice());
         close.chain(self.payment.iter().map(|payment| payment.get_ref().step.as_slice()))
     }
+}
+
+/// Returns the part of a URL between its credentials and its parameters.
+fn address(url: &str) -> &str {
+    let rest = url.rsplit_once('@').map_or(url, |(_, rest)| rest);
+    rest.split_once('?').map_or(rest, |(address, _)| address).trim()
 }
 
 #[derive(Default, Deserialize)]

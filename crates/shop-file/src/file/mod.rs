@@ -1,6 +1,7 @@
 //! File that describes a shop's orders in SQL, and how to close them.
 
 mod cancelled_status;
+mod characters;
 mod checks;
 mod document;
 mod draft_marks;
@@ -241,7 +242,7 @@ fn read_orders(source: &Source<'_>, section: OrdersTable) -> Result<Orders, BadS
 
 /// Turns a code such as `CNY` into an SQL string. Any other value is SQL already, such as the name of a column.
 fn currency_sql(source: &Source<'_>, currency: Spanned<String>) -> Result<Spanned<String>, BadShopFile> {
-    match currency.get_ref().as_str() {
+    match currency.get_ref().trim() {
         "RMB" => Err(source.error_at(currency.span().start, "the code of the renminbi is CNY")),
         code if is_currency(code) => Ok(Spanned::new(currency.span(), format!("'{code}'"))),
         _ => Ok(currency),

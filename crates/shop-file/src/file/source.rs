@@ -4,6 +4,7 @@ use serde::de::DeserializeOwned;
 use support::text;
 use toml::Spanned;
 
+use super::characters::{self, Suspect};
 use super::checks::{check_change, check_query};
 use super::document::{Document, Sections, StepTable};
 use super::limits;
@@ -30,8 +31,13 @@ impl Source<'_> {
     /// Deserializes the whole file.
     pub(super) fn toml<T: DeserializeOwned>(&self) -> Result<T, BadShopFile> {
         toml::from_str(self.text).map_err(|error| {
-            let start = error.span().map_or(0, |span| span.start);
-            self.error_at(start, &error.message().replace('\n', " "))
+            let start = error.span().map_or(0, |span| self.text.floor_char_boundary(span.start));
+            let mut problem = error.message().replace('\n', " ");
+            if let Some(suspect) = characters::near(self.text, start) {
+                problem += &format!("; the line has {}", suspect.description);
+            }
+
+            self.error_at(start, &problem)
         })
     }
 
@@ -40,6 +46,9 @@ impl Source<'_> {
         let document: Document = self.toml()?;
         if let Some((position, problem)) = document.step_lists().find_map(limits::excess_in) {
             return Err(self.error_at(position, &problem));
+        }
+        for (key, value) in document.plain_values() {
+            self.check_plain(key, value)?;
         }
 
         match sections {
@@ -56,6 +65,17 @@ impl Source<'_> {
         }
     }
 
+    /// Rejects a misleading character in a value that is not SQL, unless it is written as an escape.
+    fn check_plain(&self, key: &str, value: &str) -> Result<(), BadShopFile> {
+        if let Some(suspect) = characters::in_name(value)
+            && let Some(position) = self.text.find(value)
+        {
+            return Err(self.error_at(position, &format!("`{key}` has {}", suspect.description)));
+        }
+
+        Ok(())
+    }
+
     /// Reads the statement of a key.
     pub(super) fn statement(
         &self,
@@ -63,6 +83,11 @@ impl Source<'_> {
         value: &Spanned<String>,
         check: fn(&Statement) -> Result<(), String>,
     ) -> Result<Statement, BadShopFile> {
+        if let Some(suspect) = characters::in_sql(value.get_ref(), self.syntax) {
+            let problem = format!("`{key}` has {}", suspect.description);
+            return Err(self.error_at(self.position_of(&suspect, value), &problem));
+        }
+
         let start = value.span().start;
         let locate = |problem: String| self.error_at(start, &format!("`{key}`: {problem}"));
 
@@ -70,6 +95,15 @@ impl Source<'_> {
         check(&statement).map_err(locate)?;
 
         Ok(statement)
+    }
+
+    /// Returns the position in the file of a character in a value. Escapes and line ends shift the offsets, so the
+    /// occurrences of the character are counted instead.
+    fn position_of(&self, suspect: &Suspect, value: &Spanned<String>) -> usize {
+        let earlier = value.get_ref()[..suspect.position].matches(suspect.character).count();
+        let found = self.text[value.span()].match_indices(suspect.character).nth(earlier);
+
+        value.span().start + found.map_or(0, |(offset, _)| offset)
     }
 
     /// Reads a query for the rows of many orders, if there is one.

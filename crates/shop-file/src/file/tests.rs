@@ -251,3 +251,59 @@ fn an_endless_file_is_rejected() {
     let error = ShopFile::read(Path::new("/dev/zero"), None).unwrap_err().0;
     assert!(error.contains("line 1: the file exceeds the limit"), "{error}");
 }
+
+#[test]
+fn invisible_and_look_alike_characters_are_named_with_their_line() {
+    for (from, to, line, name) in [
+        ("minutes =", "minutes\u{a0}=", 10, "no-break space (U+00A0)"),
+        ("    \"update goods", "\u{3000}\"update goods", 21, "full-width space"),
+        ("\"CNY\"", "“CNY”", 12, "typographic quote"),
+        ("db/shop", "db/shop\u{200b}", 2, "zero-width space"),
+        ("total * 100", "total\u{a0}* 100", 11, "no-break space"),
+        ("-- new", "--\u{a0}new", 7, "no-break space"),
+        ("status = 4", "status = 'closed’", 15, "typographic quote"),
+        ("sku, n", "sku，n", 18, "replace it with `,`"),
+        (
+            "\"status = 4\"",
+            "'''\r\nnote = '\u{a0}',\r\n\u{a0}status = 4'''",
+            17,
+            "no-break space",
+        ),
+    ] {
+        let error = error_after_replacing(from, to);
+        assert!(
+            error.contains(&format!("line {line}:")) && error.contains(name),
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn a_no_break_space_in_the_place_of_any_space_is_named() {
+    for (position, _) in FILE.match_indices(' ') {
+        let text = format!("{}\u{a0}{}", &FILE[..position], &FILE[position + 1..]);
+        let error = ShopFile::parse("shop.toml", &text).unwrap_err().0;
+        assert!(error.contains("no-break space"), "{error}");
+    }
+}
+
+#[test]
+fn strings_quoted_names_and_comments_may_have_any_character() {
+    for (scheme, set) in [
+        (
+            "mysql",
+            "`金额（元）` = 0, 备注 = '超时，\u{a0}“关闭”' /* — */ -- it’s\u{a0}late",
+        ),
+        (
+            "postgres",
+            "\"金额（元）\" = 0, 备注 = $$，$$ || E'\u{a0}' --\u{a0}late",
+        ),
+    ] {
+        let text = FILE
+            .replace("mysql", scheme)
+            .replace("\"status = 4\"", &format!("'''{set}''' #\u{a0}，"));
+        let file = ShopFile::parse("shop.toml", &text).unwrap();
+
+        assert!(file.close.statements().unwrap().set.statement.text.contains(set));
+    }
+}
