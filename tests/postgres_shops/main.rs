@@ -8,6 +8,7 @@ mod extra;
 mod hook_calls;
 mod hook_client;
 mod hook_pings;
+mod limits;
 mod listing;
 mod locks;
 mod numbers;

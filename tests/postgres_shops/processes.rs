@@ -108,3 +108,25 @@ async fn closes_wait_for_a_migration_and_doctor_reports_a_dropped_column() {
     process.stop().await;
     shop.finish().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_doctor_reports_a_file_that_was_edited_after_the_start() {
+    let shop = Shop::empty(World::new().await).await;
+    let process = shop.start(Vec::new()).await;
+    shop.wait_for_row("processes").await;
+    let doctor = async || {
+        let output = shop.command(&["doctor", "--json"]).output().await.unwrap();
+        String::from_utf8(output.stdout).unwrap()
+    };
+
+    shop.append_to_file("# A comment changes nothing.");
+    let report = doctor().await;
+    assert!(report.contains("have loaded this shop file"), "{report}");
+
+    shop.edit_file("minutes = 30", "minutes = 60");
+    let report = doctor().await;
+    assert!(report.contains("differs from the version loaded by"), "{report}");
+
+    process.stop().await;
+    shop.finish().await;
+}

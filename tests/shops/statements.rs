@@ -238,3 +238,23 @@ async fn orders_of_one_trade_are_settled_although_the_first_changes_their_common
     assert_eq!(shop.query_column("select status from orders").await, ["1", "1", "1"]);
     world.close().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_with_too_many_rows_stays_open_and_the_others_close() {
+    let world = World::without_broker().await;
+    let shop = Shop::open_small(&world).await;
+
+    // Order 10 gets 28 items, whose third power exceeds the limit.
+    shop.execute("insert into items (order_id, sku, quantity) select 10, 1, 2 from orders a, orders b, orders c")
+        .await;
+    let rows = "select a.order_id, a.sku, a.quantity from items a join items b on b.order_id = a.order_id
+                join items c on c.order_id = a.order_id where a.order_id in (:orders) for update";
+    shop.set_steps(&step(rows, &[RESTOCK]));
+
+    let results = close(&shop.connector_at(&shop.url()), &due_orders()).await;
+
+    assert!(results[0].is_ok() && results[2].is_ok(), "{results:?}");
+    let error = results[1].as_ref().unwrap_err().to_string();
+    assert!(error.contains("line 13: the statement exceeds the limit"), "{error}");
+    world.close().await;
+}
