@@ -80,6 +80,8 @@ grant execute on function overdue_replace_order to overdue_mirror;
 -- Workers record when they first see a row of the shop, also during a dry run.
 grant select, insert, update on shop_sightings to overdue_worker;
 grant update (clock_settings, clock_lags_s, fitting_time_zone) on order_book to overdue_worker;
+grant update (backlog_orders, backlog_pending, backlog_progress_at, backlog_counted_at, backlog_recent_orders,
+    backlog_recent_s) on order_book to overdue_worker;
 grant select on shop_sightings, shop_closes, replaced_orders, hook_calls to overdue_operator;
 grant select on shop_closes, shop_rechecks, hook_calls to overdue_worker;
 grant select, delete on shop_rechecks, trade_closes to overdue_operator;

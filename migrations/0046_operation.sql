@@ -42,3 +42,20 @@ $$;
 alter table processes add column startup jsonb;
 comment on column processes.startup is
     'Fingerprint of the loaded shop file, and the supervisor. Null if the version of the process does not report them.';
+
+-- The backlog: overdue orders that `overdue go-live` or `overdue order close-old` has released to the sweep.
+alter table order_book
+    add column backlog_before timestamptz,
+    add column backlog_orders bigint not null default 0,
+    add column backlog_pending bigint not null default 0,
+    add column backlog_progress_at timestamptz,
+    add column backlog_counted_at timestamptz,
+    add column backlog_recent_orders float8 not null default 0,
+    add column backlog_recent_s float8 not null default 0;
+comment on column order_book.backlog_before is 'Orders that were due earlier and are not on hold form the backlog.';
+comment on column order_book.backlog_orders is 'Size of the backlog at its release.';
+comment on column order_book.backlog_pending is 'Pending rows of the backlog in `orders` at the last count.';
+comment on column order_book.backlog_progress_at is 'Time of the release, or of the last change of backlog_pending.';
+comment on column order_book.backlog_counted_at is 'Time of the last count since the release.';
+comment on column order_book.backlog_recent_orders is 'Orders that have left the backlog within backlog_recent_s.';
+comment on column order_book.backlog_recent_s is 'Seconds over which the rate of the backlog was measured.';

@@ -58,7 +58,14 @@ begin
     else
         insert into unreserved_orders (order_id, is_due) select unnest(held), false on conflict do nothing;
     end if;
-    update order_book set held_before = null where held_before is not null;
+
+    -- The orders join the backlog, together with those in a shop's table that have no copy yet.
+    update order_book
+    set held_before = null, backlog_before = greatest(backlog_before, held_before, old_before),
+        backlog_orders = backlog_pending + cardinality(held) + coalesce(old_orders, 0),
+        backlog_pending = backlog_pending + cardinality(held),
+        backlog_progress_at = clock_timestamp(), backlog_counted_at = null
+    where held_before is not null or old_before is not null;
     return cardinality(held);
 end
 $$;

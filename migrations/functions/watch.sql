@@ -105,6 +105,10 @@ begin
     on conflict do nothing;
     update order_book
     set registered_at = now, switched_at = now, held_before = cut, old_before = case when place is not null then cut end, old_orders = null;
+    update order_book
+    set backlog_before = now, backlog_orders = w.closed_at_once, backlog_pending = w.closed_at_once,
+        backlog_progress_at = case when w.closed_at_once > 0 then now end, backlog_counted_at = null
+    from watch_mode w;
     update overdue_migrations set oldest_program = 18 where version = 29;
 end
 $$;

@@ -14,6 +14,7 @@
 mod accounts;
 mod attention_actions;
 mod attention_list;
+mod backlog;
 mod balance_period;
 mod closing;
 mod copies;

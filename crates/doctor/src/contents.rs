@@ -14,6 +14,7 @@ use support::plural::{counted, counted_as, plural};
 use support::text::escape;
 
 use crate::deployment::Deployment;
+use crate::duration::rounded;
 use crate::error::DoctorError;
 use crate::escape::escaped;
 
@@ -320,14 +321,6 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
     }
 
     Ok(findings)
-}
-
-fn rounded(duration: Duration) -> String {
-    match duration.as_secs() {
-        seconds @ ..120 => format!("{seconds} s"),
-        seconds @ 120..7200 => format!("{} min", seconds / 60),
-        seconds => format!("{} h", seconds / 3600),
-    }
 }
 
 #[cfg(test)]

@@ -2,10 +2,12 @@
 //! the checks of `overdue doctor`; other commands share its [`gateway_checks`]. [`ownership`] and [`copied_database`]
 //! keep a deployment from using the virtual host or the services of another one.
 
+pub mod backlog;
 mod clock;
 mod contents;
 pub mod copied_database;
 mod deployment;
+mod duration;
 mod error;
 mod escape;
 mod examination;

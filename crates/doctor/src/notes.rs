@@ -3,6 +3,7 @@
 use store::{EarlySchedule, LatePaymentRule, Mode};
 use support::finding::{Code, Finding};
 
+use crate::backlog;
 use crate::deployment::Deployment;
 
 /// Number of settled orders from which a note suggests setting `OVERDUE_KEEP_ORDERS`.
@@ -51,6 +52,7 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
         ));
     }
 
+    notes.extend(backlog::note(client).await.unwrap_or_default());
     notes.extend(early_queries(deployment).await);
     notes
 }

@@ -27,17 +27,28 @@ const GRACE: Duration = Duration::from_mins(2);
 /// Pause between two complete scans.
 const PAUSE: Duration = Duration::from_mins(10);
 
+/// Pause after a scan that has skipped the backlog. Orders that the shop has ended remain there, and must be loaded
+/// before the backlog counts as stuck.
+const BACKLOG_PAUSE: Duration = Duration::from_mins(1);
+
 impl MissedOrders {
     /// Returns the next page of orders, or nothing during the pause after the last page.
     pub(crate) async fn next(&self, table: &RemoteOrderTable, orders_max: usize) -> Result<Vec<OrderId>, StoreError> {
         let Position { after, not_before } = self.0.lock().clone();
-        if not_before.is_some_and(|not_before| Instant::now() < not_before) {
+
+        // The sweep is working through the backlog, so loading its orders here would double their gateway calls.
+        let after_backlog = table.after_backlog().await?;
+        let pause = if after_backlog.is_some() { BACKLOG_PAUSE } else { PAUSE };
+
+        // A backlog also ends a long pause that began before its release.
+        let now = Instant::now();
+        if not_before.is_some_and(|not_before| now < not_before && not_before <= now + pause) {
             return Ok(Vec::new());
         }
 
         let request = PageRequest {
             grace: GRACE,
-            after,
+            after: after.or(after_backlog),
             orders_max,
         };
         let (ids, after) = match table.store().overdue(&request).await? {
@@ -45,7 +56,7 @@ impl MissedOrders {
             None => (Vec::new(), None),
         };
 
-        let not_before = after.is_none().then(|| Instant::now() + PAUSE);
+        let not_before = after.is_none().then(|| Instant::now() + pause);
         *self.0.lock() = Position { after, not_before };
         Ok(ids)
     }

@@ -107,6 +107,7 @@ impl EndpointState {
             fault,
             fault_at,
             in_flight: status.in_flight,
+            calls_per_second_max: None,
         }
     }
 }

@@ -189,6 +189,7 @@ async fn nul_byte_in_a_gateway_error_does_not_break_the_heartbeat() {
         fault: Some("a\0b \\u0000".to_owned()),
         fault_at: None,
         in_flight: 0,
+        calls_per_second_max: None,
     };
     heartbeat.circuits.push(circuit);
     processes.record_heartbeat(&heartbeat).await.unwrap();

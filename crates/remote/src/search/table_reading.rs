@@ -7,8 +7,7 @@ use std::time::{Duration, Instant};
 
 use connector::TablePart;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::StoreError;
-use time::OffsetDateTime;
+use store::{SearchState, StoreError};
 
 use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};
@@ -19,6 +18,7 @@ const READ_EVERY: Duration = Duration::from_secs(10);
 
 /// Pause after each query of the first reading, as a multiple of the query's duration. It is far below
 /// [`PAUSE_FACTOR`], because orders from before the start get their timeouts only when this reading finds them.
+/// It also applies while released old orders are copied.
 const FIRST_PAUSE_FACTOR: u32 = 2;
 
 /// Loop that reads the table of orders.
@@ -76,7 +76,13 @@ impl OrderSearch {
         let mut has_recent = false;
 
         while previous.as_ref().is_none_or(|part| !part.is_last()) {
-            let old_before = self.old_before().await?;
+            let state = self.begun_state().await?;
+            let pause_factor = if state.has_released_orders {
+                FIRST_PAUSE_FACTOR
+            } else {
+                pause_factor
+            };
+
             let started = Instant::now();
             let part = self
                 .intake
@@ -86,7 +92,7 @@ impl OrderSearch {
                 .map_err(store_error)?;
             let pause = started.elapsed().saturating_mul(pause_factor);
 
-            for deadline in self.intake.ingest(&part.orders, source, old_before, None).await? {
+            for deadline in self.intake.ingest(&part.orders, source, state.old_before, None).await? {
                 old_count += 1;
                 has_recent |= !deadline.is_past(part.orders.now - ZONE_SPAN);
             }
@@ -105,14 +111,13 @@ impl OrderSearch {
         Ok(())
     }
 
-    /// Returns the time that separates old orders from the others: an order with an earlier deadline is old. `None`
-    /// means that no order is old. Waits until the first poll for new orders has stored its position, because that poll
-    /// sets the time.
-    async fn old_before(&self) -> Result<Option<OffsetDateTime>, StoreError> {
+    /// Returns the state of the search. Waits until the first poll for new orders has stored its position, because that
+    /// poll sets the time that separates old orders from the others.
+    async fn begun_state(&self) -> Result<SearchState, StoreError> {
         loop {
             let state = self.intake.search.state().await?;
             if state.position.is_some() {
-                return Ok(state.old_before);
+                return Ok(state);
             }
             tokio::time::sleep(RETRY_EVERY).await;
         }

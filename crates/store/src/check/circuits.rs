@@ -130,6 +130,7 @@ mod tests {
             fault: Some("HTTP 502".to_owned()),
             fault_at: Some(last_at),
             in_flight: 0,
+            calls_per_second_max: None,
         }
     }
 

@@ -65,10 +65,10 @@ pub struct OverdueCounts {
     pub at_gateway: i64,
 }
 
-/// Counts the orders that are overdue by more than `grace`.
+/// Counts the orders that are overdue by more than `grace`, except those of a backlog that makes progress.
 pub async fn overdue_counts(client: &Client, grace: Duration) -> Result<OverdueCounts, StoreError> {
     let count = with_overdue_orders!(
-        "select count(*) as total, count(*) filter (where has_trade) as at_gateway from overdue_orders
+        "select count(*) as total, count(*) filter (where has_trade) as at_gateway from late_orders
          where payment_deadline < statement_timestamp() - $1 * interval '1 second'"
     );
     let row = client.query_one(count, &[&grace.as_secs_f64()]).await?;

@@ -45,6 +45,9 @@ pub struct CircuitState {
     /// Number of running calls of all kinds to the gateway or endpoint.
     #[serde(default)]
     pub in_flight: u64,
+    /// Rate limit of the process at the gateway. `None` if there is none, or if the process does not report it.
+    #[serde(default)]
+    pub calls_per_second_max: Option<u32>,
 }
 
 impl CircuitTarget {

@@ -21,7 +21,7 @@ pub async fn close_held_orders(client: &Client, stock: OrderStock) -> Result<i64
     Ok(client.query_value(query, &[&with_stock]).await?)
 }
 
-/// Releases the orders on hold in the shop's own tables, so that the search for orders (crate `remote`) arms them.
+/// Releases the orders on hold in the shop's own tables, so that the search for orders (crate `remote`) copies them.
 /// Returns their number, or `None` if the search has not read the tables yet; nothing is changed then.
 ///
 /// The search skips orders that were due before `order_book.old_before`, and stores their number in `old_orders`.
@@ -35,7 +35,7 @@ pub async fn close_held_shop_orders(client: &Client) -> Result<Option<i64>, Stor
 
     let copied_count = close_held_orders(client, OrderStock::Release).await?;
 
-    let release = "update order_book set old_before = null, old_orders = 0
+    let release = "update order_book set old_before = null
                    from (select old_orders as count from order_book where old_before is not null) before
                    returning count";
 

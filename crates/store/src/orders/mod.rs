@@ -4,6 +4,7 @@
 //!
 //! Start with `order_store.rs`, then read `postgres/mod.rs`.
 
+mod backlog;
 mod column_types;
 mod held_orders;
 mod history;
@@ -17,6 +18,7 @@ mod stock_repairs;
 mod sweep_lock;
 mod sync_apart;
 
+pub use self::backlog::{Backlog, BacklogState};
 pub use self::column_types::unfit_columns;
 pub use self::held_orders::{OrderStock, close_held_orders, close_held_shop_orders, held_at_switch};
 pub use self::history::{IdPage, OrderHistory, OrderRecord};

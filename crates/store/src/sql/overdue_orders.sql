@@ -17,4 +17,16 @@ with overdue_orders as not materialized (
       and (select deadline from overdue_deadline(o.id, o.payment_deadline)) < statement_timestamp()
       and not exists (select from overdue_trades_under_way(o.id))
       and not exists (select from overdue_missed_trades(o.id))
+),
+
+-- The backlog, unless it has made no progress for five minutes. `orders/backlog.rs` explains it.
+moving_backlog as not materialized (
+    select backlog_before from order_book
+    where is_only and backlog_progress_at > statement_timestamp() - interval '5 minutes'
+),
+
+-- Overdue orders that are reported as a problem.
+late_orders as not materialized (
+    select * from overdue_orders
+    where payment_deadline >= coalesce((select backlog_before from moving_backlog), '-infinity')
 )

@@ -66,7 +66,7 @@ impl Backlog {
     }
 
     /// Returns true if closes wait for their turn. Unlike for `check_behind`, a slow gateway is not enough.
-    pub(super) fn check_full(&self, now: Instant) -> bool {
+    pub(crate) fn check_full(&self, now: Instant) -> bool {
         let mut state = self.state.lock();
         if state.started.len() > self.capacity {
             state.last_full_at = Some(now);

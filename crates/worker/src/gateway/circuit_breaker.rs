@@ -224,6 +224,7 @@ impl CircuitBreaker {
             fault: last_error,
             fault_at: last_error_at,
             in_flight,
+            calls_per_second_max: None,
         };
 
         if let State::Open(open) = &*self.state.lock() {

@@ -35,9 +35,8 @@ pub(crate) async fn run_close_protocol(
     }
 
     // A mere query, as for a notification before the deadline, does not wait behind a backlog of closes.
-    let _entry = query.closes.then(|| client.backlog.enter());
-    let _permit = if query.closes {
-        client.permits.acquire_close().await
+    let _turn = if query.closes {
+        Some(client.wait_for_turn(query.urgency).await)
     } else {
         None
     };

@@ -9,12 +9,14 @@ use order::{CloseRules, OrderId};
 use payment::{GatewayError, PaymentGateway};
 use store::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
+use tokio::sync::SemaphorePermit;
 
-use super::backlog::Backlog;
+use super::backlog::{Backlog, BacklogEntry};
 use super::circuit_breaker::CircuitBreaker;
 use super::gateway_settings::GatewaySettings;
 use super::permits::Permits;
 use super::rate_limit::RateLimit;
+use super::urgency::{LateCloses, Urgency};
 use crate::metrics::WorkerMetrics;
 
 /// `GatewayClient` makes all calls to one gateway. It limits simultaneous calls and calls per second, and makes none
@@ -26,6 +28,9 @@ pub(crate) struct GatewayClient {
     pub(crate) rules: CloseRules,
     pub(crate) settings: GatewaySettings,
     pub(crate) backlog: Backlog,
+    /// Closes of the gateway queue that give way. A single one counts as full.
+    pub(crate) late_backlog: Backlog,
+    late_closes: LateCloses,
     pub(crate) permits: Permits,
     /// `None` if the gateway has no rate limit.
     pub(crate) calls_per_second_max: Option<NonZeroU32>,
@@ -57,6 +62,12 @@ pub(crate) enum CallError {
     Unavailable(String),
 }
 
+/// Permission for one run of the close protocol, which lasts until it is dropped.
+pub(super) struct Turn<'a> {
+    _permit: Option<SemaphorePermit<'a>>,
+    _entries: [Option<BacklogEntry<'a>>; 2],
+}
+
 /// Pause between two looks for spare capacity.
 const SPARE_POLL: Duration = Duration::from_millis(10);
 
@@ -78,6 +89,7 @@ impl GatewayClient {
             .chain(gateway.capabilities().calls_per_second_max)
             .min();
         let permits = Permits::new(settings.calls_in_flight_max, rate);
+        let poll_every = rate.map_or(SPARE_POLL, |rate| SPARE_POLL.min(Duration::from_secs(1) / rate.get()));
 
         let circuit_breaker =
             |kind: &CallKind| CircuitBreaker::new(name, kind.into(), metrics.gateway_circuits_open.clone());
@@ -91,6 +103,8 @@ impl GatewayClient {
             },
             settings: settings.clone(),
             backlog: Backlog::new(permits.simultaneous_closes_max()),
+            late_backlog: Backlog::new(0),
+            late_closes: LateCloses::new(permits.simultaneous_closes_max(), poll_every),
             permits,
             calls_per_second_max: rate,
             rate_limit: RateLimit::new(rate),
@@ -98,6 +112,27 @@ impl GatewayClient {
             circuit_breakers: CallKind::VARIANTS.iter().map(circuit_breaker).collect(),
             metrics,
             step_log,
+        }
+    }
+
+    /// Waits until a run of the close protocol may start.
+    pub(super) async fn wait_for_turn(&self, urgency: Urgency) -> Turn<'_> {
+        let entry = (urgency != Urgency::Swept).then(|| self.backlog.enter());
+        let holds_up_queue = urgency == Urgency::Queued && self.backlog.check_full(Instant::now());
+        let late_entry = holds_up_queue.then(|| self.late_backlog.enter());
+
+        let permit = if holds_up_queue || urgency == Urgency::Swept {
+            let is_idle = || {
+                !self.rate_limit.is_exhausted() && self.permits.calls_in_flight() < self.settings.calls_in_flight_max
+            };
+            self.late_closes.admit(urgency, is_idle).await
+        } else {
+            self.permits.acquire_close().await
+        };
+
+        Turn {
+            _permit: permit,
+            _entries: [entry, late_entry],
         }
     }
 
@@ -173,11 +208,15 @@ impl GatewayClient {
     }
 
     /// Returns true if the gateway is available, no call waits, and more than half of the permits are free.
+    /// Capacity that the sweep uses for late orders counts as spare.
     pub(crate) fn has_spare_capacity(&self) -> bool {
+        let now = Instant::now();
+        let is_calm =
+            !self.rate_limit.is_exhausted() && self.permits.calls_in_flight() * 2 < self.settings.calls_in_flight_max;
+
         self.unavailable_for().is_none()
-            && !self.rate_limit.is_exhausted()
-            && !self.backlog.check_full(Instant::now())
-            && self.permits.calls_in_flight() * 2 < self.settings.calls_in_flight_max
+            && !self.backlog.check_full(now)
+            && (is_calm || self.late_closes.is_sweeping(now))
     }
 
     /// Waits until an optional call would delay no other. Such calls get at most half of the rate.
@@ -213,9 +252,10 @@ impl GatewayClient {
     /// Returns the states of the circuit breakers, one for each kind of call.
     pub(crate) fn circuits(&self) -> impl Iterator<Item = CircuitState> {
         let in_flight = self.permits.calls_in_flight();
-        self.circuit_breakers
-            .iter()
-            .map(move |circuit_breaker| circuit_breaker.report(in_flight as u64))
+        self.circuit_breakers.iter().map(move |circuit_breaker| CircuitState {
+            calls_per_second_max: self.calls_per_second_max.map(NonZeroU32::get),
+            ..circuit_breaker.report(in_flight as u64)
+        })
     }
 
     /// Lets each open circuit breaker admit the next call as a probe.

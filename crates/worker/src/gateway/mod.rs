@@ -15,3 +15,4 @@ pub(crate) mod permits;
 mod rate_limit;
 pub(crate) mod refund_calls;
 pub(crate) mod trade_response;
+pub(crate) mod urgency;

@@ -14,6 +14,8 @@ use store::{
 };
 use time::OffsetDateTime;
 
+use super::urgency::Urgency;
+
 /// `TradeQuery` names a trade whose state a gateway is to report, with the facts of its order that the response depends
 /// on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,6 +35,7 @@ pub(crate) struct TradeQuery {
     pub(crate) closes: bool,
     /// True if a transient error is retried immediately.
     pub(crate) retries: bool,
+    pub(crate) urgency: Urgency,
     /// True if the order was pending when the query was planned.
     pub(crate) is_pending: bool,
     /// True if all orders of the trade have certainly ended unpaid, so that an authorization is released.
@@ -54,6 +57,7 @@ impl TradeQuery {
             is_other_seen: false,
             closes: true,
             retries: true,
+            urgency: Urgency::Normal,
             is_pending: true,
             is_abandoned: false,
             received: Vec::new(),

@@ -1,7 +1,8 @@
 //! Keeps the backlog of one gateway from delaying the orders of the others.
 //!
 //! All gateways share one due queue, in which a flash sale at a rate-limited gateway takes minutes. While one gateway
-//! is behind, the orders of the others bypass that queue: a background task settles them immediately.
+//! is behind, the orders of the others bypass that queue: a background task settles them immediately. So do
+//! punctual orders of any gateway while late ones fill the queue, as after an outage.
 //!
 //! Nothing depends on that task. Each order still gets its message, only a little later. The message finds the order
 //! closed, or else takes over with retries and parking, as it does when it is delivered again after a crash.
@@ -22,6 +23,7 @@ use super::resolver::Resolver;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
 use crate::gateway::permits::BYPASS_MESSAGE_DELAY;
+use crate::gateway::urgency::is_late;
 use crate::outcome::{BatchOutcome, Outcome, Recheck, RetryTime};
 
 /// Handler of the payment queue, which lets orders bypass the gateway queue.
@@ -88,15 +90,22 @@ impl GatewayBypass {
         self.gateways.names().into_iter().filter(is_behind).collect()
     }
 
-    /// Starts to settle the orders that would wait for a gateway that they do not need, and delays their messages.
+    /// Starts to settle the orders that would wait for late ones or for a gateway that they do not need, and delays
+    /// their messages.
     fn bypass(&self, behind: &[String], batch: &mut BatchOutcome<TimeoutId>, context: &Context) {
         let when = RetryTime::at(batch.time.now() + BYPASS_MESSAGE_DELAY);
         let mut orders = BTreeMap::new();
         let mut permits = Vec::new();
 
+        let has_late_backlog = behind
+            .iter()
+            .filter_map(|name| self.gateways.client(name))
+            .any(|client| client.late_backlog.check_full(Instant::now()));
+        let overtakes = |deadline| has_late_backlog && !is_late(deadline, batch.time.now());
+
         for (id, outcome) in &batch.outcomes {
             if let Outcome::HandedOver { deadline, gateways } = outcome
-                && behind.iter().any(|name| !gateways.contains(name))
+                && (overtakes(*deadline) || behind.iter().any(|name| !gateways.contains(name)))
                 && let Some(id) = id.order()
                 && let Some(order_permits) = self.acquire_permits(gateways)
             {

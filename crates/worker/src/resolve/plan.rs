@@ -21,6 +21,7 @@ use support::plural::counted;
 use time::OffsetDateTime;
 
 pub(crate) use self::trade_query::trade_query;
+use self::trade_query::with_urgency;
 pub(crate) use self::trade_rules::AfterClose;
 use self::trade_rules::TradeRules;
 use super::order_source::OrderSource;
@@ -291,6 +292,7 @@ impl OrderPlanner<'_> {
             let queries = trades
                 .iter()
                 .map(|trade| trade_query(self.id, self.order, trade, self.now))
+                .map(|query| with_urgency(query, source))
                 .collect();
             self.plan.queries.push((self.id.clone(), queries));
         } else {

@@ -27,6 +27,7 @@ use order::{Attempts, OrderId, ParkReason, TimeoutId};
 use parking_lot::Mutex;
 use store::{ClosedOrder, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
 use support::plural::counted;
+use time::OffsetDateTime;
 
 use self::logging::Logger;
 use self::order_progress::OrderProgress;
@@ -52,6 +53,8 @@ pub(crate) struct Resolver {
     logger: Logger,
     /// Time until which the fast path is enabled. `None` means that it is disabled.
     fast_path_until: Arc<Mutex<Option<Instant>>>,
+    /// Time before which the orders of the backlog were due. Their delay does not count as lateness.
+    pub(crate) backlog_before: Option<OffsetDateTime>,
 }
 
 /// Number of rounds in which an order may change between load and close. After that, something must be wrong with the
@@ -108,6 +111,7 @@ impl Resolver {
             logger: Logger::new(gateways.step_log()),
             gateways: gateways.clone(),
             fast_path_until: Arc::default(),
+            backlog_before: None,
         }
     }
 
@@ -146,6 +150,10 @@ impl Resolver {
         let loaded = self.sync_open_orders(&mut progress.batch, retry_until).await?;
         let orders = progress.due_orders(&loaded);
         let mut plan = self.rules.plan(&orders, &progress.responses, loaded.time.now());
+        if let Some(before) = self.backlog_before {
+            let old = plan.close.iter().filter(|request| request.deadline.is_past(before));
+            plan.late_by_design.extend(old.map(|request| request.id.clone()));
+        }
 
         let trade_close_log = self.store.inner.capabilities().trade_close_log;
         if let Some(log) = trade_close_log {

@@ -3,11 +3,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use order::{Attempts, OrderId};
-use tokio::task::JoinHandle;
+use parking_lot::Mutex;
+use tokio::task::{JoinHandle, JoinSet};
 
 use super::incomplete_round::SERVER_WAIT_MAX;
+use super::waiting_orders::WaitingOrders;
 use crate::call::retry_until::Interrupted;
 use crate::gateway::gateway_queries::{GATEWAY_TIME_MAX, resume_panic};
+use crate::gateway::gateways::Gateways;
 use crate::outcome::Outcome;
 use crate::resolve::handler::{Context, Handler};
 use crate::resolve::resolver::Resolver;
@@ -16,10 +19,13 @@ use crate::resolve::shared_store::SharedStore;
 /// `GatewaySweep` settles the orders that `OrderSweep` hands over because their gateways must be queried. It works in
 /// background tasks, so that a slow gateway does not delay the rounds of the sweep.
 pub(crate) struct GatewaySweep {
-    resolver: Arc<Resolver>,
+    pub(super) resolver: Resolver,
+    gateways: Gateways,
     context: Context,
-    /// Task for pending orders past their deadline. `take_outcomes` resets a task to `None` when it has finished.
-    pub(super) overdue: Option<SettleTask>,
+    /// Pending orders past their deadline.
+    pub(super) waiting: Arc<Mutex<WaitingOrders>>,
+    /// Tasks that settle `waiting`.
+    pub(super) overdue: JoinSet<()>,
     /// Task for orders that have ended with an open payment. They have their own task, because they may be many
     /// and must not delay the pending orders.
     pub(super) ended: Option<SettleTask>,
@@ -36,29 +42,58 @@ const ENDED_ORDERS_MAX: usize = 1024;
 const ENDED_LOADS_MAX: usize = 100;
 
 impl GatewaySweep {
-    pub(crate) fn new(resolver: Resolver, context: Context) -> Self {
+    pub(crate) fn new(resolver: Resolver, gateways: Gateways, context: Context) -> Self {
         Self {
-            resolver: Arc::new(resolver),
+            resolver,
+            gateways,
             context,
-            overdue: None,
+            waiting: Arc::default(),
+            overdue: JoinSet::new(),
             ended: None,
         }
     }
 
-    /// Starts to settle these orders. If the previous task is still running, they are skipped, and a later round finds
-    /// them again.
-    pub(crate) fn settle_overdue(&mut self, ids: Vec<OrderId>) {
-        if ids.is_empty() || self.overdue.is_some() {
-            return;
-        }
+    /// Adds the orders of a page that were handed over to the lines of their gateways. Each order comes with its
+    /// position in the round's list.
+    pub(crate) fn settle_overdue(&mut self, page: &[(usize, OrderId)], outcomes: &HashMap<OrderId, Outcome>) {
+        let waiting = Arc::clone(&self.waiting);
+        let mut waiting = waiting.lock();
 
-        let resolver = Arc::clone(&self.resolver);
+        for (position, id) in page {
+            if let Some(Outcome::HandedOver { gateways, .. }) = outcomes.get(id)
+                && let Some(gateway) = gateways.first()
+                && waiting.add(gateway, *position, id.clone())
+            {
+                self.serve_line(gateway.clone());
+            }
+        }
+    }
+
+    /// Starts a task that settles the waiting orders of a gateway.
+    fn serve_line(&mut self, gateway: String) {
+        // A batch takes only seconds at the gateway's rate, because nothing can overtake its orders.
+        let rate = self
+            .gateways
+            .client(&gateway)
+            .and_then(|client| client.calls_per_second_max);
+        let orders_max = rate.map_or(BATCH_ORDERS, |rate| BATCH_ORDERS.min(rate.get() as usize));
+
+        let resolver = self.resolver.clone();
         let context = self.context.clone();
-        self.overdue = Some(tokio::spawn(async move {
-            let mut outcomes = HashMap::new();
-            let _ = settle_batches(&resolver, &ids, &context, &mut outcomes).await;
-            outcomes
-        }));
+        let waiting = Arc::clone(&self.waiting);
+        self.overdue.spawn(async move {
+            let next_batch = || waiting.lock().take_batch(&gateway, orders_max);
+
+            while let Some(batch) = next_batch() {
+                let mut outcomes = HashMap::new();
+                let result = settle_batches(&resolver, &batch, &context, &mut outcomes).await;
+                waiting.lock().finish_batch(&batch, outcomes);
+
+                if result.is_err() || context.retry_until.shutdown().is_cancelled() {
+                    waiting.lock().sort(&[]);
+                }
+            }
+        });
     }
 
     /// Starts a task for the ended orders whose open payments are due for a query, unless the previous task is still
@@ -68,7 +103,7 @@ impl GatewaySweep {
             return;
         }
 
-        let resolver = Arc::clone(&self.resolver);
+        let resolver = self.resolver.clone();
         let context = self.context.clone();
         let store = store.clone();
         self.ended = Some(tokio::spawn(async move {
@@ -93,15 +128,25 @@ impl GatewaySweep {
         }));
     }
 
-    /// Returns the outcomes of the tasks that have ended, and passes their panics on.
+    /// Returns the outcomes since the last call, and passes the panics of tasks on.
     pub(crate) async fn take_outcomes(&mut self) -> HashMap<OrderId, Outcome> {
-        let mut outcomes = HashMap::new();
-        for task in [&mut self.overdue, &mut self.ended] {
-            if let Some(ended) = task.take_if(|task| task.is_finished()) {
-                outcomes.extend(ended.await.map_err(resume_panic).unwrap_or_default());
-            }
+        while let Some(result) = self.overdue.try_join_next() {
+            let _ = result.map_err(resume_panic);
+        }
+
+        let mut outcomes = self.waiting.lock().take_outcomes();
+        if let Some(ended) = self.ended.take_if(|task| task.is_finished()) {
+            outcomes.extend(ended.await.map_err(resume_panic).unwrap_or_default());
         }
         outcomes
+    }
+}
+
+impl Drop for GatewaySweep {
+    /// Lets the running batches end by themselves, because they may be in the middle of a close.
+    fn drop(&mut self) {
+        self.waiting.lock().sort(&[]);
+        self.overdue.detach_all();
     }
 }
 

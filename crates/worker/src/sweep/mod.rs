@@ -6,17 +6,19 @@ pub(crate) mod order_sweep;
 pub(crate) mod sweep_back_off;
 pub(crate) mod sweep_settings;
 pub(crate) mod timer_sweep;
+mod waiting_orders;
 
 use std::pin::pin;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use database::Client;
 use periodic::{Lead, LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{StoreError, SweepLock};
+use store::{Backlog, BacklogState, StoreError, SweepLock};
+use time::OffsetDateTime;
 use trace::Throttle;
 
 use self::incomplete_round::IncompleteRound;
-use self::order_sweep::OrderSweep;
+use self::order_sweep::{Duty, OrderSweep, Remainder};
 use self::sweep_settings::SweepSettings;
 use self::timer_sweep::TimerSweep;
 use crate::gateway::gateways::Gateways;
@@ -27,8 +29,11 @@ use crate::resolve::shared_timers::SharedTimers;
 /// Interval at which the lock is checked during a round, in which a single page may wait for a minute.
 const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Minimum pause between two rounds while a backlog is being closed.
+const BUSY_PAUSE: Duration = Duration::from_secs(5);
+
 /// `Sweep` closes overdue orders and fires timers whose message never arrived. One process at a time does so, as the
-/// leader. The sweep needs no broker.
+/// leader; the others only assist with a large [`Backlog`]. The sweep needs no broker.
 ///
 /// The sweep publishes nothing, not even orders whose gateways must be queried: it queries them itself. While a gateway
 /// is down, each round would otherwise publish the same orders again, and each of those messages would be retried
@@ -36,6 +41,8 @@ const LOCK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Sweep {
     /// Connections for the lock of the leader.
     client: Client,
+    backlog: Backlog,
+    has_gateways: bool,
     orders: OrderSweep,
     timers: TimerSweep,
     settings: SweepSettings,
@@ -59,6 +66,8 @@ impl Sweep {
         let orders = OrderSweep::new(store, gateways, runner.shutdown().clone());
         let timers = TimerSweep::new(timers, settings.keep_timers);
         Self {
+            backlog: Backlog::new(client.clone()),
+            has_gateways: !gateways.is_empty(),
             client,
             orders,
             timers,
@@ -93,24 +102,85 @@ impl Sweep {
     }
 
     /// Sweeps orders and timers at the same time, so that a problem with orders does not delay timers, or the reverse.
-    async fn run_round(&mut self, lock: &SweepLock, progress: &Progress) -> Result<(), IncompleteRound> {
+    async fn run_round(&mut self, lock: &SweepLock, progress: &Progress) -> Result<Next, IncompleteRound> {
+        let started_at = Instant::now();
+        let backlog = self.read_backlog().await;
+
         let SweepSettings { grace, page_orders, .. } = self.settings;
         let before_page = || {
             progress.step();
             lock.check()
         };
 
-        let orders = self.orders.run_round(grace, page_orders, before_page);
+        let orders = self.orders.run_round(Duty::Lead, grace, page_orders, before_page);
         let timers = self.timers.run_round(grace, page_orders, before_page);
         let (orders, timers) = tokio::join!(orders, timers);
+
+        if (backlog.is_moving || backlog.remaining > 0)
+            && let Err(error) = self.backlog.count().await
+        {
+            self.warn_of_backlog(&error);
+        }
 
         if matches!(orders, Err(IncompleteRound::NoPages)) {
             if self.warnings.lets_through("no pages").is_some() {
                 tracing::warn!("the sweep skips orders, because this order store cannot list overdue ones");
             }
-            return timers;
+            return timers.map(|()| Next::Scheduled);
         }
-        timers.and(orders)
+        Ok(self.next_round(timers.and(orders)?, &backlog, started_at))
+    }
+
+    /// Settles orders of a large backlog beside the leader, because each process has its own rate limits.
+    async fn assist(&mut self, progress: &Progress) -> Result<Next, IncompleteRound> {
+        let started_at = Instant::now();
+        let backlog = self.read_backlog().await;
+        let Some(due_before) = backlog.due_before.filter(|_| self.has_gateways && backlog.is_large()) else {
+            self.orders.stand_by().await;
+            return Ok(Next::Standby);
+        };
+
+        let SweepSettings { grace, page_orders, .. } = self.settings;
+        let age = Duration::try_from(OffsetDateTime::now_utc() - due_before).unwrap_or_default();
+        let before_page = || {
+            progress.step();
+            std::future::ready(Ok(()))
+        };
+
+        let round = self
+            .orders
+            .run_round(Duty::Assist, grace.max(age), page_orders, before_page);
+        let remainder = round.await?;
+        Ok(self.next_round(remainder, &backlog, started_at))
+    }
+
+    /// Returns the state of the backlog. After an error, the round runs as if there were none.
+    async fn read_backlog(&mut self) -> BacklogState {
+        let state = self.backlog.state().await;
+        let state = state
+            .inspect_err(|error| self.warn_of_backlog(error))
+            .unwrap_or_default();
+
+        self.orders.set_backlog_before(state.due_before);
+        state
+    }
+
+    fn warn_of_backlog(&self, error: &StoreError) {
+        if let Some(more) = self.warnings.lets_through("backlog") {
+            tracing::warn!(%error, more, "cannot track the progress of old orders");
+        }
+    }
+
+    /// Shortens the pause while work is left.
+    fn next_round(&self, remainder: Remainder, backlog: &BacklogState, started_at: Instant) -> Next {
+        let pause = match remainder {
+            Remainder::Pages => Duration::ZERO,
+            // The gateways have work, so the pause can grow to limit the load of listing many orders.
+            Remainder::AtGateways => BUSY_PAUSE.max(started_at.elapsed() * 10),
+            Remainder::Nothing if backlog.is_moving && backlog.remaining > 0 => BUSY_PAUSE,
+            Remainder::Nothing => return Next::Scheduled,
+        };
+        Next::After(pause.min(self.settings.every))
     }
 }
 
@@ -134,7 +204,7 @@ impl Periodic for Rounds {
             self.lead = self.sweep.try_to_lead().await.map_err(IncompleteRound::CannotLead)?;
         }
         let Some((lead, lock)) = self.lead.take() else {
-            return Ok(Next::Standby);
+            return self.sweep.assist(progress).await;
         };
 
         let metrics = self.sweep.metrics.clone();
@@ -156,10 +226,10 @@ impl Periodic for Rounds {
             Err(IncompleteRound::LockLost(error)) => give_up(lead, error, &metrics),
             _ => self.lead = Some((lead, lock)),
         }
-        result?;
+        let next = result?;
 
         metrics.sweep_rounds.inc();
-        Ok(Next::Scheduled)
+        Ok(next)
     }
 
     fn warn(error: &IncompleteRound, warning: Warning) {

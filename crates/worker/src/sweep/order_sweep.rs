@@ -1,13 +1,18 @@
 //! The sweep for orders, which is the safety net for lost timeout messages.
 //!
-//! A round pages through all overdue orders and settles each page. Orders that need a gateway query go to a background
-//! task, whose outcomes a later round collects. Orders that cannot be settled are skipped for a while (`back_off`).
+//! A round lists the overdue orders and settles them in pages, the most recent first, so that a backlog delays no other
+//! order. Orders that need a gateway query go to background tasks, whose outcomes a later round collects. Orders that
+//! cannot be settled are skipped for a while (`back_off`).
 
-use std::collections::HashMap;
+mod outcomes;
+
+use std::collections::{HashMap, HashSet, VecDeque};
+use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
-use order::{OrderId, ParkReason};
+use order::OrderId;
 use store::{Actor, OverduePage, PageRequest, StoreError};
+use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 
 use super::gateway_sweep::{GatewaySweep, settle};
@@ -35,9 +40,37 @@ pub(crate) struct OrderSweep {
     back_off: SweepBackOff,
     /// Maximum time during which a page of orders waits for the order store: to load the page, and to settle it.
     page_wait_max: Duration,
-    /// Maximum number of orders that a round hands over to `gateways`. The next rounds find the others.
-    gateway_orders_max: usize,
+    /// Maximum number of orders that a round lists. The next rounds find the others.
+    listed_max: usize,
+    /// Orders that were tried by rounds that ran out of time. The next round continues with the others.
+    tried: HashSet<OrderId>,
+    /// Time between the two queries for a trade that its gateway does not find.
+    not_found_gap: Duration,
+    /// Sequence in which this process takes orders while it assists.
+    shuffle: RandomState,
 }
+
+/// Part that a process has in a round.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Duty {
+    Lead,
+    /// The process adds its rate limits to the leader's. It takes the orders in a random sequence, so that processes
+    /// need no coordination and rarely query the same trade, which is harmless.
+    Assist,
+}
+
+/// Work that is left after a round.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Remainder {
+    Nothing,
+    /// Orders wait for their gateways.
+    AtGateways,
+    /// The round has run out of time.
+    Pages,
+}
+
+/// Time after which a round starts no further page, so that the next one finds more recent orders and timers.
+const ROUND_TIME_MAX: Duration = Duration::from_secs(10);
 
 impl OrderSweep {
     pub(crate) fn new(store: SharedStore, gateways: &Gateways, shutdown: CancellationToken) -> Self {
@@ -53,79 +86,163 @@ impl OrderSweep {
 
         Self {
             resolver: resolver(OrderSource::Sweep),
-            gateways: GatewaySweep::new(resolver(OrderSource::SweepGateway), context.clone()),
+            gateways: GatewaySweep::new(resolver(OrderSource::SweepGateway), gateways.clone(), context.clone()),
             context,
             store,
             metrics,
             back_off: SweepBackOff::default(),
             page_wait_max: SERVER_WAIT_MAX,
             // `back_off` can delay this many orders. If none of them can be settled, the next round therefore skips
-            // them all and hands over others.
-            gateway_orders_max: DELAYED_MAX,
+            // them all and lists others.
+            listed_max: DELAYED_MAX,
+            tried: HashSet::new(),
+            not_found_gap: gateways.settings.rules.not_found_gap,
+            shuffle: RandomState::new(),
         }
     }
 
-    /// Settles all orders whose deadline passed longer ago than `grace`. Before each page, `check_lock` makes sure that
-    /// no other process runs the sweep.
+    /// Sets the time before which the orders of the backlog were due.
+    pub(crate) fn set_backlog_before(&mut self, before: Option<OffsetDateTime>) {
+        self.resolver.backlog_before = before;
+        self.gateways.resolver.backlog_before = before;
+    }
+
+    /// Leaves the orders that wait for their gateways to the leader.
+    pub(crate) async fn stand_by(&mut self) {
+        self.gateways.waiting.lock().sort(&[]);
+        self.collect_outcomes().await;
+
+        self.back_off = SweepBackOff::default();
+        self.tried = HashSet::new();
+        self.report_delayed();
+    }
+
+    /// Settles orders whose deadline passed longer ago than `grace`. Before each page, `check_lock` makes sure that
+    /// this process may continue.
     pub(crate) async fn run_round<F: Future<Output = Result<(), StoreError>>>(
         &mut self,
+        duty: Duty,
+        grace: Duration,
+        orders_max: usize,
+        check_lock: impl Fn() -> F,
+    ) -> Result<Remainder, IncompleteRound> {
+        self.collect_outcomes().await;
+        self.back_off.start_round();
+
+        // The round continues after a failed page, because ended orders are checked even if no page can be loaded.
+        let started_at = Instant::now();
+        let mut listed = VecDeque::new();
+        let listing = self.list(&mut listed, grace, orders_max, &check_lock).await;
+        match listing {
+            Err(IncompleteRound::LockLost(error)) => return Err(IncompleteRound::LockLost(error)),
+            Err(IncompleteRound::Interrupted) => {
+                // Loading ended orders postpones their next check, so they are not loaded while the order store is
+                // unavailable.
+                if !self.can_continue().await {
+                    return Err(IncompleteRound::Interrupted);
+                }
+            }
+            _ => self.back_off.forget_settled(),
+        }
+
+        let mut listed = Vec::from(listed);
+        if duty == Duty::Assist {
+            listed.sort_by_cached_key(|id| self.shuffle.hash_one(id));
+        }
+
+        // A long listing extends the round, so that most of the time is spent on closing.
+        let ends_at = Instant::now() + ROUND_TIME_MAX + started_at.elapsed() * 2;
+        let remainder = self.settle_listed(listed, orders_max, ends_at, &check_lock).await?;
+
+        if duty == Duty::Lead {
+            self.gateways.settle_ended(&self.store);
+            self.report_delayed();
+        }
+        listing.map(|()| remainder)
+    }
+
+    /// Fills `listed` with the overdue orders that are not delayed, the most recent first.
+    async fn list<F: Future<Output = Result<(), StoreError>>>(
+        &mut self,
+        listed: &mut VecDeque<OrderId>,
         grace: Duration,
         orders_max: usize,
         check_lock: impl Fn() -> F,
     ) -> Result<(), IncompleteRound> {
-        let outcomes = self.gateways.take_outcomes().await;
-        self.record_outcomes(&outcomes).await;
-        self.request_parking(&outcomes).await;
-
-        let mut after = None;
-        let mut at_gateway = Vec::new();
-        self.back_off.start_round();
-        let mut settle_wait_max = self.page_wait_max;
-
-        let paging_result = loop {
-            check_lock().await.map_err(IncompleteRound::LockLost)?;
-
-            let request = PageRequest {
-                grace,
-                after,
-                orders_max,
-            };
-            let page = match self.load_page(&request).await {
-                Ok(page) => page,
-                // The round does not return here, because ended orders are checked below even if no page can be loaded.
-                Err(incomplete) => break Err(incomplete),
-            };
-
-            let outcomes = self.settle_page(&page.ids, &mut settle_wait_max).await?;
-            self.record_outcomes(&outcomes).await;
-            self.request_parking(&outcomes).await;
-
-            for (id, outcome) in outcomes {
-                if matches!(outcome, Outcome::HandedOver { .. }) && at_gateway.len() < self.gateway_orders_max {
-                    at_gateway.push(id);
-                }
-            }
-
-            self.back_off.found_overdue(&page.ids);
-            after = page.next;
-            if after.is_none() {
-                break Ok(());
-            }
+        let mut request = PageRequest {
+            grace,
+            after: None,
+            orders_max,
         };
 
-        let was_interrupted = matches!(paging_result, Err(IncompleteRound::Interrupted));
-        if !was_interrupted {
-            self.back_off.forget_settled();
-        } else if !self.can_continue().await {
-            // Loading ended orders postpones their next check, so they are not loaded while the order store is
-            // unavailable.
-            return paging_result;
+        loop {
+            check_lock().await.map_err(IncompleteRound::LockLost)?;
+            let page = self.load_page(&request).await?;
+            self.back_off.found_overdue(&page.ids);
+
+            let now = Instant::now();
+            for id in page.ids {
+                if self.back_off.is_due(&id, now) && !self.tried.contains(&id) {
+                    listed.push_front(id);
+                }
+            }
+            listed.truncate(self.listed_max);
+
+            request.after = page.next;
+            if request.after.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Settles or hands over the listed orders, a page at a time, until `ends_at`.
+    async fn settle_listed<F: Future<Output = Result<(), StoreError>>>(
+        &mut self,
+        listed: Vec<OrderId>,
+        orders_max: usize,
+        ends_at: Instant,
+        check_lock: impl Fn() -> F,
+    ) -> Result<Remainder, IncompleteRound> {
+        let is_truncated = listed.len() == self.listed_max;
+        let new: Vec<(usize, OrderId)> = {
+            let mut waiting = self.gateways.waiting.lock();
+            waiting.sort(&listed);
+            listed
+                .into_iter()
+                .enumerate()
+                .filter(|(_, id)| !waiting.contains(id))
+                .collect()
+        };
+
+        let tried_before = self.tried.len();
+        for page in new.chunks(orders_max) {
+            check_lock().await.map_err(IncompleteRound::LockLost)?;
+
+            let ids = page.iter().map(|(_, id)| id.clone()).collect();
+            let outcomes = self.settle_page(ids).await?;
+            self.gateways.settle_overdue(page, &outcomes);
+            self.record_outcomes(&outcomes).await;
+
+            // A slow hook skips the end of a page.
+            let has_skipped = outcomes.values().any(is_skipped);
+            let tried = outcomes.into_iter().filter(|(_, outcome)| is_final(outcome));
+            self.tried.extend(tried.map(|(id, _)| id));
+            if Instant::now() >= ends_at || (has_skipped && self.tried.len() > tried_before) {
+                return Ok(Remainder::Pages);
+            }
         }
 
-        self.gateways.settle_overdue(at_gateway);
-        self.gateways.settle_ended(&self.store);
-        self.report_delayed();
-        paging_result
+        if is_truncated && self.tried.len() > tried_before {
+            return Ok(Remainder::Pages);
+        }
+
+        self.tried = HashSet::new();
+        let is_done = self.gateways.waiting.lock().is_empty();
+        Ok(if is_done {
+            Remainder::Nothing
+        } else {
+            Remainder::AtGateways
+        })
     }
 
     async fn load_page(&self, request: &PageRequest) -> Result<OverduePage, IncompleteRound> {
@@ -138,20 +255,11 @@ impl OrderSweep {
         page.ok_or(IncompleteRound::NoPages)
     }
 
-    /// Settles the orders of a page that are not delayed. If the page runs out of time although the order store is
-    /// ready, its orders are delayed, and `wait_max` is halved for the next page. A round in which every page is stuck
-    /// therefore ends soon, and does not delay the next round of timers.
-    async fn settle_page(
-        &mut self,
-        ids: &[OrderId],
-        wait_max: &mut Duration,
-    ) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
-        let now = Instant::now();
-        let due: Vec<OrderId> = ids.iter().filter(|id| self.back_off.is_due(id, now)).cloned().collect();
-
-        match settle(&self.resolver, due.clone(), &self.context, *wait_max).await {
+    /// Settles the orders of a page. If the page runs out of time although the order store is ready, its orders are
+    /// delayed, so that the next round continues with other orders.
+    async fn settle_page(&mut self, due: Vec<OrderId>) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
+        match settle(&self.resolver, due.clone(), &self.context, self.page_wait_max).await {
             Err(Interrupted) if self.can_continue().await => {
-                *wait_max /= 2;
                 let now = Instant::now();
                 for id in &due {
                     self.back_off.delay(id, now);
@@ -166,96 +274,24 @@ impl OrderSweep {
     async fn can_continue(&self) -> bool {
         !self.context.retry_until.shutdown().is_cancelled() && self.store.inner.ready().await.is_ok()
     }
+}
 
-    /// Requests that orders with invalid rows or rejected closes are parked, because they may have no message that
-    /// would bring them to an operator. After an error, a later round tries again.
-    async fn request_parking(&self, outcomes: &HashMap<OrderId, Outcome>) {
-        let needs_operator = |outcome: &Outcome| {
-            matches!(
-                outcome,
-                Outcome::Parked {
-                    reason: ParkReason::UnreadableOrder | ParkReason::PaymentUnknown,
-                    ..
-                }
-            )
-        };
-        let ids: Vec<OrderId> = outcomes
-            .iter()
-            .filter(|(_, outcome)| needs_operator(outcome))
-            .map(|(id, _)| id.clone())
-            .collect();
+/// Returns true if neither a gateway task nor the back-off schedules another attempt at the order.
+fn is_final(outcome: &Outcome) -> bool {
+    matches!(
+        outcome,
+        Outcome::Closed
+            | Outcome::Paid
+            | Outcome::LatePayment
+            | Outcome::UnderWay
+            | Outcome::Unchanged
+            | Outcome::Waiting(_)
+    )
+}
 
-        if let Err(error) = self.store.inner.request_parking(&ids).await {
-            tracing::warn!(%error, "orders that need an operator cannot be parked");
-        }
-    }
-
-    /// Counts the orders that were settled, and delays those that were not.
-    async fn record_outcomes(&mut self, outcomes: &HashMap<OrderId, Outcome>) {
-        let mut settled = Vec::new();
-        let now = Instant::now();
-        for (id, outcome) in outcomes {
-            match outcome {
-                Outcome::HandedOver { .. } => {}
-                Outcome::ReloadLater { when, .. } if *when == RetryTime::AT_ONCE => {}
-                Outcome::Unrecorded
-                | Outcome::Retried(_)
-                | Outcome::Deferred(_)
-                | Outcome::ReloadLater { .. }
-                | Outcome::Parked { .. } => {
-                    self.back_off.delay(id, now);
-                }
-                Outcome::Closed | Outcome::Paid => {
-                    settled.push(id.clone());
-                    self.back_off.remove(id);
-                }
-                Outcome::LatePayment
-                | Outcome::Fired
-                | Outcome::UnderWay
-                | Outcome::Unchanged
-                | Outcome::Waiting(_) => self.back_off.remove(id),
-            }
-        }
-
-        if settled.is_empty() {
-            return;
-        }
-
-        // If the order store cannot report which deadlines were moved into the past, every order counts as one whose
-        // message was lost. An order whose message still waits in a lane for a retry is also counted as `rescued`.
-        let backdated = self.store.inner.backdated(&settled).await.unwrap_or_default();
-        let moved = backdated.len() as u64;
-        let rescued = settled.len().saturating_sub(backdated.len()) as u64;
-        self.metrics.rescued.inc_by(rescued);
-        self.metrics.moved.inc_by(moved);
-
-        if rescued > 0 {
-            tracing::warn!(
-                orders = rescued,
-                "the sweep has settled orders whose messages did not arrive in time"
-            );
-        }
-        if moved > 0 {
-            tracing::info!(
-                orders = moved,
-                "the sweep has settled orders whose deadline was moved into the past, or whose payment was under way"
-            );
-        }
-    }
-
-    fn report_delayed(&self) {
-        let orders = self.back_off.len();
-        self.metrics
-            .sweep_stuck_orders
-            .set(i64::try_from(orders).unwrap_or(i64::MAX));
-        if let Some(example) = self.back_off.example() {
-            tracing::warn!(
-                orders,
-                %example,
-                "orders are past their deadline and cannot be settled; `overdue order show` shows the reason"
-            );
-        }
-    }
+/// Returns true if the order's batch had no time left for it.
+fn is_skipped(outcome: &Outcome) -> bool {
+    matches!(outcome, Outcome::ReloadLater { when, .. } if *when == RetryTime::AT_ONCE)
 }
 
 #[cfg(test)]

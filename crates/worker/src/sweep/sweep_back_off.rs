@@ -63,6 +63,21 @@ impl<I: Clone + Eq + Hash> SweepBackOff<I> {
         }
     }
 
+    /// Delays an order whose next step is planned, so that it does not count as stuck. Repeated calls act as `delay`.
+    pub(crate) fn postpone(&mut self, id: &I, now: Instant, wait: Duration) {
+        if self.delayed.contains_key(id) || self.delayed.len() >= DELAYED_MAX {
+            self.delay(id, now);
+            return;
+        }
+
+        let postponed = Delayed {
+            rounds: 0,
+            until: now + wait,
+            is_overdue: false,
+        };
+        self.delayed.insert(id.clone(), postponed);
+    }
+
     /// Removes an order that is settled.
     pub(crate) fn remove(&mut self, id: &I) {
         self.delayed.remove(id);
@@ -87,13 +102,21 @@ impl<I: Clone + Eq + Hash> SweepBackOff<I> {
         self.delayed.retain(|_, delayed| delayed.is_overdue);
     }
 
+    /// Returns the number of orders that could not be settled.
     pub(crate) fn len(&self) -> usize {
-        self.delayed.len()
+        self.stuck().count()
     }
 
     /// Returns one of the delayed orders, for the log.
     pub(crate) fn example(&self) -> Option<&I> {
-        self.delayed.keys().next()
+        self.stuck().next()
+    }
+
+    fn stuck(&self) -> impl Iterator<Item = &I> {
+        self.delayed
+            .iter()
+            .filter(|(_, delayed)| delayed.rounds > 0)
+            .map(|(id, _)| id)
     }
 }
 

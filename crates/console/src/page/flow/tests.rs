@@ -60,6 +60,7 @@ fn open_circuit(name: &str) -> CircuitState {
         fault: Some("timeout".to_owned()),
         fault_at: None,
         in_flight: 0,
+        calls_per_second_max: None,
     }
 }
 

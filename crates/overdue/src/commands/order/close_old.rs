@@ -23,14 +23,15 @@ pub(crate) struct OldStock {
     without_stock: bool,
 }
 
-/// Releases the orders on hold to the sweep, and prints their number.
+/// Releases the orders on hold to the sweep, and prints their number and the expected duration.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
     let client = servers::migrated_client(database).await?;
     let is_service = store::registered_order_location(&client).await? == Some(OrderLocation::ShopService);
     let may_be_unlisted = is_service && store::held_at_switch(&client).await?.is_some();
     let is_time_zone_unconfirmed = store::is_time_zone_in_doubt(&client).await?;
 
-    match release(&client, stock).await? {
+    let count = release(&client, stock).await?;
+    match count {
         0 if may_be_unlisted => print("no old orders are known yet; the sweep will close any that the service lists"),
         0 => print("no old orders are on hold, so there is nothing to close"),
         count if is_time_zone_unconfirmed => print(format_args!(
@@ -42,6 +43,13 @@ pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> 
             "the sweep will close {} in the background, except any that turn out to be paid",
             counted(count, "order")
         )),
+    }
+
+    if count > 0 {
+        // The orders are released, so a missing estimate does not fail the command.
+        let estimate = doctor::backlog::estimate(&client, count).await;
+        print(estimate.unwrap_or_else(|error| format!("the duration cannot be estimated: {error}")));
+        print("`overdue doctor` shows the progress");
     }
     Ok(())
 }

@@ -29,14 +29,14 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
 
 /// Returns the orders that are overdue for another reason than a lost message:
 ///
-/// - orders that were due before Overdue first ran on this database,
+/// - orders that were due before Overdue first ran on this database, or belong to the backlog,
 /// - orders that have waited for a payment under way, and so have no message,
 /// - orders whose deadline was in the past, or less than 0.2 seconds ahead, when it was set.
 pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
     let ids: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
     let backdated = "select o.id from orders o
              where o.id = any($1)
-               and (o.payment_deadline < (select registered_at from order_book where is_only)
+               and (o.payment_deadline < (select greatest(registered_at, backlog_before) from order_book where is_only)
                     or exists (select from payments p
                                where p.order_id = o.id collate \"C\" and p.under_way_at is not null)
                     or exists (select from order_log l

@@ -74,3 +74,27 @@ async fn optional_calls_get_half_of_the_rate() {
 
     assert!(*client.next_spare_call.lock().await >= before + Duration::from_secs(2));
 }
+
+#[tokio::test]
+async fn a_late_order_of_the_sweep_starts_only_while_no_call_waits() {
+    let client = client(1);
+    drop(start_call(&client));
+
+    let waiting = start_call(&client);
+    assert!(client.wait_for_turn(Urgency::Swept).now_or_never().is_none());
+
+    drop(waiting);
+    assert!(client.wait_for_turn(Urgency::Swept).now_or_never().is_some());
+}
+
+#[tokio::test]
+async fn late_orders_take_no_turn_from_a_punctual_one() {
+    for urgency in [Urgency::Queued, Urgency::Swept] {
+        let client = client(1);
+        let _others = [(); 2].map(|()| client.backlog.enter());
+        let _running = client.wait_for_turn(urgency).await;
+
+        assert!(client.wait_for_turn(urgency).now_or_never().is_none());
+        assert!(client.wait_for_turn(Urgency::Normal).now_or_never().is_some());
+    }
+}

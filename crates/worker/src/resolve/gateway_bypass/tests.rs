@@ -118,3 +118,16 @@ async fn only_a_limited_number_of_orders_per_gateway_bypasses_the_queue() {
     assert_eq!(batch.rechecks.len(), 2 * 30);
     assert_eq!(batch.outcomes.len(), 2 * 20);
 }
+
+#[tokio::test]
+async fn a_punctual_order_bypasses_late_ones_at_its_own_gateway() {
+    let fixture = Fixture::new();
+    let client = fixture.bypass.gateways.client("wechat").unwrap();
+    let _late = (client.backlog.enter(), client.late_backlog.enter());
+
+    fixture.handle(&[&["wechat"]]).await;
+    let tasks = std::mem::take(&mut *fixture.bypass.tasks.lock());
+    tasks.join_all().await;
+
+    assert_eq!(fixture.store.status("0"), OrderStatus::Closed);
+}

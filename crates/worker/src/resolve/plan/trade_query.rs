@@ -5,6 +5,8 @@ use store::LoadedOrder;
 use time::OffsetDateTime;
 
 use crate::gateway::trade_response::TradeQuery;
+use crate::gateway::urgency::{Urgency, is_late};
+use crate::resolve::order_source::OrderSource;
 
 /// Returns the query for one trade, with the history that the order store has recorded for the order's trades.
 pub(crate) fn trade_query(
@@ -37,4 +39,16 @@ pub(crate) fn trade_query(
         is_other_seen,
         ..TradeQuery::new(id.clone(), loaded.facts.deadline, payment.clone(), now)
     }
+}
+
+/// Makes the query of a late order give way to others, unless a client or a received payment waits for it.
+pub(super) fn with_urgency(query: TradeQuery, source: OrderSource) -> TradeQuery {
+    let can_wait = is_late(query.deadline, query.queried_at) && query.received.is_empty();
+    let urgency = match source {
+        OrderSource::GatewayQueue if can_wait => Urgency::Queued,
+        OrderSource::SweepGateway if can_wait => Urgency::Swept,
+        _ => Urgency::Normal,
+    };
+
+    TradeQuery { urgency, ..query }
 }

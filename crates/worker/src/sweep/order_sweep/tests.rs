@@ -2,7 +2,6 @@ use std::sync::Arc;
 
 use order::{Deadline, OrderFacts, OrderStatus, TradeState};
 use payment::GatewayError;
-use tokio::task::JoinHandle;
 
 use super::*;
 use crate::fakes::{FakeGateway, FakeStore, gateways, id, now, overdue, overdue_at_gateway};
@@ -17,15 +16,13 @@ fn order_sweep(store: &Arc<FakeStore>, gateways: &Gateways) -> OrderSweep {
     )
 }
 
-async fn run_round(sweep: &mut OrderSweep) -> Result<(), IncompleteRound> {
-    sweep.run_round(GRACE, 3, async || Ok(())).await
+async fn run_round(sweep: &mut OrderSweep) -> Result<Remainder, IncompleteRound> {
+    sweep.run_round(Duty::Lead, GRACE, 3, async || Ok(())).await
 }
 
 /// Waits until the gateways of the orders that the last round handed over have been queried.
-async fn wait_for_gateway_task(sweep: &OrderSweep) {
-    while !sweep.gateways.overdue.as_ref().is_some_and(JoinHandle::is_finished) {
-        tokio::task::yield_now().await;
-    }
+async fn wait_for_gateway_task(sweep: &mut OrderSweep) {
+    std::mem::take(&mut sweep.gateways.overdue).join_all().await;
 }
 
 /// Moves the deadline of an order into the past.
@@ -81,7 +78,7 @@ async fn gateways_are_queried_in_the_background() {
     while store.status("1") != OrderStatus::Closed {
         tokio::task::yield_now().await;
     }
-    wait_for_gateway_task(&sweep).await;
+    wait_for_gateway_task(&mut sweep).await;
 
     run_round(&mut sweep).await.unwrap();
     assert_eq!(gateways.metrics().rescued.get(), 2);
@@ -98,11 +95,11 @@ async fn orders_beyond_the_limit_of_a_round_are_queried_by_the_next_ones() {
             .insert(id(&format!("o-{number}")), due_since(overdue_at_gateway(), 2 * GRACE));
     }
     let mut sweep = order_sweep(&store, &gateways);
-    sweep.gateway_orders_max = 4;
+    sweep.listed_max = 4;
 
     for closed in [4, 7] {
         run_round(&mut sweep).await.unwrap();
-        wait_for_gateway_task(&sweep).await;
+        wait_for_gateway_task(&mut sweep).await;
 
         let is_closed = |number: &i32| store.status(&format!("o-{number}")) == OrderStatus::Closed;
         assert_eq!((0..7).filter(is_closed).count(), closed);
@@ -119,9 +116,7 @@ async fn an_order_that_cannot_be_settled_is_skipped_for_some_rounds() {
 
     for _ in 0..5 {
         run_round(&mut sweep).await.unwrap();
-        if sweep.gateways.overdue.is_some() {
-            wait_for_gateway_task(&sweep).await;
-        }
+        wait_for_gateway_task(&mut sweep).await;
     }
 
     assert_eq!(queries.load(std::sync::atomic::Ordering::Relaxed), 1);
@@ -134,7 +129,9 @@ async fn a_lost_lock_ends_a_round_before_anything_is_closed() {
     let store = FakeStore::with(&[("1", due_since(overdue(), 2 * GRACE))]);
     let lost = async || Err(StoreError::Unavailable("the connection is gone".to_owned()));
 
-    let result = order_sweep(&store, &Gateways::none()).run_round(GRACE, 3, lost).await;
+    let result = order_sweep(&store, &Gateways::none())
+        .run_round(Duty::Lead, GRACE, 3, lost)
+        .await;
 
     assert!(matches!(result, Err(IncompleteRound::LockLost(_))));
     assert_eq!(store.status("1"), OrderStatus::Pending);
@@ -221,4 +218,49 @@ async fn parking_is_requested_for_an_unreadable_order() {
     run_round(&mut order_sweep(&store, &Gateways::none())).await.unwrap();
 
     assert_eq!(store.state().to_park, [id("bad")]);
+}
+
+#[tokio::test]
+async fn the_most_recent_order_closes_first_and_the_next_round_follows_immediately() {
+    let store = FakeStore::with(&[
+        ("old", due_since(overdue(), 1000 * GRACE)),
+        ("recent", due_since(overdue(), 2 * GRACE)),
+    ]);
+    let mut sweep = order_sweep(&store, &Gateways::none());
+    sweep.listed_max = 1;
+
+    assert_eq!(run_round(&mut sweep).await.unwrap(), Remainder::Pages);
+
+    assert_eq!(store.status("recent"), OrderStatus::Closed);
+    assert_eq!(store.status("old"), OrderStatus::Pending);
+}
+
+#[tokio::test]
+async fn an_order_that_waits_for_its_second_query_is_not_stuck() {
+    let gateways = gateways(FakeGateway::in_state(TradeState::NotFound));
+    let store = FakeStore::with(&[("1", due_since(overdue_at_gateway(), 2 * GRACE))]);
+    let mut sweep = order_sweep(&store, &gateways);
+
+    run_round(&mut sweep).await.unwrap();
+    wait_for_gateway_task(&mut sweep).await;
+    run_round(&mut sweep).await.unwrap();
+
+    assert_eq!(store.status("1"), OrderStatus::Pending);
+    assert_eq!(gateways.metrics().sweep_stuck_orders.get(), 0);
+}
+
+#[tokio::test]
+async fn closes_of_the_backlog_do_not_count_as_late() {
+    let gateways = Gateways::none();
+    let store = FakeStore::with(&[
+        ("old", due_since(overdue(), 1000 * GRACE)),
+        ("recent", due_since(overdue(), 2 * GRACE)),
+    ]);
+    let mut sweep = order_sweep(&store, &gateways);
+    sweep.set_backlog_before(Some(now() - 10 * GRACE));
+
+    run_round(&mut sweep).await.unwrap();
+
+    assert_eq!(store.status("old"), OrderStatus::Closed);
+    assert_eq!(gateways.metrics().take_lateness().counts.iter().sum::<u64>(), 1);
 }

@@ -12,7 +12,7 @@ pub(super) const RULES: &[Rule] = &[
         name: "overdue_pending",
         description: "no order is pending past its deadline by more than the grace period",
         query: with_overdue_orders!(
-            "select id as key from overdue_orders
+            "select id as key from late_orders
              where payment_deadline < transaction_timestamp() - $1 * interval '1 second'"
         ),
     },

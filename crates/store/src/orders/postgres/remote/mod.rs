@@ -37,8 +37,8 @@ use super::settle::close::ClosedBy;
 use super::settle::{REFUNDED_OR_SHARED, close, pay};
 use crate::sql::{array_of, order_ids};
 use crate::{
-    Actor, CloseRequest, ClosedOrder, Orders as _, PauseGate, Payment, PaymentOutcome, ShopStatus, ShopView,
-    StoreError, StoreResult,
+    Actor, CloseRequest, ClosedOrder, Orders as _, PageCursor, PauseGate, Payment, PaymentOutcome, ShopStatus,
+    ShopView, StoreError, StoreResult,
 };
 
 /// Table of the rows about remote orders.
@@ -84,6 +84,18 @@ impl RemoteOrderTable {
     #[must_use]
     pub fn store(&self) -> &PostgresStore {
         &self.store
+    }
+
+    /// Returns the position after the [backlog](crate::Backlog), if the sweep has reduced that in the last two minutes.
+    pub async fn after_backlog(&self) -> Result<Option<PageCursor>, StoreError> {
+        let find = "select (select backlog_before::text from order_book
+                            where backlog_progress_at > statement_timestamp() - interval '2 minutes')";
+        let deadline: Option<String> = self.store.client.query_value(find, &[]).await?;
+
+        Ok(deadline.map(|deadline| PageCursor {
+            deadline,
+            id: String::new(),
+        }))
     }
 
     /// Returns these orders without those on hold, which wait for `overdue order close-old`, and without those

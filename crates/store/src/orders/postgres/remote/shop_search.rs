@@ -11,7 +11,7 @@ use time::OffsetDateTime;
 
 use super::{ORDERS_MAX, UPSERT, UpsertColumns};
 use crate::sql::bigint;
-use crate::{PageCursor, StoreError};
+use crate::{Backlog, PageCursor, StoreError};
 
 /// Stored state of the search for orders in the tables of a shop: its position, and the orders that it has found.
 #[derive(Clone)]
@@ -27,6 +27,8 @@ pub struct SearchState {
     /// Time that separates old orders from others: an order that was due earlier and is unknown to Overdue stays open
     /// until the operator runs `overdue order close-old`.
     pub old_before: Option<OffsetDateTime>,
+    /// True if the operator has released old orders that the search has yet to copy.
+    pub has_released_orders: bool,
     /// True if the shop's database has failed and not worked since.
     pub is_away: bool,
 }
@@ -58,7 +60,9 @@ impl ShopSearch {
 
     /// Returns the state of the search.
     pub async fn state(&self) -> Result<SearchState, StoreError> {
-        let find = "select searched_to as position, old_before, shop_away_since is not null as is_away from order_book";
+        let find = "select searched_to as position, old_before, shop_away_since is not null as is_away,
+                           (old_before is null and old_orders > 0) is true as has_released_orders
+                    from order_book";
         Ok(self.client.query_as(find, &[]).await?.pop().unwrap_or_default())
     }
 
@@ -92,7 +96,7 @@ impl ShopSearch {
     }
 
     /// Records orders that Overdue did not know, their timeouts, and the position of the search, all in one
-    /// transaction.
+    /// transaction. Orders of a large [`Backlog`] get no timeout, because new orders would queue behind them.
     pub async fn record(&self, orders: &[ShopOrder], position: Option<&str>) -> Result<(), StoreError> {
         let recorded = self.client.transaction(async |transaction| {
             for part in orders.chunks(ORDERS_MAX) {
@@ -103,9 +107,14 @@ impl ShopSearch {
 
                 // Without `is true`, a plan that was made for few orders reads the whole index of pending orders.
                 let arm = "insert into outbox (order_id, due_at)
-                           select id, payment_deadline from orders where id = any($1) and (status = 'pending') is true";
+                           select id, payment_deadline from orders where id = any($1) and (status = 'pending') is true
+                             and payment_deadline >= coalesce(
+                                 (select backlog_before from order_book where is_only and backlog_orders > $2),
+                                 '-infinity')";
                 let arm = transaction.prepare_cached(arm).await?;
-                transaction.execute(&arm, &[&columns.ids()]).await?;
+                transaction
+                    .execute(&arm, &[&columns.ids(), &Backlog::SMALL_MAX])
+                    .await?;
             }
 
             if let Some(position) = position {
