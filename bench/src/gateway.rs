@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use gateway_sim::Simulator;
-use tests::{alipay_environment, simulator, wechat_environment};
+use tests::{alipay_environment, eventually, simulator, wechat_environment};
 use time::OffsetDateTime;
 use worker::GatewaySettings;
 
@@ -81,7 +81,7 @@ async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
     let calls = wechat.statistics().calls as f64 / f64::from(orders);
     ensure!(calls >= CALLS_PER_ORDER, "only {calls} calls per order");
 
-    let run = Run {
+    let mut run = Run {
         rate: Some(f64::from(orders) / elapsed.as_seconds_f64()),
         limit: Some(limit),
         lateness: Some(stage.lateness("o").await?),
@@ -99,8 +99,44 @@ async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
         ..Run::default()
     };
 
+    close_old_orders(&stage, &alipay, limit, &mut run).await?;
+
     stage.close(Some(running)).await?;
     Ok(run)
+}
+
+/// Releases old orders, and measures their rate and the latency of new orders at the same gateway.
+async fn close_old_orders(stage: &Stage, alipay: &Simulator, limit: f64, run: &mut Run) -> Result<()> {
+    let count = (limit * CALM.as_secs_f64() * 2.0) as u32;
+    let old = Orders {
+        prefix: "backlog",
+        ..Orders::due_at(stage.seconds_from_now(-86_400.0).await?, count).unarmed()
+    };
+    stage.world.execute("update order_book set held_before = now()").await;
+    seed_with_payments(stage, old, "alipay", alipay).await?;
+    let backdate = "update orders set created_at = payment_deadline - interval '1 hour' where id like 'backlog%'";
+    stage.world.execute(backdate).await;
+    stage.world.execute("select overdue_close_held(true)").await;
+
+    let closed = "select count(*) from orders where id like 'backlog%' and status = 'closed'";
+    eventually("old orders close", async || stage.world.query_i64(closed).await > 0).await;
+    let new = spread("new", stage.seconds_from_now(3.0).await?, CALM);
+    seed_with_payments(stage, new, "alipay", alipay).await?;
+    stage.wait_until_all_closed().await;
+
+    let first = stage
+        .query_time("select min(closed_at) from orders where id like 'backlog%'")
+        .await?;
+    let last = stage
+        .query_time("select max(closed_at) from orders where id like 'backlog%'")
+        .await?;
+    let rate = f64::from(count + new.count) / (last - first).as_seconds_f64();
+    let slowdown = stage.lateness("new").await?.p99_ms / stage.lateness("calm").await?.p99_ms;
+    run.extra.extend([
+        ("rate limit used while old orders close (%)", 100.0 * rate / limit),
+        ("p99 of new orders while old ones close (% of calm)", 100.0 * slowdown),
+    ]);
+    Ok(())
 }
 
 /// Returns orders that fall due one after another during this period.
