@@ -5,7 +5,7 @@ use std::time::Duration;
 use order::{Deadline, LatePayments, OrderId, ReminderTimes};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::value::RawValue;
-use shop::{Item, TimelineEntry};
+use shop::{Item, OrderView, TimelineEntry};
 use time::OffsetDateTime;
 
 /// Order to be created.
@@ -127,6 +127,27 @@ pub(crate) struct Extend {
     pub(crate) operator_type: Option<String>,
     /// Operator who extends the deadline.
     pub(crate) operator: Option<String>,
+}
+
+/// Order after an extension or a close.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct ChangedOrder {
+    #[serde(flatten)]
+    pub(crate) order: OrderView,
+    /// Warnings about the order's trades; omitted if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<Warning>,
+}
+
+/// Warning about a trade.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct Warning {
+    /// Stable name of the warning, such as `trade_expires`.
+    pub(crate) code: &'static str,
+    /// Explanation for operators. Its wording may change.
+    pub(crate) detail: String,
 }
 
 /// History of an order.

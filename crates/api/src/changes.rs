@@ -7,15 +7,14 @@ use axum::body::Bytes;
 use axum::extract::{FromRequest, Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode};
-use order::{Deadline, OrderId, TRANSACTION_ID_BYTES_MAX, is_transaction_id};
+use order::{OrderId, TRANSACTION_ID_BYTES_MAX, is_transaction_id};
 use shop::{PaymentDecision, PgConnection};
-use store::Actor;
 
-use crate::body::{BeginPayment, Close, CreateOrder, DecidePayment, Extend, Pay};
-use crate::idempotency::{JsonResponse, require_key, run_once};
+use crate::body::{BeginPayment, CreateOrder, DecidePayment, Pay};
+use crate::idempotency::{JsonResponse, run_once};
 use crate::input::{PathOrder, invalid, order_id, parse, parse_or_default, validate_operator, validate_text};
 use crate::orders::load;
-use crate::service::{OrderService, SETTLE_WAIT};
+use crate::service::OrderService;
 use crate::transaction::in_transaction;
 use crate::{Problem, ProblemKind};
 
@@ -163,85 +162,6 @@ fn parse_decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem
         operator,
     };
     Ok((decision, body.amount_minor))
-}
-
-/// Moves the payment deadline of an order to a later time.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/extend", request_body = Extend,
-    tag = "orders", security(("bearer" = [])),
-    params(PathOrder, crate::parameters::KeyHeader<false>),
-    responses((status = 200, description = "The order has the new deadline", body = shop::OrderView))))]
-pub(crate) async fn extend(request: ChangeRequest) -> Result<Response, Problem> {
-    let body: Extend = parse(&request.body)?;
-
-    let extend = async |connection: &mut PgConnection| {
-        let deadline: Deadline = body.payment_deadline.parse().map_err(invalid)?;
-        let operator = validate_operator(body.operator_type.clone(), body.operator.clone())?;
-        let reason = validate_text(
-            "reason",
-            body.reason.clone().unwrap_or_else(|| "no reason given".to_owned()),
-        )?;
-
-        shop::extend_in(connection, &request.id, deadline, &reason, operator.as_ref()).await?;
-        Ok(())
-    };
-
-    request.apply("extend", extend).await
-}
-
-/// Closes an order now, whatever its deadline.
-///
-/// As at the deadline, Overdue queries the payment gateway first. Status 202 means that the close is still in progress
-/// and continues in the background.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/close", request_body = Close,
-    tag = "orders", security(("bearer" = [])),
-    params(PathOrder, crate::parameters::KeyHeader<true>),
-    responses((status = 200, description = "The order is closed, or was paid meanwhile", body = shop::OrderView),
-              (status = 202, description = "The order is being closed", body = shop::OrderView))))]
-pub(crate) async fn close(request: ChangeRequest) -> Result<Response, Problem> {
-    let ChangeRequest {
-        service,
-        id,
-        headers,
-        body,
-    } = request;
-    require_key(&headers)?;
-    let close: Close = parse(&body)?;
-
-    let target = format!("POST /orders/{id}/close");
-    run_once(&service.pool, &headers, &target, &body, async |claim| {
-        let operator = validate_operator(Some(close.operator_type), Some(close.operator))?;
-        let reason = validate_text("reason", close.reason)?;
-
-        // A close has two steps: a transaction makes the order due, and then the order is settled like any other that
-        // is past its deadline (`worker::PassiveClose`).
-        let make_due = async |connection: &mut PgConnection| {
-            Ok(shop::make_due_in(connection, &id, &reason, operator.as_ref()).await?)
-        };
-        match in_transaction(&service.pool, claim.as_ref(), make_due).await {
-            Ok(_) => {
-                let actor = Actor {
-                    name: "api".to_owned(),
-                    reason,
-                    operator,
-                };
-                service.passive.settle_if_due(&id, Some(actor), SETTLE_WAIT).await;
-            }
-            // The order's status decides below: `closed` is a success for the client, and any other is a conflict.
-            Err(problem) if problem.kind == ProblemKind::OrderNotPending => {}
-            Err(problem) => return Err(problem),
-        }
-
-        let view = load(&service, &id).await?;
-        match view.status.as_str() {
-            "closed" => Ok(JsonResponse::new(StatusCode::OK, &view)),
-            "pending" => Ok(JsonResponse::new(StatusCode::ACCEPTED, &view)),
-            status => Err(Problem::new(
-                ProblemKind::OrderNotPending,
-                format!("order {id} is already {status}"),
-            )),
-        }
-    })
-    .await
 }
 
 /// Request to change the order that its path names. It is rejected if the shop's own database or service has the

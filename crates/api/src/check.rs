@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde::Serialize;
-use store::{OrderChecks, StoreError, WATCHING};
+use store::OrderChecks;
 use worker::{CheckError, CheckReport};
 
 use crate::input::PathOrder;
@@ -75,17 +75,11 @@ pub(crate) async fn check(
 }
 
 fn problem_of(service: &OrderService, error: &CheckError) -> Problem {
-    match error {
-        CheckError::UnknownOrder(_) => Problem::new(ProblemKind::UnknownOrder, error.to_string()),
-        CheckError::Busy(..) => Problem::new(ProblemKind::OrderLocked, error.to_string()),
-        CheckError::Invalid(..) => Problem::new(ProblemKind::Refused, error.to_string()),
-        CheckError::Store(StoreError::Watching) => Problem::new(ProblemKind::Watching, WATCHING),
-        CheckError::Store(error) => {
-            if let Some(more) = service.warnings.lets_through("check") {
-                tracing::warn!(%error, more, "cannot check an order");
-            }
-            let detail = "the database or the shop cannot be used now; try again, or see the log";
-            Problem::new(ProblemKind::DatabaseAway, detail)
-        }
+    let problem = Problem::from(error);
+    if problem.kind == ProblemKind::DatabaseAway
+        && let Some(more) = service.warnings.lets_through("check")
+    {
+        tracing::warn!(%error, more, "cannot check an order");
     }
+    problem
 }

@@ -12,7 +12,7 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use crate::input::TEXT_CHARACTERS_MAX;
 use crate::parameters::{ID_PATTERN, TEXT_PATTERN};
 use crate::problem::Problem;
-use crate::{changes, check, health, metrics, notify, orders, timers};
+use crate::{changes, check, deadline_changes, health, metrics, notify, orders, timers};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -23,14 +23,14 @@ use crate::{changes, check, health, metrics, notify, orders, timers};
                        started with a bearer token, all requests under `/orders` and `/timers` require it."
     ),
     paths(
-        changes::create, orders::show, orders::timeline, changes::pay, changes::cancel, changes::close, changes::extend,
-        changes::begin_payment, check::check,
+        changes::create, orders::show, orders::timeline, changes::pay, changes::cancel,
+        deadline_changes::close, deadline_changes::extend, changes::begin_payment, check::check,
         changes::accept_payment, changes::return_payment,
         timers::arm, timers::show, timers::cancel, timers::fire, timers::list,
         notify::notify, health::healthz, health::readyz, metrics::metrics,
     ),
     tags(
-        (name = "orders", description = "Orders in Overdue's database, and checks of orders in any location"),
+        (name = "orders", description = "Orders in Overdue's database; some requests also serve other locations"),
         (name = "timers", description = "Deadlines of any other kind"),
         (name = "payments", description = "Notifications of payment gateways"),
         (name = "health", description = "Health and metrics of the process"),

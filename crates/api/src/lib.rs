@@ -8,6 +8,7 @@ mod body;
 mod changes;
 mod check;
 mod client_timeout;
+mod deadline_changes;
 #[cfg(test)]
 mod description;
 mod etag;

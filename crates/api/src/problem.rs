@@ -2,10 +2,14 @@
 
 use axum::response::{IntoResponse, Response};
 use database::{DatabaseError, means_busy};
+use deadlines::ChangeError;
+use helpdesk::ActionError;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
 use serde::Serialize;
 use shop::{OrderError, SqlError};
+use store::StoreError;
+use worker::CheckError;
 
 use crate::ProblemKind;
 
@@ -98,6 +102,47 @@ impl From<OrderError> for Problem {
         };
 
         Self::new(kind, error.to_string())
+    }
+}
+
+impl From<&CheckError> for Problem {
+    fn from(error: &CheckError) -> Self {
+        match error {
+            CheckError::UnknownOrder(_) => Self::new(ProblemKind::UnknownOrder, error.to_string()),
+            CheckError::Busy(..) => Self::new(ProblemKind::OrderLocked, error.to_string()),
+            CheckError::Invalid(..) => Self::new(ProblemKind::Refused, error.to_string()),
+            CheckError::Store(StoreError::Watching) => Self::new(ProblemKind::Watching, store::WATCHING),
+            CheckError::Store(_) => Self::new(
+                ProblemKind::DatabaseAway,
+                "the database or the shop cannot be used now; try again, or see the log",
+            ),
+        }
+    }
+}
+
+impl From<ChangeError> for Problem {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::Order(error) => error.into(),
+            ChangeError::Connection(error) => error.into(),
+            ChangeError::Read(error) => {
+                if matches!(error, CheckError::Store(_)) {
+                    tracing::warn!(%error, "cannot read an order whose deadline is to change");
+                }
+                Self::from(&error)
+            }
+            ChangeError::Rejected(reason) => {
+                let kind = match reason {
+                    ActionError::OrdersInShop => ProblemKind::OrdersRemote,
+                    ActionError::DryRun => ProblemKind::Watching,
+                    ActionError::NotPending(_) => ProblemKind::OrderNotPending,
+                    ActionError::OnHold | ActionError::CloseBegun => ProblemKind::OrderOverdue,
+                    ActionError::OlderProcesses(_) => ProblemKind::UpgradeUnfinished,
+                    _ => ProblemKind::Refused,
+                };
+                Self::new(kind, reason.to_string())
+            }
+        }
     }
 }
 

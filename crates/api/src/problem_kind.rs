@@ -109,4 +109,6 @@ problem_kinds! {
     PaymentNotDecidable: CONFLICT, "payment-not-decidable";
     /// Overdue is in a dry run, and changes no order.
     Watching: SERVICE_UNAVAILABLE, "watching";
+    /// A process of an earlier release runs, which would ignore the change.
+    UpgradeUnfinished: SERVICE_UNAVAILABLE, "upgrade-unfinished";
 }

@@ -14,7 +14,7 @@ use crate::metrics::metrics as show_metrics;
 use crate::prefix::with_prefix;
 use crate::service::{Monitoring, OrderService};
 use crate::{Problem, ProblemKind};
-use crate::{auth, changes, check, health, input, limits, notify, openapi, orders, problem, timers};
+use crate::{auth, changes, check, deadline_changes, health, input, limits, notify, openapi, orders, problem, timers};
 
 /// Returns the routes of a process: health and metrics, the order service if there is one, and the console's `pages`,
 /// if the process serves them.
@@ -70,9 +70,9 @@ fn service_router(service: Arc<OrderService>) -> Router {
         .route("/orders/{id}/check", post(check::check))
         .route("/orders/{id}/pay", post(changes::pay))
         .route("/orders/{id}/cancel", post(changes::cancel))
-        .route("/orders/{id}/close", post(changes::close))
+        .route("/orders/{id}/close", post(deadline_changes::close))
         .route("/orders/{id}/payments", post(changes::begin_payment))
-        .route("/orders/{id}/extend", post(changes::extend))
+        .route("/orders/{id}/extend", post(deadline_changes::extend))
         .route("/orders/{id}/accept-payment", post(changes::accept_payment))
         .route("/orders/{id}/return-payment", post(changes::return_payment))
         .route("/timers", get(timers::list))

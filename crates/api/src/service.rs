@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::SqlxPool;
+use deadlines::Deadlines;
 use http::HeaderMap;
 use order::OrderId;
 use shop::{OrderError, PgConnection};
@@ -39,6 +40,8 @@ pub struct OrderService {
     pub passive: PassiveClose,
     /// Queries the gateway about an order on request.
     pub checker: OrderChecker,
+    /// Extends and closes orders.
+    pub deadlines: Deadlines,
     /// Fires timers immediately, and has the list of expected kinds.
     pub timers: SharedTimers,
     /// Handles notifications from gateways.
@@ -77,7 +80,7 @@ impl OrderService {
         };
 
         let detail = format!(
-            "only the shop can create or change orders, because they are in {shop_name}: use its admin pages or \
+            "only the shop can make this change, because the orders are in {shop_name}: use its admin pages or \
              its API. To query an order's payment, or to close it if it is due, use POST /orders/{{id}}/check"
         );
         Err(Problem::new(ProblemKind::OrdersRemote, detail))

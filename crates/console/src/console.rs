@@ -3,12 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::Context as _;
 use async_trait::async_trait;
 use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
-use helpdesk::{ActionError, AttentionPage, Helpdesk};
+use deadlines::Deadlines;
+use helpdesk::{AttentionPage, Helpdesk};
 use order::Lanes;
 use reconcile::OrderSource;
 use remote::ShopService;
@@ -16,7 +16,7 @@ use store::{Results, StatementProgress, Totals};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use worker::{OrderChecker, PassiveClose};
+use worker::OrderChecker;
 
 use crate::access::Access;
 use crate::query_cache::QueryCache;
@@ -38,12 +38,11 @@ pub struct Context {
     pub management: Option<(Management, String)>,
     /// Maximum time until the broker confirms a message.
     pub confirm_timeout: Duration,
-    /// Settles an order in this process when an operator closes it. With `None`, a worker settles the order.
-    pub passive: Option<PassiveClose>,
+    /// Extends and closes orders.
+    pub deadlines: Deadlines,
     /// Queries the gateway when an operator checks an order. With `None`, the order is passed to a worker.
     pub checker: Option<OrderChecker>,
-    /// Name of the shop's own service or database, if the orders are stored there. The console cannot change such
-    /// orders.
+    /// Name of the shop's own service or database, if the orders are stored there.
     pub shop: Option<String>,
     /// Service of the shop, if it has the orders. It lists the pending ones.
     pub service: Option<Arc<ShopService>>,
@@ -146,14 +145,5 @@ impl Console {
             store::ShopStatus::Unclassified.as_str().clone_into(status);
         }
         Ok(())
-    }
-
-    /// Fails if the orders are stored in the shop's own service or database, because only the shop can change them
-    /// there.
-    pub(crate) fn check_orders_are_local(&self) -> anyhow::Result<()> {
-        match &self.context.shop {
-            None => Ok(()),
-            Some(place) => Err(ActionError::OrdersInShop).context(format!("orders are in {place}: change them there")),
-        }
     }
 }

@@ -14,6 +14,7 @@ pub(crate) struct Notice {
     /// State of the action as a word in the user's language.
     pub(crate) state: &'static str,
     pub(crate) text: String,
+    pub(crate) warnings: Vec<String>,
     /// English text for engineers.
     pub(crate) detail: Option<String>,
     /// Number of handled items, and the total.
@@ -51,6 +52,7 @@ impl Notice {
             },
             state: description.state.label(locale.language),
             text: plain(&description.summary()),
+            warnings: description.warnings.iter().map(|warning| plain(warning)).collect(),
             detail: description.detail,
             progress: row.action.total.map(|total| (row.handled.min(total), total)),
             undo: (can_be_undone && request.may_act()).then_some(row.id),
@@ -60,11 +62,13 @@ impl Notice {
 
 /// Returns the number under which support knows the order of an action. The stored subject is an ID, or an entry.
 async fn order_label(console: &Console, row: &ActionRow) -> Option<String> {
-    use Action::{OrderLook, PaymentAccept, PaymentCheck, PaymentReturn, RefundResolve, RefundRetry};
+    use Action::{
+        OrderClose, OrderExtend, OrderLook, PaymentAccept, PaymentCheck, PaymentReturn, RefundResolve, RefundRetry,
+    };
 
     let subject = &row.action.subject;
     let id = match Action::of(row)? {
-        OrderLook => subject.clone(),
+        OrderClose | OrderExtend | OrderLook => subject.clone(),
         PaymentAccept | PaymentCheck | PaymentReturn | RefundResolve | RefundRetry => {
             Refunds::new(console.client()).get(subject).await.ok()??.order_id
         }

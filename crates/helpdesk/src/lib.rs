@@ -21,7 +21,7 @@ pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
 pub use self::language::Language;
 pub use self::locale::Locale;
-pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState};
+pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState, TradeWarning};
 pub use self::order_state::{
     Controls, CurrentOrder, Delay, Event, Fate, OrderPayment, OrderState, OrderTrade, Phase, Remark, Situation,
     StaleData, Standing, Step, StoryLine,

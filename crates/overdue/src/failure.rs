@@ -7,6 +7,7 @@ use std::time::Duration;
 use broker::{BrokerError, ManagementError, PublishError};
 use connector::{ConnectorError, ErrorKind};
 use database::{DatabaseError, SchemaError, means_busy};
+use deadlines::ChangeError;
 use demo::DemoError;
 use doctor::DoctorError;
 use helpdesk::HelpdeskError;
@@ -295,6 +296,17 @@ impl From<HelpdeskError> for Failure {
         match error {
             HelpdeskError::Store(error) => error.into(),
             HelpdeskError::Order(error) => error.into(),
+        }
+    }
+}
+
+impl From<ChangeError> for Failure {
+    fn from(error: ChangeError) -> Self {
+        match error {
+            ChangeError::Rejected(reason) => Self::negative(escape(&reason.to_string())),
+            ChangeError::Order(error) => error.into(),
+            ChangeError::Read(error) => error.into(),
+            ChangeError::Connection(error) => error.into(),
         }
     }
 }

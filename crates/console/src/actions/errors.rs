@@ -1,13 +1,22 @@
 //! Classification of the errors that actions return.
 
+use deadlines::ChangeError;
 use helpdesk::ActionError;
 use shop::OrderError;
+use worker::CheckError;
 
 /// Returns the reason that readers get for an error. An action sets it by returning an [`ActionError`], or with
 /// [`explained`].
 pub(super) fn reason_of(error: &anyhow::Error) -> ActionError {
     if let Some(reason) = error.downcast_ref::<ActionError>() {
         return reason.clone();
+    }
+    match error.downcast_ref::<ChangeError>() {
+        Some(ChangeError::Rejected(reason)) => return reason.clone(),
+        Some(ChangeError::Order(error)) => return error.into(),
+        Some(ChangeError::Read(CheckError::UnknownOrder(id))) => return ActionError::UnknownOrder(id.to_string()),
+        Some(ChangeError::Read(CheckError::Busy(..) | CheckError::Invalid(..))) => return ActionError::NotSynced,
+        _ => {}
     }
 
     error

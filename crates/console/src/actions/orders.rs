@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
-use helpdesk::{ActionError, ActionResult};
+use anyhow::{Result, bail, ensure};
+use deadlines::deadline_after;
+use helpdesk::{ActionError, ActionResult, TradeWarning};
 use order::{Deadline, OrderId};
-use shop::OrderView;
+use shop::{OrderError, OrderView};
 use store::{Actor, CheckedPayment, NewAction};
 use worker::CheckError;
 
@@ -28,65 +29,45 @@ const REASON_CHARACTERS_MAX: usize = 500;
 /// Closes a pending order by making it due now. The usual rules then apply, so an order that was paid is not closed.
 pub(super) async fn close(request: &ActionRequest) -> Result<ActionId> {
     let console = &request.console;
+    let deadlines = &console.context.deadlines;
     let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
-    let order = load(console, &id).await?;
-    let record = action_record(request, &order);
-    let operator = request.operator();
-    let reason = reason(request, "closed from the console");
+    let by = actor(request, "closed from the console");
 
     let work = async {
-        console.check_orders_are_local()?;
-        ensure!(order.status == "pending", ActionError::NotPending(order.status.clone()));
+        deadlines.prepare(&id).await?;
+        deadlines.make_due(&mut *deadlines.pool.get().await?, &id, &by).await?;
 
-        shop::make_due(&mut *console.context.pool.get().await?, &id, &reason, Some(&operator)).await?;
-
-        // `PassiveClose` settles the order in this process, so that the response can show the result. Without it, a
-        // worker settles the order.
-        if let Some(passive) = &console.context.passive {
-            let actor = Actor {
-                name: "console".to_owned(),
-                reason,
-                operator: Some(operator),
-            };
-            passive.settle_if_due(&id, Some(actor), CLOSE_WAIT_MAX).await;
-        }
-
-        Ok(state(&load(console, &id).await?))
+        let warnings = deadlines.finish_close(&id, by, CLOSE_WAIT_MAX).await?;
+        Ok(state(&load(console, &id).await?, warnings))
     };
 
-    request.execute(record, work).await
+    request.execute(action_record(request, &id).await?, work).await
 }
 
 pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
     let console = &request.console;
+    let deadlines = &console.context.deadlines;
     let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
-    let order = load(console, &id).await?;
-    let record = action_record(request, &order);
-    let reason = reason(request, "extended from the console");
+    let by = actor(request, "extended from the console");
 
     let work = async {
-        console.check_orders_are_local()?;
-        let minutes = request.form.get("minutes").parse().unwrap_or(0);
+        let minutes: i64 = request.form.get("minutes").parse().unwrap_or(0);
         ensure!(
             (1..=EXTENSION_MINUTES_MAX).contains(&minutes),
             ActionError::InvalidExtension(EXTENSION_MINUTES_MAX)
         );
+        deadlines.prepare(&id).await?;
 
-        let deadline = order.payment_deadline.checked_add(time::Duration::minutes(minutes));
-        let deadline = Deadline::at(deadline.context(ActionError::DeadlineTooFar)?);
-        shop::extend(
-            &mut *console.context.pool.get().await?,
-            &id,
-            deadline,
-            &reason,
-            Some(&request.operator()),
-        )
-        .await?;
+        let mut connection = deadlines.pool.get().await?;
+        let to = deadline_after(&mut connection, &id, Duration::from_mins(minutes.unsigned_abs())).await?;
+        deadlines.extend(&mut connection, &id, to, &by).await?;
+        drop(connection);
 
-        Ok(state(&load(console, &id).await?))
+        let warnings = deadlines.finish_extension(&id).await?;
+        Ok(state(&load(console, &id).await?, warnings))
     };
 
-    request.execute(record, work).await
+    request.execute(action_record(request, &id).await?, work).await
 }
 
 /// Queries the gateway about an order, as `overdue order check` does. The order closes only if it is due.
@@ -111,19 +92,14 @@ pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
         }
     };
 
-    // A remote order needs no copy.
-    let record = if request.console.has_remote_orders() {
-        request.record()
-    } else {
-        action_record(request, &load(&request.console, &id).await?)
-    };
-    request.execute(record, work).await
+    request.execute(action_record(request, &id).await?, work).await
 }
 
 /// Publishes a timeout message for an order, in a process that has no access to the gateways.
 async fn pass_to_worker(request: &ActionRequest, id: OrderId) -> Result<ActionId> {
-    let order = load(&request.console, &id).await?;
-    let record = action_record(request, &order);
+    // An order without a copy may be on hold, and must not get a message.
+    load(&request.console, &id).await?;
+    let record = action_record(request, &id).await?;
 
     let work = async {
         let mut connection = request.console.context.pool.get().await?;
@@ -136,26 +112,38 @@ async fn pass_to_worker(request: &ActionRequest, id: OrderId) -> Result<ActionId
 }
 
 /// Builds the row for `operator_actions`, with the order's state before the action.
-fn action_record(request: &ActionRequest, order: &OrderView) -> NewAction {
+async fn action_record(request: &ActionRequest, id: &OrderId) -> Result<NewAction> {
+    let console = &request.console;
     let mut record = request.record();
     record.note = record.note.or_else(|| request.form.optional("why").map(str::to_owned));
-    record.before = Some(state(order).stored_text());
-    record
+
+    record.before = match shop::show(&mut *console.context.pool.get().await?, id).await {
+        // A remote order may have no copy yet.
+        Err(OrderError::Unknown(_)) if console.has_remote_orders() => None,
+        order => Some(state(&order?, Vec::new()).stored_text()),
+    };
+    Ok(record)
 }
 
 async fn load(console: &Console, id: &OrderId) -> Result<OrderView> {
     Ok(shop::show(&mut *console.context.pool.get().await?, id).await?)
 }
 
-fn state(order: &OrderView) -> ActionResult {
+fn state(order: &OrderView, warnings: Vec<TradeWarning>) -> ActionResult {
     ActionResult::OrderChanged {
         status: order.status.clone(),
         deadline: order.payment_deadline,
+        warnings,
     }
 }
 
-/// Returns the reason for the order log: the operator's text from the form field `why`, or else `default`.
-fn reason(request: &ActionRequest, default: &str) -> String {
-    let reason = request.form.optional("why").unwrap_or(default);
-    reason.chars().take(REASON_CHARACTERS_MAX).collect()
+/// Returns the author for the order log. The reason is the text of the form field `why`, or else `default_reason`.
+fn actor(request: &ActionRequest, default_reason: &str) -> Actor {
+    let reason = request.form.optional("why").unwrap_or(default_reason);
+
+    Actor {
+        name: "console".to_owned(),
+        reason: reason.chars().take(REASON_CHARACTERS_MAX).collect(),
+        operator: Some(request.operator()),
+    }
 }

@@ -22,6 +22,8 @@ pub struct ActionDescription {
     pub result: String,
     /// English text for engineers, if it has more than the result.
     pub detail: Option<String>,
+    /// Warnings about the trades of an extended or closed order.
+    pub warnings: Vec<String>,
     language: Language,
 }
 
@@ -68,6 +70,11 @@ impl ActionDescription {
             None => (String::new(), row.after.clone()),
         };
 
+        let warnings = match stored_result(row) {
+            Some(ActionResult::OrderChanged { warnings, .. }) => warnings,
+            _ => Vec::new(),
+        };
+
         Self {
             name: action.map_or(language.choose("Unknown action", "未知操作"), |action| {
                 action.label(language)
@@ -76,6 +83,7 @@ impl ActionDescription {
             state,
             result,
             detail,
+            warnings: warnings.iter().map(|warning| warning.text(locale)).collect(),
             language,
         }
     }

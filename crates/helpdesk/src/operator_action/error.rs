@@ -27,6 +27,16 @@ pub enum ActionError {
     UnknownOrder(String),
     /// The order is pending past its deadline.
     PastDeadline,
+    /// The order waits for `overdue order close-old`.
+    OnHold,
+    /// Overdue has begun to close the order at the shop or its gateway.
+    CloseBegun,
+    /// Overdue's copy of the order could not be updated from the shop.
+    NotSynced,
+    /// A dry run changes no order.
+    DryRun,
+    /// These processes of an earlier release would ignore the change.
+    OlderProcesses(Vec<String>),
     /// The check of an order got no usable response from the gateway, or followed another too soon.
     PaymentUnknown,
     /// The extension is not between 1 and this number of minutes.
@@ -120,6 +130,33 @@ impl ActionError {
                 "Overdue 没有订单 {id} 的记录"
             ),
             Self::PastDeadline => localized!(language, "the order's deadline has passed", "订单已过支付截止时间"),
+            Self::OnHold => localized!(
+                language,
+                "the order was overdue before Overdue took over, and is on hold; change it in the shop, or close all \
+                 such orders with `overdue order close-old`",
+                "订单在 Overdue 接管前已超时，请在商城后台处理，或用 `overdue order close-old` 关闭所有此类订单"
+            ),
+            Self::CloseBegun => localized!(
+                language,
+                "the order is already being closed, so nothing was changed",
+                "订单已在关闭过程中，本次未做任何更改"
+            ),
+            Self::NotSynced => localized!(
+                language,
+                "the order could not be read from the shop, so nothing was changed; try again in a moment",
+                "暂未能从商城读取该订单，本次未做任何更改，请稍后重试"
+            ),
+            Self::DryRun => language
+                .choose(store::WATCHING, "试运行期间 Overdue 不会修改订单")
+                .to_owned(),
+            Self::OlderProcesses(names) => {
+                let names = names.join(", ");
+                localized!(
+                    language,
+                    "processes of an earlier release would ignore the change; upgrade or stop them first: {names}",
+                    "旧版本的进程会忽略此更改，请先升级或停止这些进程：{names}"
+                )
+            }
             Self::PaymentUnknown => localized!(
                 language,
                 "the gateway could not be queried; try again in a few seconds",
@@ -256,6 +293,7 @@ pub(super) fn status_name(status: &str, language: Language) -> &str {
         "paid" => "已支付",
         "cancelled" => "已取消",
         "closed" => "已关闭",
+        "unclassified" => "未分类",
         other => other,
     };
     language.choose(status, chinese)

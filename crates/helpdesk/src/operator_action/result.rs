@@ -6,6 +6,7 @@ use time::OffsetDateTime;
 use time::serde::rfc3339;
 
 use super::error::{ActionError, status_name};
+use super::trade_warning::TradeWarning;
 use crate::language::Language;
 use crate::locale::Locale;
 use crate::localized;
@@ -21,6 +22,9 @@ pub enum ActionResult {
         /// Deadline after the action.
         #[serde(with = "rfc3339")]
         deadline: OffsetDateTime,
+        /// Warnings about the order's trades.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        warnings: Vec<TradeWarning>,
     },
     /// A timeout message for the order is in the outbox.
     CheckRequested,
@@ -89,7 +93,7 @@ impl ActionResult {
     #[must_use]
     pub fn stored_text(&self) -> String {
         match self {
-            Self::OrderChanged { status, deadline } => format!("{status}, due at {}", Deadline::at(*deadline)),
+            Self::OrderChanged { status, deadline, .. } => format!("{status}, due at {}", Deadline::at(*deadline)),
             _ => self.text(&Locale::of_machine(Language::English, OffsetDateTime::UNIX_EPOCH)),
         }
     }
@@ -99,7 +103,7 @@ impl ActionResult {
         let language = locale.language;
 
         match self {
-            Self::OrderChanged { status, deadline } => {
+            Self::OrderChanged { status, deadline, .. } => {
                 let status = status_name(status, language);
                 let deadline = locale.time(*deadline);
                 localized!(

@@ -103,11 +103,13 @@ impl CurrentOrder {
         let extended = self
             .deadline
             .filter(|_| facts.context.has_shop_file && self.is_pending());
+        // A request to close changes only the copy.
+        let requested = extended.filter(|_| facts.log.last().is_some_and(|row| row.is_close_request));
 
         Self {
             standing: standing(reported.status, self.standing == Standing::Closed),
             amount: Some(reported.amount.clone()),
-            deadline: extended.max(Some(reported.deadline.instant())),
+            deadline: requested.or(extended.max(Some(reported.deadline.instant()))),
             created_at: reported.created_at,
             ..self
         }

@@ -64,7 +64,8 @@ impl Fate {
     }
 
     /// Returns true if the payment may yet pay a waiting order, which therefore stays open.
-    pub(super) fn keeps_order_open(self) -> bool {
+    #[must_use]
+    pub fn keeps_order_open(self) -> bool {
         self == Self::Recording || (self.is_problem() && self != Self::RefundFailed)
     }
 }

@@ -184,7 +184,8 @@ fn controls(facts: &OrderFacts, order: &CurrentOrder, situation: &Situation) -> 
         Situation::Order(phase) => !matches!(phase, Phase::Waiting | Phase::PaymentBegun),
         Situation::Overdue(_) => false,
     };
-    let is_changeable = order.is_pending() && !has_money && !context.is_remote && !context.is_dry_run;
+    let is_shop_row = context.has_shop_file && matches!(facts.shop, ShopReading::Found(_) | ShopReading::ReusedId(_));
+    let is_changeable = order.is_pending() && !has_money && (!context.is_remote || is_shop_row) && !context.is_dry_run;
     let can_move_deadline = is_changeable && context.is_deadline_writable && !order.is_overdue;
 
     let is_readable = !matches!(facts.shop, ShopReading::Failed(_)) && order.exists();
@@ -195,7 +196,7 @@ fn controls(facts: &OrderFacts, order: &CurrentOrder, situation: &Situation) -> 
     let has_entry = facts.entries.iter().any(|entry| entry.is_open);
 
     Controls {
-        can_close: can_move_deadline || (is_changeable && facts.obstacles.is_held),
+        can_close: can_move_deadline || (is_changeable && !context.is_remote && facts.obstacles.is_held),
         can_extend: can_move_deadline && order.deadline.is_some(),
         can_check: is_readable && !has_entry && order.standing != Standing::Paid && (is_payable || may_close),
     }

@@ -145,7 +145,8 @@ fn log_line(row: &LogRow, facts: &OrderFacts) -> StoryLine {
         (_, "unclassified") => Event::SeenUnclassified,
         (None, _) => Event::Created,
         _ if row.is_close_request => Event::CloseRequested,
-        (Some("pending"), _) if is_remote => Event::DeadlineFollowed,
+        // Extensions on request have the actor of the crate `shop`.
+        (Some("pending"), _) if is_remote && row.actor != "order-service" => Event::DeadlineFollowed,
         (Some("pending"), _) => Event::DeadlineMoved,
         _ => Event::Reopened,
     };

@@ -10,8 +10,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use order::{OrderId, OrderStatus};
-use store::{CheckedPayment, ItemReply, LoadedOrder, OrderChecks, OrderPreview, QueryClaim, ServerTime, StoreError};
+use order::{OrderId, OrderStatus, PaymentState, Verdict};
+use store::{
+    CheckedPayment, ItemReply, LoadedOrder, OrderChecks, OrderPreview, QueryClaim, ServerTime, ShopStatus, StoreError,
+};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tracing::Instrument as _;
@@ -80,10 +82,7 @@ impl OrderChecker {
     /// # Errors
     /// If the order cannot be read, or the database fails. The order may then have no timeout.
     pub async fn check(&self, id: &OrderId, wait: Duration) -> Result<CheckReport, CheckError> {
-        let mut reading = self.read(id).await?;
-        if reading.needs_timeout() {
-            self.checks.create_timeout(id).await?;
-        }
+        let mut reading = self.read_and_schedule(id).await?;
 
         let until = Instant::now() + wait;
         let fresh = match Finding::without_query(&reading.order) {
@@ -120,6 +119,38 @@ impl OrderChecker {
         })
     }
 
+    /// Runs only the first step of a check, and returns the order's status. `None` means that the order is pending but
+    /// must not change, as when it is on hold.
+    pub async fn sync(&self, id: &OrderId) -> Result<Option<ShopStatus>, CheckError> {
+        let reading = self.read_and_schedule(id).await?;
+        let status = reading.order.shop_status();
+
+        Ok((status != ShopStatus::Pending || reading.read_only.is_none()).then_some(status))
+    }
+
+    /// Queries the started trades for at most `wait`, and marks the closed ones in `order`. Nothing is stored.
+    pub async fn mark_closed_trades(&self, id: &OrderId, order: &mut LoadedOrder, wait: Duration) {
+        let search = TradeSearch {
+            gateways: &self.gateways,
+            priority: Priority::Spare,
+            until: Instant::now() + wait,
+        };
+        let mut closed = search.query(id, order, |_| true).await;
+        closed.retain(|response| response.verdict == Verdict::Unpaid);
+
+        for trade in &mut order.facts.payments {
+            if closed.iter().any(|response| response.query.payment.is_of_trade(trade)) {
+                trade.state = PaymentState::Closed;
+            }
+        }
+    }
+
+    /// Returns the passive close through which this checker settles orders.
+    #[must_use]
+    pub fn passive(&self) -> &PassiveClose {
+        &self.passive
+    }
+
     /// Corrects a finding by the order's records, and by its entries.
     async fn with_records(&self, finding: Finding, reading: &Reading) -> Result<Finding, StoreError> {
         let finding = finding.with_records(&reading.order);
@@ -129,6 +160,14 @@ impl OrderChecker {
             return Ok(Finding::not_credited("see `overdue order show`"));
         }
         Ok(finding)
+    }
+
+    async fn read_and_schedule(&self, id: &OrderId) -> Result<Reading, CheckError> {
+        let reading = self.read(id).await?;
+        if reading.needs_timeout() {
+            self.checks.create_timeout(id).await?;
+        }
+        Ok(reading)
     }
 
     async fn read(&self, id: &OrderId) -> Result<Reading, CheckError> {

@@ -79,7 +79,7 @@ fn close_and_extend_are_offered_only_where_they_can_succeed() {
     for &location in Location::VARIANTS {
         for (mut facts, code, step, _) in cases::all(location) {
             let controls = OrderState::of(&facts).controls;
-            let can_move = location == Location::Tables && step == Step::AwaitDeadline;
+            let can_move = matches!(location, Location::Tables | Location::ShopFile) && step == Step::AwaitDeadline;
             let can_release = !location.is_remote() && code == "overdue_held";
 
             assert_eq!(controls.can_extend, can_move, "{location:?} {code}");

@@ -3,10 +3,12 @@
 mod check;
 mod close_old;
 mod create;
+mod deadline;
 mod decide;
 mod explanation;
 mod lookup;
 mod orders;
+mod session;
 mod show;
 
 use clap::Subcommand;
@@ -15,6 +17,7 @@ use order::{Operator, OrderId};
 use self::check::{CheckArgs, check};
 use self::close_old::{OldStock, close_old};
 use self::create::{CreateArgs, create};
+use self::deadline::{ChangeArgs, close, extend};
 pub(super) use self::decide::operator;
 use self::decide::{DecideArgs, accept_payment, return_payment};
 use self::orders::Orders;
@@ -44,6 +47,16 @@ pub(crate) enum Args {
         /// ID of the order
         id: OrderId,
     },
+    /// Give the customer of a pending order more time to pay
+    Extend {
+        /// Time to add to the deadline, such as 15m
+        #[arg(long, value_parser = positive, value_name = "DURATION")]
+        by: HumanDuration,
+        #[command(flatten)]
+        change: Box<ChangeArgs>,
+    },
+    /// Close a pending order now, unless its gateway reports a payment
+    Close(Box<ChangeArgs>),
     /// Accept a payment that needs an operator, for example because of its amount, and mark its order as paid, even
     /// after the deadline; if Overdue cannot mark it, the payment is left to the shop
     AcceptPayment {
@@ -103,6 +116,8 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             shop::cancel(&mut connection, &id).await?;
             print(format_args!("order {id} is cancelled"));
         }
+        Args::Extend { by, change } => extend(&change, by.0).await?,
+        Args::Close(args) => close(&args).await?,
         Args::AcceptPayment { decision, amount_minor } => accept_payment(decision, amount_minor).await?,
         Args::ReturnPayment(decision) => return_payment(decision).await?,
         Args::Reopen {

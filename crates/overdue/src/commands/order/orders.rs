@@ -24,7 +24,7 @@ impl Orders {
 
         match self.remote_location().await? {
             Some(location) => Err(Failure::settings(format!(
-                "only the shop can create or change orders, because they are in {location}: use its admin pages. To \
+                "only the shop can make this change, because the orders are in {location}: use its admin pages. To \
                  query an order's payment, or to close it if it is due, run `overdue order check`"
             ))),
             None => Ok(connection),

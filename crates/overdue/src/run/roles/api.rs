@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api::{OrderService, Replica};
 use database::{Purpose, SqlxPool};
+use deadlines::Deadlines;
 use store::{OrderChecks, Refunds, Trades};
 use worker::{Notifications, OrderChecker, PassiveClose};
 
@@ -38,6 +39,12 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
     let checker = OrderChecker::new(&passive, &orders, &gateways, preview, OrderChecks::new(client.clone()));
 
     Ok(OrderService {
+        deadlines: Deadlines {
+            pool: pool.clone(),
+            helpdesk: context.orders.helpdesk(&client),
+            mode: context.mode(),
+            checker: Some(checker.clone()),
+        },
         pool,
         replica,
         passive,

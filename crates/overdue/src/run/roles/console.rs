@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use broker::Topology;
 use console::{Access, CheckRunner};
 use database::Purpose;
+use deadlines::Deadlines;
 use tokio_util::task::TaskTracker;
 
 use crate::commands::audit::GRACE;
@@ -47,18 +48,24 @@ pub(super) fn pages(
         .zip(broker.as_ref().map(|broker| broker.vhost().to_owned()));
     let scope = Scope::of(settings, context.lane_settings, &context.http.management);
     let client = servers::client(&database, CONNECTIONS, Purpose::Shop)?;
+    let deadlines = Deadlines {
+        pool: servers::pool(&database, CONNECTIONS, Purpose::Clients)?,
+        helpdesk: context.orders.helpdesk(&client),
+        mode: context.mode(),
+        checker: orders.map(|orders| orders.checker.clone()),
+    };
 
     Ok(console::router(console::Context {
-        helpdesk: context.orders.helpdesk(&client),
+        helpdesk: deadlines.helpdesk.clone(),
         orders: context.orders.order_source(&client),
         client,
-        pool: servers::pool(&database, CONNECTIONS, Purpose::Clients)?,
+        pool: deadlines.pool.clone(),
         confirm_timeout: settings.broker.confirm_timeout(),
         broker,
         topology,
         management,
-        passive: orders.map(|orders| orders.passive.clone()),
-        checker: orders.map(|orders| orders.checker.clone()),
+        checker: deadlines.checker.clone(),
+        deadlines,
         shop: context.orders.shop(),
         service: context.orders.service(),
         lanes: context.lanes.clone(),

@@ -1,0 +1,13 @@
+//! Extends or closes one order on request, for the HTTP API, the console and the commands. A caller prepares the order
+//! (`prepare.rs`), changes its deadline (`change.rs`), and then gets the warnings about its trades (`finish.rs`). These
+//! are separate calls, because the HTTP API commits the change together with its idempotency key.
+
+mod change;
+mod deadlines;
+mod error;
+mod finish;
+mod prepare;
+
+pub use self::change::deadline_after;
+pub use self::deadlines::Deadlines;
+pub use self::error::ChangeError;
