@@ -339,6 +339,19 @@ tests:
               description: 'New orders of the shop are dated in the past or the future. Value of `time_zone` that would fit: +08:00. Run `overdue doctor`.'
   - interval: 1m
     input_series:
+      - series: 'overdue_paused'
+        values: '1x20 0x10'
+    alert_rule_test:
+      - eval_time: 16m
+        alertname: OverduePaused
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations:
+              summary: 'Closing is paused'
+              description: 'Closing has been paused for at least 15 minutes, so unpaid orders stay open and keep their stock. Run `overdue resume` once customers can pay again.'
+      - { eval_time: 22m, alertname: OverduePaused, exp_alerts: [] }
+  - interval: 1m
+    input_series:
       - series: 'overdue_shop_orders_not_waiting{statuses="status pending_payment"}'
         values: '12x10'
       - series: 'overdue_shop_orders_not_waiting{statuses="none"}'

@@ -17,6 +17,13 @@ groups:
         annotations:
           summary: 'Orders are pending past their deadline'
           description: 'Orders are still pending minutes after their deadline: neither the workers nor the sweep closed them. Count: {{ $value }}. Run `overdue doctor` to find the cause, and `overdue order show ID` to see a single order.'
+      - alert: OverduePaused
+        expr: 'max(overdue_paused) > 0'
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Closing is paused'
+          description: 'Closing has been paused for at least 15 minutes, so unpaid orders stay open and keep their stock. Run `overdue resume` once customers can pay again.'
       - alert: OverdueClosesLate
         expr: 'histogram_quantile(0.99, sum by (le) (rate(overdue_close_lateness_seconds_bucket[5m]))) > 5'
         for: 5m

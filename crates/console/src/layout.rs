@@ -18,7 +18,7 @@ use crate::menu::Menu;
 use crate::notice::Notice;
 use crate::page_request::{PageRequest, REFRESH_INTERVALS};
 use crate::snapshot::{LastResponse, Snapshot};
-use crate::text::{Language, Texts, fill};
+use crate::text::{Language, Texts, fill, pause};
 
 /// Data for `base.html`. Every page has it in its field `layout`.
 pub(crate) struct Layout {
@@ -32,6 +32,8 @@ pub(crate) struct Layout {
     /// Language and time zone. The zone is the browser's, or else the shop's or this machine's.
     pub(crate) locale: Locale,
     pub(crate) notice: Option<Notice>,
+    /// Start of the pause, if closing is paused.
+    pub(crate) paused_since: Option<OffsetDateTime>,
     /// False for pages with forms to fill in: a refresh would empty them.
     pub(crate) refreshes: bool,
     /// Shortest refresh interval, for pages that are expensive to load.
@@ -77,6 +79,7 @@ impl Layout {
             title: Menu::new(&request).title.to_owned(),
             now,
             locale: locale.in_zone(&request.zone),
+            paused_since: snapshot.database.value().and_then(|database| database.paused_since),
             snapshot,
             notice: None,
             refreshes: true,
@@ -201,6 +204,10 @@ impl Layout {
             .database
             .value()
             .is_some_and(|database| database.mode == Mode::Watching)
+    }
+
+    pub(crate) fn pause_texts(&self) -> &'static pause::Texts {
+        pause::Texts::of(self.language())
     }
 
     /// Returns the label for an empty list: `placeholder`, or "Unknown" if the database has not responded yet.

@@ -80,6 +80,7 @@ fn tabs(texts: &Texts) -> [(&'static str, Vec<Page>); 5] {
         ("/console/gateways", texts.gateways),
         ("/console/processes", texts.processes),
         ("/console/timers", texts.timers),
+        ("/console/pause", texts.pause),
     ];
 
     [

@@ -19,7 +19,8 @@ use crate::actions::{ActionRequest, new_record};
 use crate::asset;
 use crate::console::{Console, ConsoleState, Context};
 use crate::page::{
-    actions, checks, failure, gateways, home, lanes, order, orders, parked, processes, refunds, system, timers, watch,
+    actions, checks, failure, gateways, home, lanes, order, orders, parked, pause, processes, refunds, system, timers,
+    watch,
 };
 use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
@@ -27,7 +28,7 @@ use crate::reference::is_console_path;
 use crate::text::{Language, Texts};
 
 /// Paths of all pages except that of a single parked message, with example parameters. Tests visit them.
-pub const PAGES: [&str; 16] = [
+pub const PAGES: [&str; 17] = [
     "/console",
     "/console/system",
     "/console/lanes",
@@ -40,6 +41,7 @@ pub const PAGES: [&str; 16] = [
     "/console/gateways",
     "/console/processes",
     "/console/timers",
+    "/console/pause",
     "/console/doctor",
     "/console/audit",
     "/console/watch",
@@ -71,6 +73,7 @@ pub fn router(context: Context) -> Router {
         .route("/console/gateways", get(gateways::show))
         .route("/console/processes", get(processes::show))
         .route("/console/timers", get(timers::show))
+        .route("/console/pause", get(pause::show))
         .route("/console/doctor", get(checks::doctor))
         .route("/console/audit", get(checks::audit))
         .route("/console/watch", get(watch::show))

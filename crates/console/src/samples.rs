@@ -80,6 +80,7 @@ pub(crate) fn database() -> DatabaseState {
     DatabaseState {
         attention: AttentionCount::default(),
         mode: store::Mode::Closing,
+        paused_since: None,
         overview: Overview {
             now: now(),
             overdue: waiting(0, 0),
@@ -178,6 +179,7 @@ pub(crate) fn layout(
         refresh_s_min: 0,
         locale: Locale::of_machine(language, now()).in_zone("UTC"),
         notice: None,
+        paused_since: None,
         refreshes: true,
     }
 }

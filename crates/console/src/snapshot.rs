@@ -63,6 +63,8 @@ pub(crate) struct DatabaseState {
     /// Number of items that need attention.
     pub(crate) attention: AttentionCount,
     pub(crate) mode: Mode,
+    /// Start of the pause, if closing is paused.
+    pub(crate) paused_since: Option<OffsetDateTime>,
     pub(crate) overview: Overview,
     pub(crate) processes: Vec<ProcessRow>,
     /// Work of all processes per minute of the last hour.
@@ -280,6 +282,7 @@ async fn load_database_state(helpdesk: &Helpdesk) -> Result<DatabaseState, Helpd
     Ok(DatabaseState {
         attention: helpdesk.attention_count().await?,
         mode: Mode::of(client).await?,
+        paused_since: store::current_pause(client).await?,
         overview: store::overview(client).await?,
         processes: Processes::new(client.clone()).all().await?,
         minutes: Arc::new(store::totals(client, Duration::from_mins(1), MINUTES).await?),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use connector::GatewayName;
 use database::{Client, SqlxConnection};
+use order::Deadline;
 use store::{
     GatewayConflict, HookCalls, MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings,
     StoppedEndpoint, StoppedEndpoints, StoreError, TimeoutRecords, WebhooksRole,
@@ -32,6 +33,7 @@ pub(crate) async fn examine_contents(
 ) -> Result<(), DoctorError> {
     let client = &deployment.client;
 
+    findings.extend(pause(client).await?);
     findings.extend(store::missing_indexes(client).await?);
     findings.extend(process_findings(client, deployment).await?);
     findings.extend(overdue_outbox(connection).await?);
@@ -53,6 +55,18 @@ pub(crate) async fn examine_contents(
     findings.extend(gateway_findings(client, deployment).await?);
     findings.extend(stuck_refunds(client).await?);
     Ok(())
+}
+
+/// Returns a finding if closing is paused.
+async fn pause(client: &Client) -> Result<Option<Finding>, DoctorError> {
+    let Some(since) = store::current_pause(client).await? else {
+        return Ok(None);
+    };
+
+    let since = Deadline::at(since.truncate_to_second());
+    let problem = format!("has been paused since {since}, so unpaid orders stay open and keep their stock");
+    let advice = "run `overdue resume` once customers can pay again";
+    Ok(Some(Finding::new(Code::ClosingPaused, "closing", problem, advice)))
 }
 
 /// Findings about the running processes, their circuit breakers and gateways, the setup of the database, the location

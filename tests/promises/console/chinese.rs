@@ -76,6 +76,8 @@ const FORMS: &[(Action, &[(&str, &str)])] = &[
     ),
     (Action::TimerFire, &[("timer", "t1:A-2")]),
     (Action::TimerCancel, &[("timer", "t1:A-3")]),
+    (Action::ClosingPause, &[]),
+    (Action::ClosingResume, &[("deadlines", "keep")]),
 ];
 
 #[tokio::test(flavor = "multi_thread")]

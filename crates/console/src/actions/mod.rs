@@ -9,6 +9,7 @@ mod decision;
 mod errors;
 mod orders;
 mod parked;
+mod pause;
 mod processes;
 mod refunds;
 mod subject;
@@ -60,6 +61,8 @@ fn dispatch(request: &ActionRequest) -> Pin<Box<dyn Future<Output = Result<Actio
         Action::OrderClose => Box::pin(orders::close(request)),
         Action::OrderExtend => Box::pin(orders::extend(request)),
         Action::OrderLook => Box::pin(orders::check_again(request)),
+        Action::ClosingPause => Box::pin(request.execute(request.record(), pause::pause(request))),
+        Action::ClosingResume => Box::pin(pause::resume(request)),
         Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore => Box::pin(parked::run(request)),
         Action::RefundResolve => Box::pin(refunds::resolve(request)),
         Action::RefundRetry => Box::pin(refunds::retry(request)),

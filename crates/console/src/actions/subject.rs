@@ -45,7 +45,7 @@ fn subject(action: Action, form: &Parameters) -> String {
         Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => field("name"),
         Action::ProcessForget => field("process"),
         Action::TimerFire | Action::TimerCancel => field("timer"),
-        Action::DoctorRun | Action::AuditRun => "-".to_owned(),
+        Action::ClosingPause | Action::ClosingResume | Action::DoctorRun | Action::AuditRun => "-".to_owned(),
     }
 }
 
@@ -67,6 +67,7 @@ pub(super) fn result_page(action: Action, form: &Parameters) -> String {
             back.unwrap_or("/console/refunds").to_owned()
         }
         Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => "/console/gateways".to_owned(),
+        Action::ClosingPause | Action::ClosingResume => "/console".to_owned(),
         Action::ProcessForget => "/console/processes".to_owned(),
         Action::TimerFire | Action::TimerCancel => timers_path(form),
         Action::DoctorRun => "/console/doctor".to_owned(),

@@ -197,13 +197,14 @@ mod tests {
     fn all_is_clear_only_if_everything_was_read() {
         assert!(healthy().to_string().contains(home::EN.all_clear));
 
-        let faults: [fn(&mut HomePage); 6] = [
+        let faults: [fn(&mut HomePage); 7] = [
             |page| page.layout.snapshot.database = LastResponse::default(),
             |page| page.layout.snapshot.queues = unreachable_server(),
             |page| page.attention.update(Err("timeout".to_owned())),
             |page| page.attention = LastResponse::default(),
             |page| page.statements = unreachable_server(),
             |page| page.has_broker = false,
+            |page| page.layout.paused_since = Some(page.layout.now),
         ];
         for (index, fault) in faults.into_iter().enumerate() {
             let mut page = healthy();

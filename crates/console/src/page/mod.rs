@@ -12,6 +12,7 @@ pub(crate) mod order;
 mod order_numbers;
 pub(crate) mod orders;
 pub(crate) mod parked;
+pub(crate) mod pause;
 mod problems;
 pub(crate) mod processes;
 pub(crate) mod refunds;

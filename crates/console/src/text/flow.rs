@@ -47,6 +47,7 @@ texts! {
     mark_no_due_consumer: "due queue has no consumer", "到期队列没有消费者";
     mark_no_consumer: "queue has no consumer", "队列没有消费者";
     mark_stuck: "expired messages are stuck", "过期消息滞留";
+    mark_paused: "closing is paused", "自动关单已暂停";
     mark_overdue: "past the deadline: {}", "超时未关闭：{}";
     mark_gateway: "{}: circuit breaker open", "{}：已熔断";
     mark_parked: "needs an operator", "待人工处理";

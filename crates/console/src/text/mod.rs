@@ -11,6 +11,7 @@ pub(crate) mod flow;
 pub(crate) mod home;
 pub(crate) mod names;
 pub(crate) mod order;
+pub(crate) mod pause;
 pub(crate) mod problems;
 pub(crate) mod search;
 pub(crate) mod watch;
@@ -72,6 +73,7 @@ mod tests {
         assert_translated(home::EN.all(), home::ZH.all());
         assert_translated(problems::EN.all(), problems::ZH.all());
         assert_translated(order::EN.all(), order::ZH.all());
+        assert_translated(pause::EN.all(), pause::ZH.all());
         assert_translated(watch::EN.all(), watch::ZH.all());
     }
 

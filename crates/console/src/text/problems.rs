@@ -2,6 +2,7 @@
 
 texts! {
     overdue: "Orders past their deadline, still pending: {}", "超时未关闭的订单：{}";
+    paused: "Unpaid orders stay open until closing is resumed", "恢复自动关单之前，未支付订单不会关闭";
     parked: "Parked messages: {}", "异常消息：{}";
     gateway:
         "Calls to {} are failing, so its orders and refunds may be delayed",

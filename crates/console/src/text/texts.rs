@@ -42,6 +42,7 @@ texts! {
     parked: "Parked messages", "异常消息";
     gateways: "Gateways and webhooks", "支付网关与 Webhook";
     processes: "Processes", "进程";
+    pause: "Pause", "暂停关单";
     timers: "Timers", "定时器";
     doctor: "Doctor", "诊断";
     audit: "Audit", "数据校验";

@@ -15,6 +15,10 @@ pub enum Action {
     OrderExtend,
     /// Publish a timeout for an order, so that a worker checks it now.
     OrderLook,
+    /// Pause the closing of orders at their deadlines.
+    ClosingPause,
+    /// End the pause.
+    ClosingResume,
     /// Publish parked messages again.
     ParkedRequeue,
     /// Drop parked messages.
@@ -85,6 +89,8 @@ impl Action {
             Self::OrderClose => ("Close order", "关闭订单"),
             Self::OrderExtend => ("Extend deadline", "延长支付期限"),
             Self::OrderLook => ("Check order", "检查订单"),
+            Self::ClosingPause => ("Pause closing", "暂停自动关单"),
+            Self::ClosingResume => ("Resume closing", "恢复自动关单"),
             Self::ParkedRequeue => ("Requeue messages", "重新投递异常消息"),
             Self::ParkedDrop => ("Drop messages", "丢弃异常消息"),
             Self::ParkedRestore => ("Restore messages", "恢复异常消息"),

@@ -73,6 +73,16 @@ pub enum ActionError {
     PartlyRequeued(u64),
     /// A drop or restore failed after this number of messages.
     PartlyChecked(u64),
+    /// A pause had begun before.
+    AlreadyPaused,
+    /// There is no pause to end.
+    NotPaused,
+    /// A dry run cannot be paused.
+    PauseInDryRun,
+    /// A running process of an earlier release would ignore the pause.
+    PauseUnsupported,
+    /// The database was too busy to end the pause.
+    ResumeBlocked,
     /// The endpoint was stopped before.
     AlreadyStopped,
     /// The endpoint is running.
@@ -233,6 +243,23 @@ impl ActionError {
             Self::PartlyChecked(count) => {
                 localized!(language, "{count} checked before an error", "处理 {count} 条后出错")
             }
+            Self::AlreadyPaused => localized!(language, "closing is already paused", "自动关单已处于暂停状态"),
+            Self::NotPaused => localized!(language, "closing is not paused", "自动关单并未暂停"),
+            Self::PauseInDryRun => localized!(
+                language,
+                "Overdue closes no orders during a dry run; pause the shop's own job instead",
+                "试运行期间 Overdue 不会关闭订单，请暂停商城自己的关单任务"
+            ),
+            Self::PauseUnsupported => localized!(
+                language,
+                "a process of an earlier release would keep closing orders; have it upgraded or stopped first",
+                "有旧版本的进程在运行，它会继续关单；请先联系管理员升级或停止该进程"
+            ),
+            Self::ResumeBlocked => localized!(
+                language,
+                "an order is locked or the database is busy, so the pause may continue; try again",
+                "有订单被锁定或数据库繁忙，自动关单可能尚未恢复，请重试"
+            ),
             Self::AlreadyStopped => localized!(language, "the endpoint is already stopped", "该端点已处于停用状态"),
             Self::NotStopped => localized!(language, "the endpoint is not stopped", "该端点并未停用"),
             Self::ProcessNotSilent => localized!(

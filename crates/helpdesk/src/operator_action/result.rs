@@ -36,6 +36,12 @@ pub enum ActionResult {
     CheckedUnpaid,
     /// A check had no trade to query.
     CheckedNoTrade,
+    /// A pause has begun.
+    Paused,
+    /// The pause has ended, and orders got their time back. Their number is unknown for an order service.
+    Resumed(Option<i64>),
+    /// The pause has ended, and the operator has kept the deadlines.
+    ResumedWithoutTime,
     /// Number of parked messages that were published again.
     Requeued(u64),
     /// Number of parked messages that were dropped.
@@ -124,6 +130,22 @@ impl ActionResult {
                 language,
                 "the order has no trade that Overdue can query",
                 "该订单没有可供 Overdue 查询的交易"
+            ),
+            Self::Paused => localized!(language, "paused", "已暂停"),
+            Self::Resumed(Some(count)) => localized!(
+                language,
+                "resumed; orders that got their time back: {count}",
+                "已恢复，已为 {count} 笔订单补回支付时间"
+            ),
+            Self::Resumed(None) => localized!(
+                language,
+                "resumed; waiting orders get their time back",
+                "已恢复，待支付订单将补回支付时间"
+            ),
+            Self::ResumedWithoutTime => localized!(
+                language,
+                "resumed with unchanged deadlines",
+                "已恢复，支付截止时间保持不变"
             ),
             Self::Requeued(count) => localized!(language, "{count} requeued", "已重新投递 {count} 条"),
             Self::Dropped(count) => localized!(language, "{count} dropped", "已丢弃 {count} 条"),

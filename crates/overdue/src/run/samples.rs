@@ -112,8 +112,14 @@ impl Sampler {
         let timers = queries.run(store::timers_past_due(&self.client)).await;
         let refunds = queries.run(store::refunds_needing_operator(&self.client)).await;
         let parked = queries.run(store::parked_messages(&self.client)).await;
+        let pause = queries.run(store::current_pause(&self.client)).await;
 
         vec![
+            Count {
+                name: "paused",
+                help: "1 while an operator has paused the closing of orders",
+                value: pause.map(|since| i64::from(since.is_some())),
+            },
             Count {
                 name: "orders_past_deadline",
                 help: "Orders without a trade at a gateway that are overdue by more than a minute",

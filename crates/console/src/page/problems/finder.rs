@@ -30,6 +30,7 @@ pub(super) fn find(layout: &Layout) -> Vec<Problem> {
     let mut found = Vec::new();
     if let Some(database) = database {
         found.extend(finder.order_problems(&database.overview));
+        found.extend(finder.pause_problem());
         found.extend(finder.parked_problem(database));
         found.extend(finder.operator_problems(database));
         found.extend(finder.circuit_problems(database));
@@ -109,6 +110,13 @@ impl ProblemFinder<'_> {
         }
 
         found
+    }
+
+    fn pause_problem(&self) -> Option<Problem> {
+        let since = self.layout.paused_since?;
+        let problem = self.problem(Severity::Warning, self.texts.paused, Some(since), "/console/pause");
+
+        Some(problem.with_mark(Part::Closed, self.marks.mark_paused))
     }
 
     fn parked_problem(&self, database: &DatabaseState) -> Option<Problem> {
