@@ -7,7 +7,7 @@ texts! {
     dry_run:
         "Overdue closes no orders during a dry run. If customers cannot pay, pause the shop's own job.",
         "试运行期间 Overdue 不会关闭订单。如果顾客无法付款，请暂停商城自己的关单任务。";
-    listed: "Past their deadline, kept open by the pause", "已过截止时间，因暂停而未关闭";
+    tag: "paused", "已暂停";
 
     // Confirmations.
     pause_question: "Pause closing for all orders?", "暂停所有订单的自动关单？";

@@ -44,8 +44,10 @@ pub struct CurrentOrder {
     pub closed_at: Option<OffsetDateTime>,
     /// Transaction that the order names as its payment.
     pub transaction_id: Option<String>,
-    /// True if the order is pending past its deadline.
+    /// True if the order is pending past its deadline, and has no time left.
     pub is_overdue: bool,
+    /// True if a pause has stopped the order's time to pay, so that the deadline does not apply.
+    pub is_paused: bool,
 }
 
 impl CurrentOrder {
@@ -63,7 +65,11 @@ impl CurrentOrder {
         }
 
         order.deadline = order.deadline.filter(|at| !Deadline::at(*at).is_never());
-        order.is_overdue = order.is_pending() && order.deadline.is_some_and(|at| at <= facts.context.now);
+        if let Some(deadline) = order.deadline.filter(|_| order.is_pending()) {
+            let had_time_left = facts.context.paused_since.is_some_and(|since| since < deadline);
+            order.is_paused = had_time_left && !facts.obstacles.is_held;
+            order.is_overdue = deadline <= facts.context.now && !order.is_paused;
+        }
         order
     }
 
@@ -95,6 +101,7 @@ impl CurrentOrder {
             closed_at: row.closed_at,
             transaction_id: row.transaction_id.clone(),
             is_overdue: false,
+            is_paused: false,
         }
     }
 

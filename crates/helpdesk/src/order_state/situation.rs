@@ -23,6 +23,8 @@ pub enum Delay {
     DryRun,
     /// The order was overdue before Overdue started.
     Held,
+    /// The order was already overdue when the current pause began.
+    Paused,
     /// A message of the order is parked.
     Parked,
     /// No worker is running.
@@ -115,6 +117,7 @@ impl Delay {
         let candidates = [
             (facts.context.is_dry_run, Self::DryRun),
             (obstacles.is_held, Self::Held),
+            (facts.context.paused_since.is_some(), Self::Paused),
             (obstacles.parked.is_some(), Self::Parked),
             (obstacles.lacks_worker, Self::NoWorker),
             (obstacles.gateway_fault.is_some(), Self::GatewayDown),

@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use super::current_order::{CurrentOrder, Standing};
 use super::facts::{OrderFacts, OrderTrade, ShopReading};
 use super::payment::{Fate, OrderPayment};
-use super::situation::{Phase, Situation};
+use super::situation::{Delay, Phase, Situation};
 use super::step::Step;
 use super::story::{StoryLine, story};
 use crate::attention::AttentionItem;
@@ -171,8 +171,11 @@ fn obstacle(facts: &OrderFacts, order: &CurrentOrder) -> Option<String> {
         &obstacles.hook_problem,
         &obstacles.last_attempt,
     ];
-    let is_retried = order.is_overdue && !obstacles.is_held && !facts.context.is_dry_run;
-    let passing = passing.into_iter().flatten().next().filter(|_| is_retried);
+    let passing = passing
+        .into_iter()
+        .flatten()
+        .next()
+        .filter(|_| is_closing(facts, order));
 
     parked.or(facts.context.dry_run_problem.as_ref()).or(passing).cloned()
 }
@@ -192,7 +195,7 @@ fn controls(facts: &OrderFacts, order: &CurrentOrder, situation: &Situation) -> 
     // An order without a trade may be paid at the default gateway.
     let is_payable = facts.trades.iter().any(|trade| trade.is_open)
         || (facts.trades.is_empty() && context.has_gateways && order.is_pending());
-    let may_close = order.is_overdue && !context.is_dry_run && !facts.obstacles.is_held;
+    let may_close = is_closing(facts, order);
     let has_entry = facts.entries.iter().any(|entry| entry.is_open);
 
     Controls {
@@ -200,6 +203,11 @@ fn controls(facts: &OrderFacts, order: &CurrentOrder, situation: &Situation) -> 
         can_extend: can_move_deadline && order.deadline.is_some(),
         can_check: is_readable && !has_entry && order.standing != Standing::Paid && (is_payable || may_close),
     }
+}
+
+/// Returns true if workers are trying to close the order.
+fn is_closing(facts: &OrderFacts, order: &CurrentOrder) -> bool {
+    order.is_overdue && !matches!(Delay::of(facts), Delay::DryRun | Delay::Held | Delay::Paused)
 }
 
 fn stale_data(facts: &OrderFacts) -> Option<StaleData> {

@@ -12,6 +12,8 @@ pub enum Step {
     Nothing,
     /// The order closes at its deadline unless it is paid.
     AwaitDeadline,
+    /// The order stays open until the pause ends.
+    AwaitResume,
     /// Overdue follows the payment or its refund.
     AwaitPayment,
     /// The order should close soon.
@@ -84,6 +86,7 @@ impl Step {
             _ if !order.is_pending() || order.deadline.is_none() => Self::Nothing,
             _ => match Delay::of(facts) {
                 Delay::DryRun => Self::LeaveToShop,
+                Delay::Paused => Self::AwaitResume,
                 Delay::NoWorker => Self::StartWorker,
                 _ if !order.is_overdue => Self::AwaitDeadline,
                 Delay::Held => Self::ReleaseOldOrders,

@@ -36,6 +36,8 @@ pub enum Event {
     DeadlineMoved,
     /// The deadline of a remote order changed with its row or with the settings.
     DeadlineFollowed,
+    /// The end of a pause moved the deadline.
+    TimeReturned,
     /// The order was made due at once.
     CloseRequested,
     /// An entry for an operator was opened.
@@ -144,6 +146,7 @@ fn log_line(row: &LogRow, facts: &OrderFacts) -> StoryLine {
         (_, "cancelled") => Event::Cancelled,
         (_, "unclassified") => Event::SeenUnclassified,
         (None, _) => Event::Created,
+        _ if row.actor == "resume" => Event::TimeReturned,
         _ if row.is_close_request => Event::CloseRequested,
         // Extensions on request have the actor of the crate `shop`.
         (Some("pending"), _) if is_remote && row.actor != "order-service" => Event::DeadlineFollowed,

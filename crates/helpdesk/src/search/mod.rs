@@ -7,7 +7,7 @@ mod search_text;
 mod sentences;
 
 use connector::{KeyMatches, OrderKey, ShopOrder, ShopStatus, SkipReason};
-use store::{ListedOrder, MatchedField, OrderHistory, RecordMatches};
+use store::{ListedOrder, MatchedField, OrderHistory, Pauses, RecordMatches};
 
 pub use self::result::{SearchGap, SearchHit, SearchResult};
 pub use self::search_text::{BadSearchText, SearchText};
@@ -32,7 +32,7 @@ impl Helpdesk {
         let mut result = SearchResult::default();
         add_records(&mut result, records?);
         match at_shop {
-            Ok(found) => add_shop_orders(&mut result, found),
+            Ok(found) => add_shop_orders(&mut result, found, &Pauses::read(&self.client).await?),
             Err(gap) => result.gaps.push(gap),
         }
 
@@ -85,7 +85,7 @@ fn add_records(result: &mut SearchResult, records: RecordMatches) {
     }
 }
 
-fn add_shop_orders(result: &mut SearchResult, found: KeyMatches) {
+fn add_shop_orders(result: &mut SearchResult, found: KeyMatches, pauses: &Pauses) {
     for (id, key) in &found.matches {
         // `paid_with` is either a trade number or a transaction ID.
         let is_trade = *key == OrderKey::PaidWith && found.matches.contains(&(id.clone(), OrderKey::Trade));
@@ -95,7 +95,7 @@ fn add_shop_orders(result: &mut SearchResult, found: KeyMatches) {
     }
     for order in found.orders {
         if let Some(hit) = result.hit_mut(order.id.as_str()) {
-            update(&mut hit.order, order);
+            update(&mut hit.order, order, pauses);
         }
     }
 
@@ -114,12 +114,17 @@ fn field_of(key: OrderKey) -> MatchedField {
 }
 
 /// Applies the shop's current row. Only Overdue's copy shows who has ended an order, and a protected deadline.
-fn update(listed: &mut ListedOrder, order: ShopOrder) {
+fn update(listed: &mut ListedOrder, mut order: ShopOrder, pauses: &Pauses) {
     let is_cancelled = listed.status.as_deref() == Some(ShopStatus::Cancelled.as_str());
     if !(is_cancelled && order.status == ShopStatus::Closed) {
         listed.status = Some(order.status.as_str().to_owned());
     }
 
+    // A copy that still has the shop's deadline may not have been synced since a pause.
+    if order.status == ShopStatus::Pending {
+        listed.deadline.take_if(|copied| *copied == order.deadline.instant());
+        pauses.apply(&mut order);
+    }
     if !order.deadline.is_never() {
         listed.deadline.get_or_insert(order.deadline.instant());
     }

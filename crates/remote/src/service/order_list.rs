@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use order::{Deadline, OrderId, OrderStatus};
 use serde::Deserialize as _;
-use store::{ListedOrder, OrderFilter, OrderList, PageCursor, StoreError};
+use store::{ListedOrder, OrderFilter, OrderList, PageCursor, Pauses, StoreError};
 use tokio::time::timeout;
 
 use super::contract::{ITEMS_MAX, OverdueItem};
@@ -26,6 +26,7 @@ impl ShopService {
         filter: OrderFilter,
         mut after: Option<PageCursor>,
         orders_max: usize,
+        pauses: &Pauses,
     ) -> Result<Option<OrderList>, StoreError> {
         // The position comes from a URL. If it made the service fail, the sweep's calls might be paused, too.
         if let Some(Err(error)) = after.as_ref().map(|after| after.deadline.parse::<Deadline>()) {
@@ -65,12 +66,12 @@ impl ShopService {
         }
 
         let mut list = OrderList::of(orders, orders_max);
-        self.add_amounts(&mut list.orders).await;
+        self.add_details(&mut list.orders, pauses).await;
         Ok(Some(list))
     }
 
-    /// Loads the amounts of orders, which the pages of the service lack.
-    async fn add_amounts(&self, orders: &mut [ListedOrder]) {
+    /// Adds the amounts of orders, and the time that pauses have returned. The pages of the service lack both.
+    async fn add_details(&self, orders: &mut [ListedOrder], pauses: &Pauses) {
         let ids: Vec<OrderId> = orders.iter().filter_map(|order| OrderId::new(&order.id).ok()).collect();
         if ids.is_empty() {
             return;
@@ -84,6 +85,8 @@ impl ShopService {
             if let Ok(id) = OrderId::new(&order.id)
                 && let Some(Ok(found)) = loaded.remove(&id)
             {
+                let with_time = |stated| pauses.deadline(found.created_at, Deadline::at(stated)).instant();
+                order.deadline = order.deadline.map(with_time);
                 order.amount = Some(found.amount);
             }
         }

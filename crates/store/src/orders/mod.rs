@@ -22,7 +22,9 @@ pub use self::backlog::{Backlog, BacklogState};
 pub use self::column_types::unfit_columns;
 pub use self::held_orders::{OrderStock, close_held_orders, close_held_shop_orders, held_at_switch};
 pub use self::history::{IdPage, OrderHistory, OrderRecord};
-pub use self::list::{ListRequest, ListedOrder, OrderFilter, OrderList, PARKED_ORDERS_MAX, list_orders};
+pub use self::list::{
+    DeadlineState, ListRequest, ListedOrder, OrderFilter, OrderList, PARKED_ORDERS_MAX, deadline_states, list_orders,
+};
 pub use self::order_checks::{CheckedPayment, OldLimits, OrderChecks, OrderPreview, QueryClaim};
 pub use self::order_location::{
     LocationConflict, LocationReset, OrderLocation, order_location_conflict, register_order_location,

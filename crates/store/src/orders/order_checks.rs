@@ -206,6 +206,15 @@ impl OrderChecks {
             .await?)
     }
 
+    /// Returns true if a pending order with this deadline has time left, which a pause may preserve.
+    pub async fn is_payable(&self, id: &OrderId, deadline: Deadline) -> Result<bool, StoreError> {
+        let query = "select overdue_is_payable($1, $2)";
+        Ok(self
+            .client
+            .query_value(query, &[&id.as_str(), &deadline.instant()])
+            .await?)
+    }
+
     /// Deletes some of the old rows. Returns true if there may be more.
     pub async fn delete_old(&self) -> Result<bool, StoreError> {
         const ROWS_MAX: u32 = 10_000;

@@ -107,11 +107,14 @@ impl OrderChecker {
         }
 
         let Finding { payment, problem } = self.with_records(finding, &reading).await?;
+        let is_paused = reading.order.is_paused;
+        let has_time_left = is_paused && self.checks.is_payable(id, reading.order.facts.deadline).await?;
         Ok(CheckReport {
             id: id.clone(),
             status: reading.order.shop_status(),
             deadline: reading.order.facts.deadline,
-            is_overdue: reading.is_overdue(),
+            is_overdue: reading.is_overdue() && !has_time_left,
+            is_paused,
             payment,
             is_throttled,
             problem,
@@ -283,7 +286,7 @@ impl OrderChecker {
     }
 
     async fn close_if_due(&self, reading: &Reading, until: Instant) {
-        if reading.read_only.is_none() && reading.is_overdue() {
+        if reading.read_only.is_none() && reading.is_overdue() && !reading.order.is_paused {
             self.passive
                 .settle_if_due(&reading.id, None, until - Instant::now())
                 .await;

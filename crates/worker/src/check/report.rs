@@ -12,12 +12,13 @@ pub struct CheckReport {
     pub status: ShopStatus,
     /// Payment deadline.
     pub deadline: Deadline,
-    /// True if the order is pending past its deadline.
+    /// True if the order is pending past its deadline, and has no time left.
     pub is_overdue: bool,
     /// State of the payment.
     pub payment: CheckedPayment,
     /// True if the check made no query, because another has just made one.
     pub is_throttled: bool,
+    pub(super) is_paused: bool,
     pub(super) problem: Option<String>,
     pub(super) read_only: Option<ReadOnly>,
 }
@@ -53,7 +54,9 @@ impl CheckReport {
     pub fn is_finished(&self) -> bool {
         match self.payment {
             CheckedPayment::Unknown => false,
-            CheckedPayment::Unpaid | CheckedPayment::NoTrade => !self.is_overdue || self.read_only.is_some(),
+            CheckedPayment::Unpaid | CheckedPayment::NoTrade => {
+                !self.is_overdue || self.is_paused || self.read_only.is_some()
+            }
             CheckedPayment::InProgress | CheckedPayment::NotCredited | CheckedPayment::Paid => true,
         }
     }
@@ -78,6 +81,7 @@ impl CheckReport {
                 "; the order waits for `overdue order close-old`"
             }
             Some(ReadOnly::OldOrder) => "; Overdue leaves orders from before its start to the shop",
+            None if self.is_paused => "; closing is paused",
             None if self.is_overdue && !self.is_finished() => "; the order is due, but not closed yet",
             None => "",
         };

@@ -57,10 +57,10 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         if is_listed {
             None
         } else {
-            Some(source::load(&console, &Selection::OVERDUE, ROWS_ON_TOP).await)
+            Some(source::load(&console, &Selection::OVERDUE, ROWS_ON_TOP, layout.now).await)
         }
     };
-    let (overdue, list) = tokio::join!(overdue, source::load(&console, &selection, ROWS as usize));
+    let (overdue, list) = tokio::join!(overdue, source::load(&console, &selection, ROWS as usize, layout.now));
     let coverage_note = coverage_note(&console, &layout, selection.filter, &list);
 
     let lists = overdue.iter().chain([&list]).flatten();
@@ -70,6 +70,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         .collect();
     let notes = LineNotes {
         numbers: console.context.helpdesk.numbers(&ids).await,
+        paused: list.iter().flat_map(|list| list.paused.clone()).collect(),
         ..LineNotes::default()
     };
 

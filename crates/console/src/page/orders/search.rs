@@ -9,7 +9,7 @@ use order::{Deadline, Money};
 use shop::OrderLine;
 use store::{ListedOrder, OrphanPayment, OrphanState};
 
-use super::line_notes::LineNotes;
+use super::line_notes::{LineNotes, apply_pauses};
 use crate::console::Console;
 use crate::format::order_path;
 use crate::layout::{Layout, render};
@@ -80,6 +80,8 @@ impl SearchPage {
             self.absence = Some(self.result.absence(text, language));
             self.lines = starting_with(console, text.as_str()).await?;
         }
+
+        self.notes.paused = apply_pauses(&console.context.client, &mut self.lines).await?;
         Ok(())
     }
 

@@ -1,11 +1,14 @@
 //! Loads a list of orders from the database or, for pending orders that only a shop's service has, from that service.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use store::{ListRequest, OrderFilter, OrderList, StoreError};
+use store::{ListRequest, OrderFilter, OrderList, Pauses, StoreError};
+use time::OffsetDateTime;
 use tokio::time::timeout;
 
+use super::line_notes::apply_pauses;
 use super::selection::Selection;
 use crate::console::Console;
 
@@ -16,17 +19,42 @@ pub(super) struct LoadedList {
     pub(super) is_from_service: bool,
     /// Advice on how to create the index that the list lacks.
     pub(super) index_advice: Option<String>,
+    /// IDs of the orders whose time to pay is stopped.
+    pub(super) paused: HashSet<String>,
 }
 
 /// Maximum time for which a page waits for the shop's service.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub(super) async fn load(console: &Console, selection: &Selection, orders_max: usize) -> Result<LoadedList> {
+/// Time by which the clock that selects overdue orders may be ahead of a page's time.
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
+
+/// Loads a page with the deadlines in effect. Orders to which a pause leaves time are not listed as overdue.
+pub(super) async fn load(
+    console: &Console,
+    selection: &Selection,
+    orders_max: usize,
+    now: OffsetDateTime,
+) -> Result<LoadedList> {
+    let mut list = load_as_stated(console, selection, orders_max).await?;
+    let page = &mut list.page;
+    list.paused = apply_pauses(&console.context.client, &mut page.orders).await?;
+
+    if selection.filter == OrderFilter::Overdue {
+        page.orders
+            .retain(|order| !list.paused.contains(&order.id) && order.deadline <= Some(now + CLOCK_TOLERANCE));
+    }
+    Ok(list)
+}
+
+/// Loads a page, selected and sorted by the deadlines that the orders' location states.
+async fn load_as_stated(console: &Console, selection: &Selection, orders_max: usize) -> Result<LoadedList> {
     if let Some(page) = load_from_service(console, selection, orders_max).await? {
         return Ok(LoadedList {
             page,
             is_from_service: true,
             index_advice: None,
+            paused: HashSet::new(),
         });
     }
 
@@ -64,6 +92,7 @@ pub(super) async fn load(console: &Console, selection: &Selection, orders_max: u
         page,
         is_from_service: false,
         index_advice,
+        paused: HashSet::new(),
     })
 }
 
@@ -76,7 +105,8 @@ async fn load_from_service(console: &Console, selection: &Selection, orders_max:
         return Ok(None);
     }
 
-    let request = service.list_pending(selection.filter, selection.after.clone(), orders_max);
+    let pauses = Pauses::read(&console.context.client).await?;
+    let request = service.list_pending(selection.filter, selection.after.clone(), orders_max, &pauses);
     let timeout_s = SERVICE_TIMEOUT.as_secs();
     let response = timeout(SERVICE_TIMEOUT, request)
         .await

@@ -5,6 +5,11 @@ select clock_timestamp() as now,
        b.is_elsewhere is true as is_remote,
        b.place is not null as has_shop_file,
        mode.is_dry_run,
+       -- A remote order may wait without a pending copy.
+       (select begun_at from pauses
+        where ended_at is null and not mode.is_dry_run
+          and (overdue_is_paused($1) or not exists (select from orders where id = $1 and status = 'pending')))
+           as paused_since,
        -- A view may compute the deadline.
        exists (select from pg_attribute
                where attrelid = 'orders'::regclass and attname = 'payment_deadline'

@@ -3,13 +3,13 @@
 use std::slice::from_ref;
 use std::time::Duration;
 
-use connector::OrderError;
+use connector::{OrderError, ShopStatus};
 use database::Client;
 use order::{Deadline, OrderId, ParkReason};
 use remote::OrderBackend as _;
 use store::{
-    CircuitTarget, CopiedOrder, HookCalls, ItemReply, OrderChecks, OrderStep, ParkedTable, PostgresStore, Processes,
-    StoreError,
+    CircuitTarget, CopiedOrder, HookCalls, ItemReply, OrderChecks, OrderStep, ParkedTable, Pauses, PostgresStore,
+    Processes, StoreError,
 };
 
 use super::rows::{Context, Obstacles, OrderFacts, OrderTrade, ParkedMessage, ShopReading};
@@ -46,6 +46,12 @@ impl OrderFacts {
         if facts.context.is_remote {
             let reading = tokio::time::timeout(SHOP_TIMEOUT, read_shop(&helpdesk.shop, id)).await;
             facts.add_reading(reading.unwrap_or_else(|_| ShopReading::Failed(OrderError::NoResponse.to_string())));
+        }
+        if let ShopReading::Found(order) | ShopReading::ReusedId(order) = &mut facts.shop {
+            // An order that ended during a pause got no time back, so only its copy shows its last deadline.
+            if order.status == ShopStatus::Pending {
+                Pauses::read(client).await?.apply(order);
+            }
         }
 
         facts.obstacles = obstacles(client, id, &facts).await?;

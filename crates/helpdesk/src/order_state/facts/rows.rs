@@ -24,6 +24,8 @@ pub(crate) struct Context {
     pub(crate) is_remote: bool,
     pub(crate) has_shop_file: bool,
     pub(crate) is_dry_run: bool,
+    /// Start of the current pause, unless the order closes despite it.
+    pub(crate) paused_since: Option<OffsetDateTime>,
     pub(crate) is_deadline_writable: bool,
     pub(crate) has_gateways: bool,
     /// Deadline that the order had when a check found money. A check that only reads stores nothing else.

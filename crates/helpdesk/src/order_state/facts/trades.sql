@@ -11,8 +11,8 @@ from (
            -- Overdue also closes the rows of accounts that it cannot query, which proves nothing.
            exists (select from gateways g where g.name = p.gateway and not g.is_gone) and case p.state
                when 'closed' then coalesce(p.seen_at, p.not_found_at, p.payable_until) is not null
-               else p.state = 'open' and exists (select from orders o
-                                                 where o.id = $1 and o.payment_deadline <= p.not_found_at)
+               else p.state = 'open' and exists (select from orders o, overdue_deadline($1, o.payment_deadline) d
+                                                 where o.id = $1 and d.deadline <= p.not_found_at)
            end as is_verified_unpaid
     from payments p
     where p.order_id = $1 and p.gateway <> 'none'

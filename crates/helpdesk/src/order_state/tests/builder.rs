@@ -42,6 +42,7 @@ impl Location {
                 is_remote: self.is_remote(),
                 has_shop_file: self == Self::ShopFile,
                 is_dry_run: false,
+                paused_since: None,
                 is_deadline_writable: self != Self::Views,
                 has_gateways: true,
                 payment_found_for: None,

@@ -78,10 +78,13 @@ fn overdue(at: Location) -> Vec<Case> {
     let alone = due().with(|facts| facts.obstacles.lacks_worker = true);
     let down = due().with(|facts| facts.obstacles.gateway_fault = Some(String::new()));
     let hooked = due().with(|facts| facts.obstacles.hook_problem = Some(String::new()));
+    let paused_at = |start| due().with(|facts| facts.context.paused_since = Some(minute(start)));
 
     vec![
         (watched, "overdue_dry_run", Step::LeaveToShop, "shop has not closed"),
         (held, "overdue_held", Step::ReleaseOldOrders, "predates"),
+        (paused_at(9), "waiting", Step::AwaitResume, "stays open while"),
+        (paused_at(10), "overdue_paused", Step::AwaitResume, "closing is paused"),
         (parked, "overdue_parked", Step::OpenParked, "an error"),
         (mismatched(), "payment_found", Step::CompareWithGateway, "reported"),
         (left_open, "resolved", Step::SettleInShop, "is still open"),

@@ -128,6 +128,7 @@ fn overdue(delay: Delay, order: &CurrentOrder, locale: &Locale) -> String {
             " because it predates automatic closing",
             "订单早于自动关单启用时间，因此仍未关闭",
         ),
+        Delay::Paused => (" because closing is paused", "自动关单已暂停，因此订单仍未关闭"),
         Delay::Parked => (
             " because an error has stopped its processing",
             "订单处理出错，因此仍未关闭",
@@ -195,6 +196,11 @@ fn status(order: &CurrentOrder, locale: &Locale) -> String {
     let until = order.deadline.filter(|_| !order.is_overdue).map(|at| locale.time(at));
 
     match (order.standing, until) {
+        _ if order.is_paused => localized!(
+            language,
+            "stays open while closing is paused",
+            "在自动关单暂停期间保持待支付"
+        ),
         (Standing::Pending, Some(until)) => localized!(language, "can be paid until {until}", "可在 {until} 前支付"),
         (Standing::Pending, None) => localized!(language, "is still open", "仍为待支付"),
         (Standing::Paid, _) => localized!(language, "is marked as paid", "已标记为已支付"),

@@ -83,6 +83,7 @@ impl StoryLine {
                 "Deadline recalculated from the shop's order and settings",
                 "按商城的订单和设置更新支付截止时间",
             ),
+            Event::TimeReturned => ("Deadline extended after a pause", "暂停结束，补回支付时间"),
             Event::CloseRequested => ("Immediate close requested", "要求立即关闭订单"),
             Event::ReviewOpened => ("Handed to staff for a review", "转人工核实"),
             Event::Accepted => ("Payment accepted", "确认收下款项"),

@@ -13,6 +13,11 @@ impl Step {
                 "Nothing to do. The order closes at its deadline unless it is paid.",
                 "无需处理。到期仍未支付的订单会自动关闭。",
             ),
+            Self::AwaitResume => (
+                "Once customers can pay again, resume closing in the console or with `overdue resume`. By default, \
+                 orders then get back the time to pay that they lost in the pause.",
+                "顾客可以正常付款后，请在控制台或用 `overdue resume` 恢复自动关单。默认会补回因暂停而损失的支付时间。",
+            ),
             Self::AwaitPayment => (
                 "Nothing to do yet. Overdue follows the payment, and reports it if it needs a decision.",
                 "暂时无需处理。Overdue 会继续跟进该款项，需要人工决定时会提示。",

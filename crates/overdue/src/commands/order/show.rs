@@ -164,7 +164,8 @@ fn order_lines(id: &OrderId, state: &OrderState, stored: Option<&OrderView>, is_
         .deadline
         .map_or_else(|| "none".to_owned(), |at| Deadline::at(at).to_string());
     lines.extend(order.amount.as_ref().map(|amount| ("amount", amount.readable())));
-    lines.push(("deadline", deadline));
+    let paused = if order.is_paused { " (paused)" } else { "" };
+    lines.push(("deadline", format!("{deadline}{paused}")));
     lines.extend(order.transaction_id.clone().map(|transaction| ("payment", transaction)));
     lines
 }

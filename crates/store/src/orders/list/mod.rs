@@ -5,6 +5,7 @@
 //! with the parked messages instead.
 
 mod deadline_range;
+mod deadline_state;
 mod order_list;
 
 use database::Client;
@@ -12,6 +13,7 @@ use tokio_postgres::types::{ToSql, Type};
 use tokio_postgres::{Row, Transaction};
 
 use self::deadline_range::DeadlineRange;
+pub use self::deadline_state::{DeadlineState, deadline_states};
 pub use self::order_list::{ListRequest, ListedOrder, OrderFilter, OrderList, PARKED_ORDERS_MAX};
 use crate::sql::bigint;
 use crate::{PageCursor, StoreError};
