@@ -168,3 +168,29 @@ async fn problems_that_cannot_be_checked_are_not_reported_as_solved() {
     assert_eq!(notifier.message(&[], &[]).await, None);
     notifier.world.close().await;
 }
+
+#[tokio::test]
+async fn a_pause_is_repeated_until_it_ends() {
+    let notifier = Notifier::new().await;
+    notifier
+        .world
+        .execute("insert into pauses (begun_at) values ('2026-01-05 10:00Z')")
+        .await;
+
+    let message = notifier.message(&[], &[]).await.unwrap();
+    for text in [": closing is paused, ", "since 2026-01-05T10:00:00", "`overdue resume`"] {
+        assert!(message.contains(text), "{message}");
+    }
+    assert_eq!(notifier.message(&[], &[]).await, None);
+
+    let state = std::fs::File::open(notifier.folder.path().join("state/notified")).unwrap();
+    state.set_modified(std::time::UNIX_EPOCH).unwrap();
+    assert!(notifier.message(&[], &[]).await.unwrap().contains("closing is paused"));
+
+    let unchecked = notifier.message(&[], &[("OVERDUE_STATEMENT_TIMEOUT", "soon")]).await;
+    assert!(!unchecked.unwrap().contains("closing has ended"));
+
+    notifier.world.execute("select overdue_resume(true)").await;
+    assert!(notifier.message(&[], &[]).await.unwrap().contains("closing has ended"));
+    notifier.world.close().await;
+}

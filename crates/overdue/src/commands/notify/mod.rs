@@ -2,6 +2,7 @@
 
 mod earlier_state;
 mod obstacles;
+mod pause;
 mod report;
 mod state;
 
@@ -45,6 +46,7 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     let state = State::new(&report, sent.as_deref().unwrap_or_default(), today);
 
     if !args.always
+        && !pause::needs_reminder(&state.text, &args.state_file)
         && let Some(sent) = sent.as_deref()
         && (!state.has_news || earlier_state::is_current(sent, &report, &invocation.flags).await)
     {
@@ -56,7 +58,10 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
     }
 
     let sent_lines: HashSet<&str> = sent.as_deref().unwrap_or_default().lines().collect();
-    let message = report.message(&state.unchecked, |row| sent_lines.contains(state::line(row).as_str()));
+    let mut message = report.message(&state.unchecked, |row| sent_lines.contains(state::line(row).as_str()));
+    if pause::has_ended(sent.as_deref().unwrap_or_default(), &state.text) {
+        message += "\nThe pause of closing has ended.\n";
+    }
 
     send(&args.command, &message).await.map_err(|error| {
         Failure::other(format!(

@@ -145,6 +145,9 @@ impl Report {
         let host = whoami::hostname().unwrap_or_else(|_| "this machine".to_owned());
 
         let mut parts = Vec::new();
+        if self.findings.iter().any(|finding| finding.code == Code::ClosingPaused) {
+            parts.push("closing is paused".to_owned());
+        }
         match self.rows().len() + self.other_findings().len() {
             0 if unchecked.is_empty() => parts.push("no problems found".to_owned()),
             0 => {}
