@@ -25,7 +25,7 @@ groups:
           summary: 'Closing is paused'
           description: 'Closing has been paused for at least 15 minutes, so unpaid orders stay open and keep their stock. Run `overdue resume` once customers can pay again.'
       - alert: OverdueClosesLate
-        expr: 'histogram_quantile(0.99, sum by (le) (rate(overdue_close_lateness_seconds_bucket[5m]))) > 5'
+        expr: 'histogram_quantile(0.99, sum by (le) (rate(overdue_close_lateness_seconds_bucket[5m]))) > 5 unless max(max_over_time(overdue_paused[15m])) > 0'
         for: 5m
         labels: { severity: warning }
         annotations:

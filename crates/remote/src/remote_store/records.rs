@@ -70,7 +70,7 @@ impl TimeoutRecords for RemoteStore {
 
         // A service lists orders that stay open by design in every round, and each would be loaded again.
         Ok(Some(OverduePage {
-            ids: self.table.without_waiting(ids).await?,
+            ids: self.table.without_waiting(ids, page.grace).await?,
             next,
         }))
     }

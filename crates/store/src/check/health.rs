@@ -69,7 +69,8 @@ pub struct OverdueCounts {
 pub async fn overdue_counts(client: &Client, grace: Duration) -> Result<OverdueCounts, StoreError> {
     let count = with_overdue_orders!(
         "select count(*) as total, count(*) filter (where has_trade) as at_gateway from late_orders
-         where payment_deadline < statement_timestamp() - $1 * interval '1 second'"
+         where payment_deadline < statement_timestamp() - $1 * interval '1 second'
+           and due_at < statement_timestamp() - $1 * interval '1 second'"
     );
     let row = client.query_one(count, &[&grace.as_secs_f64()]).await?;
 

@@ -25,6 +25,7 @@ from
     (select count(*) as count, min(at) as oldest, array_agg(id::text) as ids from (
         select id, greatest(payment_deadline, '2000-01-01Z') as at from late_orders
         where payment_deadline < statement_timestamp() - $2 * interval '1 second'
+          and due_at < statement_timestamp() - $2 * interval '1 second'
         order by payment_deadline limit $1) each_one) overdue,
 
     -- Orders that are due soon.

@@ -5,16 +5,18 @@
 -- the sweep could not read its pages in the order of the index. A view would keep the shop from replacing `orders`.
 with overdue_orders as not materialized (
     select o.id, o.payment_deadline,
+           -- The tolerated delay counts from this time. Statements also compare `payment_deadline`, which has an index.
+           greatest(effective.deadline, (select max(ended_at) from pauses)) as due_at,
            -- `offset 0` keeps PostgreSQL from reading all payments into a hash table.
            exists (select from payments p
                    where p.order_id = o.id collate "C" and p.gateway <> 'none' offset 0) as has_trade
-    from orders o
+    from orders o, overdue_deadline(o.id, o.payment_deadline) effective
     where o.status = 'pending'
       and o.payment_deadline < statement_timestamp()
       -- Orders on hold wait for an operator. During a dry run, all orders are on hold.
       and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
       and (not (select exists (select from pauses where ended_at is null)) or not overdue_is_paused(o.id))
-      and (select deadline from overdue_deadline(o.id, o.payment_deadline)) < statement_timestamp()
+      and effective.deadline < statement_timestamp()
       and not exists (select from overdue_trades_under_way(o.id))
       and not exists (select from overdue_missed_trades(o.id))
 ),

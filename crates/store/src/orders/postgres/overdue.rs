@@ -16,6 +16,7 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
     let find = with_overdue_orders!(
         "select payment_deadline::text as exact_deadline, id from overdue_orders
          where payment_deadline < statement_timestamp() - $1 * interval '1 second'
+           and due_at < statement_timestamp() - $1 * interval '1 second'
            and (payment_deadline, id) > ($2::text::timestamptz, $3)
          order by payment_deadline, id limit $4"
     );
@@ -30,6 +31,7 @@ pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverdueP
 /// Returns the orders that are overdue for another reason than a lost message:
 ///
 /// - orders that were due before Overdue first ran on this database, or belong to the backlog,
+/// - orders that were due before the end of a pause, during which workers drop their messages,
 /// - orders that have waited for a payment under way, and so have no message,
 /// - orders whose deadline was in the past, or less than 0.2 seconds ahead, when it was set.
 pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSet<OrderId>, StoreError> {
@@ -37,6 +39,7 @@ pub(super) async fn backdated(client: &Client, ids: &[OrderId]) -> Result<HashSe
     let backdated = "select o.id from orders o
              where o.id = any($1)
                and (o.payment_deadline < (select greatest(registered_at, backlog_before) from order_book where is_only)
+                    or o.payment_deadline < (select max(ended_at) from pauses)
                     or exists (select from payments p
                                where p.order_id = o.id collate \"C\" and p.under_way_at is not null)
                     or exists (select from order_log l

@@ -13,7 +13,8 @@ pub(super) const RULES: &[Rule] = &[
         description: "no order is pending past its deadline by more than the grace period",
         query: with_overdue_orders!(
             "select id as key from late_orders
-             where payment_deadline < transaction_timestamp() - $1 * interval '1 second'"
+             where payment_deadline < transaction_timestamp() - $1 * interval '1 second'
+               and due_at < transaction_timestamp() - $1 * interval '1 second'"
         ),
     },
     // `unreserved_orders` lists the orders that have no reserved stock, such as imported ones.

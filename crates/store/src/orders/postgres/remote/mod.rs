@@ -14,6 +14,7 @@ mod trade_closes;
 mod upsert_columns;
 
 use std::collections::{HashMap, HashSet};
+use std::time::Duration;
 
 use connector::ShopOrder;
 use database::{Arguments, Client, ServerTime};
@@ -99,8 +100,9 @@ impl RemoteOrderTable {
     }
 
     /// Returns these orders without those on hold, which wait for `overdue order close-old`, and without those
-    /// that are paused, or whose payment is under way or waits to be recorded.
-    pub async fn without_waiting(&self, mut ids: Vec<OrderId>) -> Result<Vec<OrderId>, StoreError> {
+    /// that are paused, or whose payment is under way or waits to be recorded. A service also lists orders that have
+    /// got time back, which are left out until `grace` after their new deadline.
+    pub async fn without_waiting(&self, mut ids: Vec<OrderId>, grace: Duration) -> Result<Vec<OrderId>, StoreError> {
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
              where b.is_only and o.status = 'pending' and not exists (
@@ -112,10 +114,17 @@ impl RemoteOrderTable {
              select id from unnest($1::text[]) as wanted (id), overdue_missed_trades(id)
              union all
              select id from unnest($1::text[]) as wanted (id)
-             where (select exists (select from pauses where ended_at is null)) and overdue_is_paused(id)";
+             where (select exists (select from pauses where ended_at is null)) and overdue_is_paused(id)
+             union all
+             -- If pauses cannot explain the later deadline of a copy, the service has shortened the time to pay.
+             select o.id from orders o
+             where o.id = any($1) and o.status = 'pending'
+               and o.payment_deadline + $2 * interval '1 second' - statement_timestamp()
+                   between '0' and (select sum(ended_at - begun_at) from pauses
+                                    where returns_time and ended_at > o.created_at)";
 
         let wanted: Vec<&str> = ids.iter().map(OrderId::as_str).collect();
-        let rows = self.store.client.query(find, &[&wanted]).await?;
+        let rows = self.store.client.query(find, &[&wanted, &grace.as_secs_f64()]).await?;
         let waiting: HashSet<&str> = rows.iter().map(|row| row.try_get("id")).collect::<Result<_, _>>()?;
 
         ids.retain(|id| !waiting.contains(id.as_str()));

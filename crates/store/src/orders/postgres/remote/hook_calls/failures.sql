@@ -4,6 +4,6 @@ from hook_calls h
 cross join lateral (select overdue_shop_status(id, status) as status, payment_deadline
                     from orders where id = (select h.order_id collate "default") offset 0) o
 where h.error is not null and o.status in ('pending', 'unclassified')
-  and (h.action = 'pay' or o.payment_deadline <= clock_timestamp())
+  and (h.action = 'pay' or o.payment_deadline <= clock_timestamp() and not overdue_is_paused(h.order_id))
   and least(h.held_until, h.report_at) <= clock_timestamp()
 order by h.action, h.begun_at desc
