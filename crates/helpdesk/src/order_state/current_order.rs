@@ -106,19 +106,27 @@ impl CurrentOrder {
     }
 
     fn updated(self, reported: &ShopOrder, facts: &OrderFacts) -> Self {
-        // Overdue extends the time to pay of a row that was reopened, or whose time zone is in doubt.
-        let extended = self
-            .deadline
-            .filter(|_| facts.context.has_shop_file && self.is_pending());
-        // A request to close changes only the copy.
-        let requested = extended.filter(|_| facts.log.last().is_some_and(|row| row.is_close_request));
-
         Self {
             standing: standing(reported.status, self.standing == Standing::Closed),
             amount: Some(reported.amount.clone()),
-            deadline: requested.or(extended.max(Some(reported.deadline.instant()))),
+            deadline: Some(self.deadline_in_effect(reported, facts)),
             created_at: reported.created_at,
             ..self
+        }
+    }
+
+    /// Chooses between the shop's deadline and that of the copy, which has Overdue's own changes: extensions, requested
+    /// closes, and the time for a row that was reopened or whose time zone is in doubt.
+    fn deadline_in_effect(&self, reported: &ShopOrder, facts: &OrderFacts) -> OffsetDateTime {
+        let stated = reported.deadline.instant();
+        let is_copy_current =
+            reported.status != ShopStatus::Pending || (facts.context.has_shop_file && self.is_pending());
+        let last_change = facts.log.iter().rfind(|row| row.to_status == "pending");
+
+        match self.deadline.filter(|_| is_copy_current) {
+            Some(copied) if last_change.is_some_and(|row| row.is_close_request) => copied,
+            Some(copied) => copied.max(stated),
+            None => stated,
         }
     }
 }

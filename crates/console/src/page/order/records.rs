@@ -56,7 +56,10 @@ pub(super) async fn load(console: &Console, order: &OrderId, state: &OrderState)
 
     // Older rows attribute every new deadline of a copy to a database user.
     for entry in &mut timeline {
-        if state.is_remote && entry.what == "deadline moved" && entry.actor != "shop" {
+        if state.is_remote
+            && entry.what == "deadline moved"
+            && !["shop", "order-service", "resume"].contains(&entry.actor.as_str())
+        {
             entry.detail.clear();
             entry.actor.clear();
         }

@@ -5,7 +5,7 @@ mod cases;
 
 use std::collections::BTreeSet;
 
-use connector::ShopStatus::Pending;
+use connector::ShopStatus::{Paid, Pending};
 use jiff::tz::TimeZone;
 use strum::VariantArray;
 
@@ -79,7 +79,8 @@ fn close_and_extend_are_offered_only_where_they_can_succeed() {
     for &location in Location::VARIANTS {
         for (mut facts, code, step, _) in cases::all(location) {
             let controls = OrderState::of(&facts).controls;
-            let can_move = matches!(location, Location::Tables | Location::ShopFile) && step == Step::AwaitDeadline;
+            let is_waiting = step == Step::AwaitDeadline || (step, code) == (Step::AwaitResume, "waiting");
+            let can_move = matches!(location, Location::Tables | Location::ShopFile) && is_waiting;
             let can_release = !location.is_remote() && code == "overdue_held";
 
             assert_eq!(controls.can_extend, can_move, "{location:?} {code}");
@@ -89,6 +90,26 @@ fn close_and_extend_are_offered_only_where_they_can_succeed() {
             let controls = OrderState::of(&facts).controls;
             assert!(!controls.can_close && !controls.can_extend, "{location:?} {code}");
         }
+    }
+}
+
+#[test]
+fn a_shop_row_shows_the_deadline_that_overdue_has_set() {
+    for (status, copied, is_close_request, expected) in [
+        (Pending, 45, false, 45),
+        (Paid, 45, false, 45),
+        (Pending, 15, false, 30),
+        (Pending, 15, true, 15),
+    ] {
+        let mut facts = Location::ShopFile.order(status, 30).logged("pending", "order-service");
+        facts.log[0].is_close_request = is_close_request;
+        facts.stored.as_mut().unwrap().deadline = minute(copied);
+
+        assert_eq!(
+            OrderState::of(&facts).order.deadline,
+            Some(minute(expected)),
+            "{status:?} {copied}"
+        );
     }
 }
 
