@@ -139,6 +139,33 @@ impl<F: Fn(&[&str]) -> Command> Readers<F> {
         page
     }
 
+    /// Checks page, command and lists for order 2 during a pause that began before its deadline, and afterwards.
+    pub async fn assert_pause(&self, world: &World) {
+        assert!(self.lists_order_2("show=overdue", " ago").await);
+
+        world
+            .execute("insert into pauses (begun_at) values (now() - interval '30 minutes')")
+            .await;
+        self.assert_state(2, "payment_begun", "stays open while closing is paused")
+            .await;
+        assert!(self.lists_order_2("show=pending", ">paused<").await);
+        assert!(!self.lists_order_2("show=overdue", "").await);
+
+        world.execute("select overdue_resume(true)").await;
+        self.assert_state(2, "payment_begun", "can be paid until").await;
+        assert!(self.lists_order_2("show=pending", ">in ").await);
+        assert!(!self.lists_order_2("show=overdue", "").await);
+    }
+
+    /// Returns true if a list has a row for order 2 that contains this text.
+    async fn lists_order_2(&self, query: &str, text: &str) -> bool {
+        let response = self.client.get(format!("{}/console/orders?{query}", self.base)).send();
+        let page = response.await.unwrap().text().await.unwrap();
+
+        page.split("<tr>")
+            .any(|row| row.contains("orders/2\"") && row.contains(text))
+    }
+
     /// Stops the console.
     pub async fn stop(self) {
         self.console.kill().await;

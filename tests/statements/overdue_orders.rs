@@ -1,7 +1,7 @@
 //! `overdue_orders.sql`: the orders that the sweep, the metrics, the console and the checks treat as overdue.
 
 use database::Purpose;
-use store::{PageRequest, REPORTING_GRACE};
+use store::{PageRequest, REPORTING_GRACE, RemoteOrderTable};
 use tests::{World, read};
 
 use crate::rows::{arrange, assert_table, id, insert_orders};
@@ -61,5 +61,55 @@ async fn sweep_counts_overview_and_audit_find_the_same_orders() {
     let audit = store::audit(&client, REPORTING_GRACE).await.unwrap();
     let rule = audit.checks.iter().find(|check| check.name == "overdue_pending");
     assert_eq!(rule.unwrap().examples, expected);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn delays_that_a_pause_explains_raise_no_alarm() {
+    let world = world_with_all_cases().await;
+    let client = world.client(1, Purpose::Shop);
+
+    // The end is in the future, so that the tolerated delay cannot pass during the test.
+    for pause in [
+        "insert into pauses (begun_at) values (now() - interval '30 minutes')",
+        "update pauses set ended_at = now() + interval '1 hour'",
+    ] {
+        arrange(&world, pause).await;
+
+        let counts = store::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
+        assert_eq!((counts.without_trade, counts.at_gateway), (0, 0), "{pause}");
+        assert_eq!(
+            store::overview(&client).await.unwrap().overdue.count.number,
+            0,
+            "{pause}"
+        );
+
+        let audit = store::audit(&client, REPORTING_GRACE).await.unwrap();
+        let rule = audit.checks.iter().find(|check| check.name == "overdue_pending");
+        assert!(rule.unwrap().examples.is_empty(), "{pause}");
+    }
+
+    arrange(&world, "update pauses set ended_at = now() - interval '2 minutes'").await;
+    assert_eq!(store::overview(&client).await.unwrap().overdue.count.number, 3);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn orders_that_a_service_lists_are_not_swept_during_their_returned_time() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "returned", "pending", "20 minutes").await;
+    insert_orders(&world, "shortened", "pending", "5 hours").await;
+    insert_orders(&world, "used-up", "pending", "-2 minutes").await;
+    arrange(
+        &world,
+        "insert into pauses values (now() - interval '40 minutes', now() - interval '10 minutes', true)",
+    )
+    .await;
+
+    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let listed = ["returned", "shortened", "used-up", "uncopied"].map(id);
+    let swept = table.without_waiting(listed.to_vec(), REPORTING_GRACE).await.unwrap();
+
+    assert_eq!(swept, listed[1..]);
     world.close().await;
 }

@@ -12,6 +12,7 @@ mod order_list;
 mod order_page;
 mod order_states;
 mod pages;
+mod pause;
 mod processes;
 mod search;
 mod search_indexes;

@@ -26,6 +26,7 @@ async fn states_of_orders_in_overdues_tables() {
     assert!(attention.status.success(), "{attention:?}");
 
     readers.assert_all().await;
+    readers.assert_pause(&world).await;
     let page = readers.assert_state(1, "payment_begun", "can be paid until").await;
     assert!(page.contains("order-close") && page.contains("order-extend"), "{page}");
 
@@ -50,6 +51,7 @@ async fn states_of_orders_behind_a_view() {
     let readers = Readers::start(&world, |arguments| world.command(arguments)).await;
 
     readers.assert_all().await;
+    readers.assert_pause(&world).await;
     let page = readers.assert_state(1, "payment_begun", "can be paid until").await;
     assert!(!page.contains("order-extend"), "the deadline is computed: {page}");
 
@@ -75,6 +77,7 @@ async fn states_of_orders_of_a_shop_file() {
     let readers = Readers::start(&world, command).await;
 
     readers.assert_all().await;
+    readers.assert_pause(&world).await;
 
     // The shop changes orders, and Overdue's copies stay as they are.
     let changes = "update sales set status = 'on hold' where id = 1;
@@ -133,6 +136,7 @@ async fn states_of_orders_of_a_service() {
     .await;
 
     readers.assert_all().await;
+    readers.assert_pause(&world).await;
 
     shop.inject_fault("/orders/load", Fault::Status(503), usize::MAX);
     let page = readers.assert_state(1, "payment_begun", "can be paid until").await;
