@@ -12,6 +12,7 @@ mod limits;
 mod listing;
 mod locks;
 mod numbers;
+mod pauses;
 mod processes;
 mod reconcile_command;
 mod schemas;

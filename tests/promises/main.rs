@@ -54,6 +54,7 @@ mod outages;
 mod own_tables;
 mod parked;
 mod parking;
+mod pauses;
 mod payment_outcomes;
 mod payment_recipes;
 mod payments;

@@ -36,6 +36,7 @@ mod order_triggers;
 mod overdue_orders;
 mod paid_orders;
 mod parked;
+mod pauses;
 mod paying;
 mod payment_entries;
 mod payment_facts;

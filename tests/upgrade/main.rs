@@ -145,6 +145,40 @@ async fn two_versions_close_orders_through_upgrade_and_rollback() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn with_two_versions_a_pause_excludes_one_that_would_ignore_it() {
+    let previous = Version::previous();
+    let world = World::new().await;
+    let exit_code = async |arguments: &[&str]| {
+        previous
+            .command(&world, arguments)
+            .output()
+            .await
+            .unwrap()
+            .status
+            .code()
+    };
+    let obeys_pauses = exit_code(&["pause", "--help"]).await == Some(0);
+
+    let old = previous.start(&world).await;
+    eventually("it has a heartbeat", async || {
+        world.query_i64("select count(*) from processes").await == 1
+    })
+    .await;
+    let output = world.run_cli(&["pause"]).await;
+    assert_eq!(output.status.success(), obeys_pauses, "{output:?}");
+    old.stop().await;
+
+    Version::current().run(&world, &["pause"]).await;
+    if !obeys_pauses {
+        assert_eq!(exit_code(&["run"]).await, Some(4));
+    }
+
+    Version::current().run(&world, &["resume"]).await;
+    previous.start(&world).await.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
     let previous = Version::previous();
     let world = World::new().await;
