@@ -2,12 +2,11 @@
 
 use ::store::CurrentOutcome;
 use serde_json::Value;
-use tests::World;
 use tests::manual::section;
+use tests::{DatabaseRoles, World};
 
 use crate::helpers::{EXIT_USAGE, run_failing, run_ok};
 use crate::own_tables::world_with_shop_tables;
-use crate::privileges::DatabaseRoles;
 
 async fn world_with_payments() -> World {
     let world = World::without_broker().await;

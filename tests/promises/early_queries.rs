@@ -1,10 +1,8 @@
 //! A payment whose notification is lost pays its order before the deadline.
 
 use gateway_sim::{Call, InjectedFault, Simulator, State};
-use tests::{World, eventually, fast_gateway_command, simulator};
+use tests::{DatabaseRoles, World, eventually, fast_gateway_command, simulator};
 use time::{Duration, OffsetDateTime};
-
-use crate::privileges::DatabaseRoles;
 
 /// Inserts an order that is due in nine minutes, and begins its payment.
 async fn checkout(world: &World, id: &str, gateway: &str) {

@@ -5,12 +5,11 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use sqlx::{Connection as _, PgConnection};
 use store::Actor;
-use tests::World;
 use tests::manual::{code_blocks, section};
+use tests::{DatabaseRoles, World};
 
 use crate::events::{assert_message, asyncapi_document, subscribe_to_events, take_events};
 use crate::own_tables::{insert_shop_order, world_with_shop_tables};
-use crate::privileges::DatabaseRoles;
 
 /// Returns the data of the outbox events of this type, including those inside batch rows.
 pub(crate) async fn outbox_events(world: &World, event: &str) -> Vec<Value> {

@@ -9,14 +9,13 @@ use reqwest::StatusCode;
 use serde_json::json;
 use shop::OrderOptions;
 use store::{Actor, ItemReply, Orders, Payment, PaymentOutcome};
-use tests::{ShopService, Stock, World, eventually, fast_gateway_command, simulator};
+use tests::{DatabaseRoles, ShopService, Stock, World, eventually, fast_gateway_command, simulator};
 use time::OffsetDateTime;
 
 use crate::api::Server;
 use crate::event_items::outbox_events;
 use crate::helpers::{EXIT_USAGE, count_rows, run_ok, wait_for_rows};
 use crate::own_tables::{insert_shop_order, world_with_shop_tables};
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::{id, load_close_requests};
 
 use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};

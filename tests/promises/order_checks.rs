@@ -5,12 +5,11 @@ use futures_util::future::join_all;
 use gateway_sim::{Call, InjectedFault, Simulator, State};
 use reqwest::Method;
 use serde_json::{Value, json};
-use tests::{SHOP_KEY, ShopService, World, eventually, simulator, wechat_environment};
+use tests::{DatabaseRoles, SHOP_KEY, ShopService, World, eventually, simulator, wechat_environment};
 use time::{Duration, OffsetDateTime};
 
 use crate::api::{Server, assert_problem};
 use crate::helpers::{EXIT_REJECTED, EXIT_USAGE, count_rows, run_failing, run_ok, wait_for_rows};
-use crate::privileges::DatabaseRoles;
 use crate::remote_payments::add_order_with_trade;
 use crate::views::shop_with_views;
 

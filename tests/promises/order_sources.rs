@@ -6,10 +6,9 @@ use database::Purpose;
 use reconcile::{OrderSource as _, ServiceOrders, StoredOrders};
 use statement::Period;
 use tests::order_sources::{current, listed, recent_and_older};
-use tests::{ShopService, World};
+use tests::{DatabaseRoles, ShopService, World};
 use time::{Duration, OffsetDateTime};
 
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::{environment, settings};
 
 const DEFAULT_GATEWAY: &str =

@@ -4,10 +4,9 @@
 use order::OrderId;
 use store::{Actor, CloseRequest, ItemReply, Orders as _};
 use tests::manual::{code_blocks, section};
-use tests::{ShopService, World, eventually};
+use tests::{DatabaseRoles, ShopService, World, eventually};
 use time::{Duration, OffsetDateTime};
 
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::new_remote_store;
 
 #[tokio::test(flavor = "multi_thread")]

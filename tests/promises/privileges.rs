@@ -5,28 +5,13 @@ mod reconciliation;
 
 use std::time::Duration;
 
-use database::{Client, DatabaseUrl, PoolSettings, Purpose};
-use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
+use database::Purpose;
 use store::{Orders as _, StoreError};
-use tests::{Process, ShopService, World, eventually, fast_gateway_settings, gateways, simulator};
-use url::Url;
+use tests::{DatabaseRoles, ShopService, World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::PipelineSettings;
 
 use crate::remote_orders::remote_store_with_client;
 use crate::remote_payments::add_order_with_trade;
-
-const PASSWORD: &str = "secret-of-a-test";
-
-/// The SQLSTATE of "permission denied".
-const INSUFFICIENT_PRIVILEGE: &str = "42501";
-
-/// Revokes every privilege from PUBLIC, as hardening guides recommend.
-pub(crate) const REVOKE_ALL_FROM_PUBLIC: &str = "
-    revoke execute on all functions in schema public from public;
-    revoke all on all tables in schema public from public;
-    revoke all on schema public from public;
-    revoke usage on language plpgsql, sql from public;
-    do $$ begin execute format('revoke all on database %I from public', current_database()); end $$";
 
 /// Functions that need no grant, because only `security definer` functions call them.
 const INNER_FUNCTIONS: [&str; 18] = [
@@ -49,105 +34,6 @@ const INNER_FUNCTIONS: [&str; 18] = [
     "overdue_return_sold",
     "overdue_stop_refunds",
 ];
-
-/// A test's private copy of the roles in `docs/database-roles.sql`, with one user each. PUBLIC has no privileges.
-pub(crate) struct DatabaseRoles<'a> {
-    pub(crate) world: &'a World,
-}
-
-impl<'a> DatabaseRoles<'a> {
-    const NAMES: [&'static str; 8] = [
-        "relay", "worker", "mirror", "api", "operator", "timers", "webhooks", "console",
-    ];
-
-    pub(crate) async fn create(world: &'a World) -> Self {
-        world.execute(REVOKE_ALL_FROM_PUBLIC).await;
-
-        // Roles are shared by all databases of a server, so each test needs unique names.
-        let mut script = include_str!("../../docs/database-roles.sql").to_owned();
-        for role in Self::NAMES {
-            script = script.replace(&format!("overdue_{role}"), &format!("{}_{role}", world.vhost));
-        }
-
-        // The script must be idempotent.
-        for _ in 0..2 {
-            world.execute(&script).await;
-        }
-
-        for role in Self::NAMES {
-            let name = format!("{}_{role}", world.vhost);
-            let login = Self::login(world, role);
-            world
-                .execute(&format!("create user {login} password '{PASSWORD}' in role {name}"))
-                .await;
-        }
-
-        Self { world }
-    }
-
-    /// Returns the name of the user that has this role.
-    pub(crate) fn login(world: &World, role: &str) -> String {
-        format!("{}_{role}_1", world.vhost)
-    }
-
-    pub(crate) fn url(&self, role: &str) -> String {
-        let mut url: Url = self.world.database_url.parse().unwrap();
-        url.set_username(&Self::login(self.world, role)).unwrap();
-        url.set_password(Some(PASSWORD)).unwrap();
-        url.to_string()
-    }
-
-    pub(crate) fn client(&self, role: &str, purpose: Purpose) -> Client {
-        let url = DatabaseUrl::parse(&self.url(role).as_str().into()).unwrap();
-        let settings = PoolSettings {
-            connections_max: 4,
-            statement_timeout: Duration::from_secs(9),
-            purpose,
-        };
-        Client::new(&url, &settings).unwrap()
-    }
-
-    pub(crate) fn start(&self, role: &str, arguments: &[&str]) -> Process {
-        let mut command = self.world.command(arguments);
-        command.env("OVERDUE_DATABASE_URL", self.url(role));
-        self.world.start_command(command)
-    }
-
-    /// Returns whether the role lacks a privilege for the statement, whose changes are rolled back.
-    pub(crate) async fn is_denied(&self, role: &str, statement: &str) -> bool {
-        let mut connection = PgConnection::connect(&self.url(role)).await.unwrap();
-        let mut transaction = connection.begin().await.unwrap();
-
-        match sqlx::raw_sql(AssertSqlSafe(statement)).execute(&mut *transaction).await {
-            Ok(_) => false,
-            Err(error) => {
-                let code = error.as_database_error().and_then(|error| error.code());
-                assert_eq!(
-                    code.as_deref(),
-                    Some(INSUFFICIENT_PRIVILEGE),
-                    "{role}: {statement}: {error}"
-                );
-                true
-            }
-        }
-    }
-
-    pub(crate) async fn drop(self) {
-        for role in Self::NAMES {
-            let name = format!("{}_{role}", self.world.vhost);
-            let login = Self::login(self.world, role);
-            self.world
-                .execute(&format!("drop owned by {login}, {name}; drop role {login}"))
-                .await;
-        }
-
-        for role in Self::NAMES {
-            self.world
-                .execute(&format!("drop role {}_{role}", self.world.vhost))
-                .await;
-        }
-    }
-}
 
 /// A missing grant breaks a role if PUBLIC cannot execute functions. Trigger functions need no grant.
 #[tokio::test(flavor = "multi_thread")]

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use ::store::{Orders as _, PaymentOutcome};
 use serde_json::{Value, json};
-use tests::{ShopService, Stock, World};
+use tests::{DatabaseRoles, ShopService, Stock, World};
 
 use crate::event_items::outbox_events;
 use crate::helpers::{EXIT_USAGE, count_rows};
 use crate::late_payments::{payment, record_payments};
 use crate::own_tables::world_with_shop_tables;
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::{id, new_remote_store};
 
 /// Tables whose rows are deleted together with their order.

@@ -7,13 +7,14 @@ use gateway_sim::{Call, InjectedFault};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
 use store::{ReminderAction, ReminderSearch, Reminders};
-use tests::{EndpointFile, Receiver, ShopService, World, endpoint, eventually, fast_gateway_command, simulator};
+use tests::{
+    DatabaseRoles, EndpointFile, Receiver, ShopService, World, endpoint, eventually, fast_gateway_command, simulator,
+};
 
 use crate::api::Server;
 use crate::event_items::outbox_events;
 use crate::events::{assert_message, asyncapi_document, subscribe_to_events, take_events};
 use crate::own_tables::world_with_shop_tables;
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::with_service;
 
 /// Inserts an order for one `tea`. `age` and `due_in` are PostgreSQL intervals.

@@ -3,11 +3,10 @@
 use std::time::Duration;
 
 use database::{CallError, Client, Purpose, SqlxPool};
-use tests::{World, eventually};
+use tests::{DatabaseRoles, World, eventually};
 
 use crate::database::RESPONSE_TIMEOUT;
 use crate::doctor::{doctor_command, findings};
-use crate::privileges::DatabaseRoles;
 
 const COUNT: &str = "select count(*) from payments join orders on id = order_id";
 

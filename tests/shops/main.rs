@@ -22,6 +22,7 @@ mod demo;
 mod dev;
 mod drafts;
 mod equivalence;
+mod extensions;
 mod faults;
 mod identity;
 mod listing;

@@ -8,6 +8,7 @@
 mod amqp_client;
 mod cluster;
 mod customers;
+mod database_roles;
 mod dev_folder;
 mod endpoints;
 mod eventually;
@@ -41,6 +42,7 @@ mod world;
 pub use amqp_client::{AmqpClient, QueueMessage};
 pub use cluster::Cluster;
 pub use customers::{Customers, Shop};
+pub use database_roles::{DatabaseRoles, REVOKE_ALL_FROM_PUBLIC};
 pub use dev_folder::DevFolder;
 pub use endpoints::{ENDPOINT_KEY, EndpointFile, endpoint};
 pub use eventually::{eventually, eventually_within, wait_for_zero};

@@ -4,6 +4,7 @@ mod checks;
 mod deadlines;
 mod delayed;
 mod entries;
+mod extensions;
 mod missed;
 mod order_checks;
 mod overtaken;

@@ -176,6 +176,23 @@ async fn order_actions_take_effect_and_record_the_operator() {
     );
     assert_eq!(world.query_i64(&timeout_minutes).await, 70);
 
+    // The command extends it further. Both warn about its trade, which expires soon and also pays the other order.
+    let joint_trade = "insert into payments (order_id, gateway, trade_no, prepay, payable_until)
+                       select id, 'alipay', 'joint-1', 'created', now() + interval '10 minutes' from orders";
+    world.execute(joint_trade).await;
+    let output = world.run_cli(&["order", "extend", id, "--by", "5m"]).await;
+    let page = console
+        .perform("order-extend", &[("order", id), ("minutes", "5")])
+        .await;
+    for text in [String::from_utf8(output.stderr).unwrap(), page] {
+        assert!(
+            text.contains("at Alipay expires at") && text.contains("They keep their deadlines"),
+            "{text}"
+        );
+    }
+    assert_eq!(world.query_i64(&timeout_minutes).await, 80);
+    world.execute("delete from payments").await;
+
     // Close the order early.
     let page = console
         .perform("order-close", &[("order", id), ("why", "the customer called")])

@@ -4,10 +4,9 @@
 use std::time::Duration;
 
 use tests::order_states::{ORDERS, Readers, SHOP_FILE, insert_records, shop_table};
-use tests::{Fault, SHOP_KEY, ShopService, World, simulator};
+use tests::{DatabaseRoles, Fault, SHOP_KEY, ShopService, World, simulator};
 
 use super::stage::TestConsole;
-use crate::privileges::DatabaseRoles;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn states_of_orders_in_overdues_tables() {

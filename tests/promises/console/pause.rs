@@ -1,12 +1,11 @@
 //! Operators pause and resume closing in the console. `order_states.rs` covers the pages of paused orders.
 
 use console::PAGES;
-use tests::{World, eventually};
+use tests::{DatabaseRoles, World, eventually};
 
 use super::chinese::assert_pages_are_chinese;
 use super::stage::{TestConsole, between};
 use crate::helpers::run_ok;
-use crate::privileges::DatabaseRoles;
 
 /// An order that came due ten minutes ago.
 const ORDER: &str = "insert into orders (id, status, amount_minor, currency, created_at, payment_deadline)

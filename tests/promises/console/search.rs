@@ -5,10 +5,9 @@ use std::sync::Arc;
 use database::Purpose;
 use helpdesk::{Helpdesk, SearchGap, ShopAccess};
 use store::OrphanState;
-use tests::{Fault, ShopService, World, found_orders, search};
+use tests::{DatabaseRoles, Fault, ShopService, World, found_orders, search};
 
 use super::stage::{TestConsole, redirect_path};
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::{environment, settings};
 
 const RECORDS: &str = "

@@ -7,9 +7,7 @@ use gateway_sim::Simulator;
 use lapin::BasicProperties;
 use serde_json::{Value, json};
 use sqlx::{Connection as _, PgConnection};
-use tests::{EndpointFile, Process, Receiver, Reply, World, endpoint, eventually, simulator};
-
-use crate::privileges::DatabaseRoles;
+use tests::{DatabaseRoles, EndpointFile, Process, Receiver, Reply, World, endpoint, eventually, simulator};
 
 /// Each process keeps running after its phase, because later phases depend on it.
 #[tokio::test(flavor = "multi_thread")]

@@ -3,10 +3,9 @@
 use order::OrderId;
 use sqlx::AssertSqlSafe;
 use tests::manual::{code_blocks, section, statements};
-use tests::{Stock, World, eventually};
+use tests::{REVOKE_ALL_FROM_PUBLIC, Stock, World, eventually};
 
 use crate::helpers::count_rows;
-use crate::privileges::REVOKE_ALL_FROM_PUBLIC;
 
 /// Runs statements as a temporary role that has only the `grants` that the manual gives to the role `shop`.
 async fn execute_as_shop(world: &World, grants: &str, statements: &str) {

@@ -16,7 +16,7 @@ use tests::{
 use tokio::process::Command;
 use url::Url;
 
-use super::PASSWORD;
+const PASSWORD: &str = "secret-of-a-test";
 
 /// The AMQP URL of each user.
 struct Users {

@@ -3,10 +3,8 @@
 use database::Purpose;
 use gateway_sim::{InjectedFault, Simulator, statement_day};
 use store::StatementDays;
-use tests::{World, eventually, simulator, wechat_environment};
+use tests::{DatabaseRoles, World, eventually, simulator, wechat_environment};
 use time::{Duration, OffsetDateTime};
-
-use super::DatabaseRoles;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_sweep_catches_up_past_a_late_statement_and_reports_each_difference_once() {

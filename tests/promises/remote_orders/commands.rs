@@ -76,7 +76,12 @@ async fn remote_orders_cannot_be_created_or_changed_through_overdue() {
 
     let new = json!({ "id": "A-1", "items": [{ "sku": "tea", "quantity": 1 }], "amount_minor": 1, "currency": "CNY" });
     assert_problem(&server.post("/orders", new).await, 409, "orders-elsewhere");
-    for path in ["/orders/A-1/pay", "/orders/A-1/cancel"] {
+    for path in [
+        "/orders/A-1/pay",
+        "/orders/A-1/cancel",
+        "/orders/A-1/extend",
+        "/orders/A-1/close",
+    ] {
         assert_problem(&server.post(path, json!({})).await, 409, "orders-elsewhere");
     }
 

@@ -1,10 +1,9 @@
 //! The checks of views and their triggers in `overdue doctor` and the dry run report.
 
 use database::Purpose;
-use tests::{WatchReport, World};
+use tests::{DatabaseRoles, WatchReport, World};
 
 use super::{ASSIGN_ORDER, set_trigger, shop_with_views};
-use crate::privileges::DatabaseRoles;
 
 async fn report(world: &World) -> WatchReport {
     let mut command = world.command(&["watch"]);

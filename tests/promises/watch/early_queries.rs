@@ -1,12 +1,11 @@
 //! Early queries during a dry run, and after its end. `tests/shops/watch.rs` covers shop files.
 
 use gateway_sim::Simulator;
-use tests::{ShopService, World, eventually, fast_gateway_command, simulator};
+use tests::{DatabaseRoles, ShopService, World, eventually, fast_gateway_command, simulator};
 use time::{Duration, OffsetDateTime};
 use tokio::process::Command;
 
 use super::{assert_group, report, wait_for_initial_listing, wait_for_watched_orders};
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::with_service;
 
 fn run_command(world: &World, simulator: &Simulator, roles: &str, mode: &str) -> Command {

@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use gateway_sim::State;
-use tests::{Stock, WatchReport, World, fast_gateway_command, simulator};
+use tests::{DatabaseRoles, Stock, WatchReport, World, fast_gateway_command, simulator};
 
 use super::{
     NOT_SWEEPING, SWEEPING, insert_order, report, start_overdue, start_watching, wait_for_heartbeats,
     wait_for_initial_listing, wait_for_watched_orders,
 };
-use crate::privileges::DatabaseRoles;
 
 /// Runs a command that must succeed, and returns its output.
 async fn run_ok(world: &World, arguments: &[&str]) -> String {

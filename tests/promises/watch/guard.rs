@@ -247,6 +247,8 @@ async fn assert_cli_rejects_writes(world: &World, id: &str) {
         "order create new --item tea=1".to_owned(),
         format!("order pay {id}"),
         format!("order cancel {id}"),
+        format!("order extend {id} --by 5m"),
+        format!("order close {id}"),
         "order close-old --with-stock".to_owned(),
         "stock add tea 1".to_owned(),
         "refunds retry overdue-1".to_owned(),

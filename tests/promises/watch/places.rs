@@ -2,13 +2,12 @@
 
 use gateway_sim::{Simulator, State};
 use serde_json::json;
-use tests::{Process, ShopService, WatchReport, World, eventually, fast_gateway_command, simulator};
+use tests::{DatabaseRoles, Process, ShopService, WatchReport, World, eventually, fast_gateway_command, simulator};
 
 use super::{
     SWEEPING, assert_blocker, assert_group, wait_for_count, wait_for_initial_listing, wait_for_watched_orders,
 };
 use crate::own_tables::{insert_shop_order, world_with_shop_tables};
-use crate::privileges::DatabaseRoles;
 use crate::remote_orders::with_service;
 
 #[tokio::test(flavor = "multi_thread")]
