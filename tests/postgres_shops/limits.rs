@@ -59,3 +59,19 @@ async fn a_change_of_too_many_rows_is_rolled_back() {
     assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID, stock 96");
     shop.finish().await;
 }
+
+#[tokio::test]
+async fn the_check_summarizes_the_last_changes_of_a_large_order() {
+    let shop = Shop::open().await;
+    shop.execute(r#"insert into "OrderLine" select 1, 2, 1 from generate_series(1, 600)"#)
+        .await;
+
+    let report = shop.connector().check(&[id("1")], &[]).await.unwrap();
+
+    let changes = format!("{:?}", report.trials[0].changes);
+    assert!(
+        changes.contains("\"700\"") && changes.contains("are not shown"),
+        "{changes}"
+    );
+    shop.finish().await;
+}

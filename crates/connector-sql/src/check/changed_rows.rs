@@ -10,12 +10,17 @@ use shop_file::{Catalog, Query, Row, Table, TableName, Value};
 
 use crate::driver::{Connection, Dialect, Fetch as _, SqlError};
 
+/// Maximum number of recorded rows, each of which is read again by its own query.
+const TOUCHED_MAX: usize = 1000;
+
 /// Rows of a trial, in the order in which they were first touched.
 #[derive(Default)]
 pub(super) struct ChangedRows {
     touched: Vec<TouchedRow>,
     /// Table and key of each touched row. `Value` is not `Ord`, so a key is represented by its debug output.
     keys: BTreeSet<(TableName, String)>,
+    /// Tables with changes beyond those that are recorded.
+    incomplete: BTreeSet<TableName>,
     /// Changes whose rows cannot be identified.
     summaries: Vec<RowChange>,
 }
@@ -61,6 +66,11 @@ impl ChangedRows {
                 continue;
             }
 
+            if self.touched.len() == TOUCHED_MAX {
+                self.omit(name);
+                return;
+            }
+
             let before = match kind {
                 RowChangeKind::Added => None,
                 RowChangeKind::Changed | RowChangeKind::Deleted => Some(row),
@@ -71,6 +81,17 @@ impl ChangedRows {
                 key,
                 before,
             });
+        }
+    }
+
+    /// Notes that a table has changes that are not recorded.
+    pub(super) fn omit(&mut self, table: &TableName) {
+        if self.incomplete.insert(table.clone()) {
+            self.summarize(
+                table,
+                RowChangeKind::Changed,
+                "further changes are not shown".to_owned(),
+            );
         }
     }
 

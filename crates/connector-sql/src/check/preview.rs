@@ -16,6 +16,9 @@ use crate::full_reads::{describe, table_of};
 use crate::row_limits::RowLimit;
 use crate::settle::Observer;
 
+/// Number of changes whose rows a trial shows. Each needs further round trips, while the rows are locked.
+const SHOWN_CHANGES_MAX: usize = 500;
+
 /// Observations of one trial.
 pub(crate) struct Preview<'a> {
     catalog: &'a Catalog,
@@ -25,6 +28,7 @@ pub(crate) struct Preview<'a> {
     pub(super) full_reads: Vec<(FullRead, Statement)>,
     /// Statements whose plan has been accepted.
     approved: HashSet<String>,
+    changes_run: usize,
 }
 
 impl<'a> Preview<'a> {
@@ -35,6 +39,7 @@ impl<'a> Preview<'a> {
             coverage: Coverage::default(),
             full_reads: Vec::new(),
             approved: HashSet::new(),
+            changes_run: 0,
         }
     }
 
@@ -158,6 +163,10 @@ impl Observer for Preview<'_> {
         self.coverage.add(statement);
     }
 
+    fn reads_rows(&self) -> bool {
+        self.changes_run < SHOWN_CHANGES_MAX
+    }
+
     /// Rejects a change that reads a whole table, if it would lock all of its rows in the live shop.
     async fn approve(
         &mut self,
@@ -201,6 +210,10 @@ impl Observer for Preview<'_> {
         statement: &Statement,
         parameters: Parameters<'_>,
     ) -> Result<(), SqlError> {
+        if !self.reads_rows() {
+            return Ok(());
+        }
+
         for target in statement.changed_tables(self.catalog) {
             let query = self.select_affected(connection.dialect(), statement, target, parameters);
             self.record_rows(connection, target, query, RowChangeKind::Changed)
@@ -217,11 +230,19 @@ impl Observer for Preview<'_> {
         parameters: Parameters<'_>,
         executed: Executed,
     ) -> Result<(), SqlError> {
+        let is_shown = self.reads_rows();
+        self.changes_run += 1;
         if executed.matched == 0 {
             return Ok(());
         }
 
         self.found_rows(statement);
+        if !is_shown {
+            for target in statement.changed_tables(self.catalog) {
+                self.rows.omit(&target.name);
+            }
+            return Ok(());
+        }
 
         if let Some((target, table)) = self.returning_target(statement) {
             self.rows

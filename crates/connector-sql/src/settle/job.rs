@@ -35,6 +35,9 @@ pub(crate) trait Observer: Send + Sync {
     /// Notes that a query has returned rows.
     fn found_rows(&mut self, statement: &Statement);
 
+    /// Returns true while the observer runs queries around each change.
+    fn reads_rows(&self) -> bool;
+
     /// Inspects a change before its rows are locked. It may append a `returning` clause.
     async fn approve(
         &mut self,

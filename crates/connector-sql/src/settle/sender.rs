@@ -96,16 +96,25 @@ impl<'a> Sender<'a> {
         let has_locks = self.start_locking().await?;
         locks.acquire(self.connection, has_locks).await?;
 
-        // An observer reads between the statements, unless that would change their meaning.
-        let is_observed = self.observer.is_some();
-        let round_trips: Vec<_> = writes
-            .chunk_by(|_, next| !is_observed || next.change.statement.depends_on_previous())
-            .collect();
-        for round_trip in round_trips {
+        let mut rest = &writes[..];
+        while !rest.is_empty() {
+            let (round_trip, later) = rest.split_at(self.round_trip_length(rest));
             self.execute(round_trip, &locks).await?;
+            rest = later;
         }
 
         Ok(())
+    }
+
+    /// Returns how many of these changes are sent together. An observer reads between them, unless that would change
+    /// their meaning.
+    fn round_trip_length(&self, writes: &[Write<'_>]) -> usize {
+        if !self.observer.as_ref().is_some_and(|observer| observer.reads_rows()) {
+            return writes.len();
+        }
+
+        let is_dependent = |write: &&Write<'_>| write.change.statement.depends_on_previous();
+        1 + writes[1..].iter().take_while(is_dependent).count()
     }
 
     /// Sends changes together, and checks the number of rows that each has matched.
