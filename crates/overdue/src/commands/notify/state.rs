@@ -225,6 +225,15 @@ mod tests {
     }
 
     #[test]
+    fn an_outage_of_the_shop_does_not_hide_the_end_of_a_pause() {
+        let outage = report(&one(Code::ShopUnreachable), &one(Code::CheckFailed));
+
+        let after = State::new(&outage, &state(&one(Code::ClosingPaused)), 0);
+
+        assert!(after.unchecked.is_empty(), "{:?}", after.unchecked);
+    }
+
+    #[test]
     fn findings_of_other_versions_can_be_read() {
         let stored = json!({ "findings": [
             { "object": "", "problem": "", "advice": "" },
