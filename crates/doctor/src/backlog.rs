@@ -30,10 +30,17 @@ pub(crate) async fn note(client: &Client) -> Result<Option<Finding>, StoreError>
     }
 
     let verb = plural(state.remaining, "is", "are");
-    let progress = format!("{} of {} {verb} still pending", state.remaining, state.total);
+    let progress = if state.is_copying {
+        format!("{} {verb} being read from the shop", state.total)
+    } else {
+        format!("{} of {} {verb} still pending", state.remaining, state.total)
+    };
+
     let outlook = match (obstacle(client).await?, state.orders_per_second) {
         (Some(obstacle), _) => obstacle.to_owned(),
-        _ if !state.is_moving => "none has closed for five minutes; `overdue order show ID` has the reason".to_owned(),
+        _ if !state.is_moving && !state.is_copying => {
+            "none has closed for five minutes; `overdue order show ID` has the reason".to_owned()
+        }
         (None, Some(rate)) => format!(
             "about {} remain at the measured {:.0} per minute",
             seconds(state.remaining as f64 / rate),

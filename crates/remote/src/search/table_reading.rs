@@ -97,7 +97,7 @@ impl OrderSearch {
                 has_recent |= !deadline.is_past(part.orders.now - ZONE_SPAN);
             }
             previous = Some(part);
-            progress.rest(pause).await;
+            self.rest_until_release(pause, &state, progress).await?;
         }
 
         // An order that was due within the span of time zones may look old only because its zone is wrong.
@@ -108,6 +108,26 @@ impl OrderSearch {
         if let Some((log, _)) = &self.intake.watch {
             log.record_listed().await?;
         }
+        Ok(())
+    }
+
+    /// Pauses between two queries, which can take minutes. Ends early if the operator releases the old orders.
+    async fn rest_until_release(
+        &self,
+        mut pause: Duration,
+        state: &SearchState,
+        progress: &Progress,
+    ) -> Result<(), StoreError> {
+        while state.old_before.is_some() && pause > READ_EVERY {
+            progress.rest(READ_EVERY).await;
+            pause -= READ_EVERY;
+
+            if self.intake.search.state().await?.has_released_orders {
+                return Ok(());
+            }
+        }
+
+        progress.rest(pause).await;
         Ok(())
     }
 

@@ -21,8 +21,10 @@ pub struct BacklogState {
     pub due_before: Option<OffsetDateTime>,
     /// Number of orders at the release.
     pub total: i64,
-    /// Number of orders that are pending. It equals `total` while the search copies them from a shop's table.
+    /// Number of orders that are pending. It equals `total` while `is_copying` is true.
     pub remaining: i64,
+    /// True until the search has copied all orders from the shop's table.
+    pub is_copying: bool,
     /// True if the backlog was released or has changed in the last five minutes.
     pub is_moving: bool,
     /// Recent rate, once it has been measured for two minutes.
@@ -44,12 +46,12 @@ impl Backlog {
         let find = with_overdue_orders!(
             "select greatest(backlog_before, nullif(held_before, 'infinity'), old_before) as due_before,
                     backlog_orders as total,
-                    case when old_before is null and old_orders > 0 then backlog_orders
-                         else backlog_pending end as remaining,
+                    case when is_copying then backlog_orders else backlog_pending end as remaining, is_copying,
                     exists (select from moving_backlog) as is_moving,
                     case when backlog_counted_at is not null and backlog_recent_s >= 120 and backlog_recent_orders >= 1
                          then backlog_recent_orders / backlog_recent_s end as orders_per_second
-             from order_book where is_only"
+             from order_book, lateral (select (old_before is null and old_orders > 0) is true as is_copying) shop
+             where is_only"
         );
 
         Ok(self.client.query_as(find, &[]).await?.pop().unwrap_or_default())

@@ -15,4 +15,4 @@ set backlog_pending = counted.pending,
                                  then 300 / (300 + elapsed_s) end as weight) fading)
 from (select count(*) as pending from overdue_orders
       where payment_deadline < (select backlog_before from order_book where is_only)) counted
-where b.is_only
+where b.is_only and (counted.pending > 0 or b.backlog_pending > 0)

@@ -116,7 +116,7 @@ impl Sweep {
         let timers = self.timers.run_round(grace, page_orders, before_page);
         let (orders, timers) = tokio::join!(orders, timers);
 
-        if (backlog.is_moving || backlog.remaining > 0)
+        if (backlog.is_moving || backlog.total > 0)
             && let Err(error) = self.backlog.count().await
         {
             self.warn_of_backlog(&error);
