@@ -34,6 +34,9 @@ fn tls_is_at_least_as_strict_as_in_the_original_driver() {
         (plain, "sslmode=require&supa=base-pooler.x&pgbouncer=true", Require),
         (plain, "requiressl=1&keepalives=1&gssencmode=disable", Require),
         (plain, "sslnegotiation=direct", VerifyFull),
+        (plain, "sslmode=disable&sslmode=require", Require),
+        (plain, "sslmode=require&ssl=disable", Require),
+        (jdbc, "sslmode=prefer&ssl=true", Prefer),
         (jdbc, "ssl", VerifyFull),
         (jdbc, "ssl=false", Prefer),
         (jdbc, "ssl=true&sslmode=REQUIRE", Require),
@@ -65,10 +68,7 @@ fn tls_is_at_least_as_strict_as_in_the_original_driver() {
 #[test]
 fn contradictions_and_unsupported_protections_are_rejected_with_advice() {
     for (query, advice) in [
-        ("ssl=true&sslmode=disable", "keep only one"),
-        ("sslmode=prefer&ssl=true", "keep only one"),
-        ("ssl=verify-full&sslmode=require", "keep only one"),
-        ("sslmode=verify-full&sslmode=disable", "keep only one"),
+        ("requiressl=1&sslmode=prefer", "keep only one"),
         ("sslaccept=strict&ssl=false", "keep only one"),
         ("sslaccept=strict&sslaccept=accept_invalid_certs", "keep only one"),
         ("sslmode=verify-full&sslaccept=accept_invalid_certs", "keep only one"),

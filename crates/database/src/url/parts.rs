@@ -4,7 +4,7 @@
 use percent_encoding::percent_decode_str;
 
 use super::dialects::{self, Dialect};
-use super::tls_requests::{TlsRequests, contradiction};
+use super::tls_requests::{TlsRequests, warn_of_override};
 
 /// Decoded parts of a URL whose values have not been interpreted yet.
 #[derive(Default)]
@@ -153,8 +153,7 @@ impl UrlParts {
             "password" => &mut self.password,
             "passfile" => &mut self.passfile,
             "dbname" => &mut self.database,
-            // asyncpg's `ssl` takes the values of `sslmode`.
-            "sslmode" | "ssl" => &mut self.sslmode,
+            "sslmode" => &mut self.sslmode,
             "sslrootcert" => &mut self.sslrootcert,
             "sslcert" => &mut self.sslcert,
             "sslkey" => &mut self.sslkey,
@@ -167,13 +166,11 @@ impl UrlParts {
             _ => return Ok(false),
         };
 
-        if matches!(name, "sslmode" | "ssl" | "channel_binding")
+        // The last value applies, as in libpq.
+        if matches!(name, "sslmode" | "channel_binding")
             && let Some(earlier) = field.as_ref().filter(|earlier| **earlier != value)
         {
-            return Err(contradiction(
-                &format!("{name}={value}"),
-                &format!("the earlier value {earlier}"),
-            ));
+            warn_of_override(&format!("{name}={value}"), &format!("{name}={earlier}"));
         }
 
         *field = non_empty(value);

@@ -8,6 +8,8 @@ use super::dialects::Dialect;
 pub(super) struct TlsRequests {
     /// Mode that applies if the URL has no `sslmode`.
     default_mode: Option<&'static str>,
+    /// Value of `ssl`, unless it turns TLS off.
+    ssl: Option<String>,
     needs_tls: Option<String>,
     needs_verification: Option<String>,
     skips_verification: Option<String>,
@@ -21,14 +23,18 @@ impl TlsRequests {
         let parameter = Some(format!("{name}={value}"));
 
         match (name, value) {
-            ("ssl", "" | "true" | "1") | ("sslnegotiation", "direct") => {
+            ("ssl", "" | "true" | "1") => self.ssl = Some("true".to_owned()),
+            ("sslnegotiation", "direct") => {
                 self.default_mode = Some("verify-full");
                 self.needs_tls = parameter;
             }
             // JDBC still prefers TLS.
             ("ssl", "false" | "0") if dialect == Dialect::Jdbc => {}
             ("ssl", "false" | "0") => self.default_mode = self.default_mode.or(Some("disable")),
-            ("ssl", "no-verify") | ("requiressl", "1") => {
+            ("ssl", "no-verify") => self.ssl = Some("require".to_owned()),
+            // asyncpg's `ssl` takes the values of `sslmode`.
+            ("ssl", mode) => self.ssl = Some(mode.to_owned()),
+            ("requiressl", "1") => {
                 self.default_mode = self.default_mode.or(Some("require"));
                 self.needs_tls = parameter;
             }
@@ -56,7 +62,20 @@ impl TlsRequests {
             return Err(contradiction(needs, skips));
         }
 
-        let mode = sslmode.or(match self.default_mode {
+        // `sslmode` takes precedence over `ssl`, as in JDBC.
+        match (self.ssl.as_deref(), sslmode) {
+            (Some("true"), Some("require" | "verify-ca" | "verify-full")) => {}
+            (Some(ssl), Some(mode)) if ssl != mode => {
+                warn_of_override(&format!("sslmode={mode}"), &format!("ssl={ssl}"))
+            }
+            _ => {}
+        }
+
+        let (sslmode, default_mode) = match self.ssl.as_deref() {
+            Some("true") => (sslmode, Some("verify-full")),
+            ssl => (sslmode.or(ssl), self.default_mode),
+        };
+        let mode = sslmode.or(match default_mode {
             Some("verify-full") if self.skips_verification() => Some("require"),
             mode => mode,
         });
@@ -79,7 +98,16 @@ impl TlsRequests {
     }
 }
 
+/// Logs that one TLS parameter of a URL takes precedence over another, which may have protected more.
+pub(super) fn warn_of_override(applied: &str, ignored: &str) {
+    tracing::warn!(
+        applied,
+        ignored,
+        "a database URL has TLS parameters that contradict each other: remove one"
+    );
+}
+
 /// Returns the error for two parameters that exclude each other.
-pub(super) fn contradiction(first: &str, second: &str) -> String {
+fn contradiction(first: &str, second: &str) -> String {
     format!("{first} contradicts {second}: keep only one; the safest choice is sslmode=verify-full")
 }
