@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 use database::Client;
 use periodic::{Lead, LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{Backlog, BacklogState, StoreError, SweepLock};
-use time::OffsetDateTime;
 use trace::Throttle;
 
 use self::incomplete_round::IncompleteRound;
@@ -135,21 +134,18 @@ impl Sweep {
     async fn assist(&mut self, progress: &Progress) -> Result<Next, IncompleteRound> {
         let started_at = Instant::now();
         let backlog = self.read_backlog().await;
-        let Some(due_before) = backlog.due_before.filter(|_| self.has_gateways && backlog.is_large()) else {
+        if !self.has_gateways || !backlog.is_large() {
             self.orders.stand_by().await;
             return Ok(Next::Standby);
-        };
+        }
 
         let SweepSettings { grace, page_orders, .. } = self.settings;
-        let age = Duration::try_from(OffsetDateTime::now_utc() - due_before).unwrap_or_default();
         let before_page = || {
             progress.step();
             std::future::ready(Ok(()))
         };
 
-        let round = self
-            .orders
-            .run_round(Duty::Assist, grace.max(age), page_orders, before_page);
+        let round = self.orders.run_round(Duty::Assist, grace, page_orders, before_page);
         let remainder = round.await?;
         Ok(self.next_round(remainder, &backlog, started_at))
     }
