@@ -18,9 +18,16 @@ pub(super) struct Suspect {
     pub(super) description: String,
 }
 
-/// Returns the first misleading character of a name or address. Chinese names may contain full-width brackets.
+/// Returns the first misleading character of a name or address.
 pub(super) fn in_name(name: &str) -> Option<Suspect> {
-    suspects(name).find(|suspect| !"（）【】「」、".contains(suspect.character))
+    suspects(name).find(|suspect| !may_be_part_of(name, suspect.character))
+}
+
+/// Returns true for visible punctuation in a name that is not Latin, such as `金额（元）`. Servers accept it unquoted.
+fn may_be_part_of(name: &str, character: char) -> bool {
+    let is_other_script = |letter: char| letter.is_alphabetic() && letter >= '\u{370}';
+    let is_quote = ('\u{2018}'..='\u{201f}').contains(&character);
+    !is_quote && !character.is_whitespace() && !is_unprintable(character) && name.contains(is_other_script)
 }
 
 /// Returns the misleading character that is nearest to an error of TOML, in the same line and before any comment.
@@ -44,6 +51,7 @@ pub(super) fn in_sql(sql: &str, syntax: Syntax) -> Option<Suspect> {
     for (position, character) in sql.char_indices() {
         if content.contains(&position)
             && let Some(suspect) = suspect(position, character)
+            && !may_be_part_of(word_around(sql, position), character)
         {
             let index = tokens.partition_point(|token| (token.span.end.line, token.span.end.column) <= (line, column));
             if tokens.get(index).is_none_or(|token| is_code(&token.token, syntax)) {
@@ -59,6 +67,15 @@ pub(super) fn in_sql(sql: &str, syntax: Syntax) -> Option<Suspect> {
     }
 
     None
+}
+
+/// Returns the text around a position that a server would read as one name, which has at most 64 characters.
+fn word_around(sql: &str, position: usize) -> &str {
+    let is_inside = |character: &char| !character.is_ascii() || character.is_alphanumeric() || *character == '_';
+    let before = sql[..position].chars().rev().take(64).take_while(is_inside);
+    let after = sql[position..].chars().take(64).take_while(is_inside);
+
+    &sql[position - before.map(char::len_utf8).sum::<usize>()..position + after.map(char::len_utf8).sum::<usize>()]
 }
 
 /// Returns true for the unquoted tokens in which a character beyond ASCII can end up.

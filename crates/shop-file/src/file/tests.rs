@@ -290,6 +290,7 @@ fn a_no_break_space_in_the_place_of_any_space_is_named() {
 #[test]
 fn strings_quoted_names_and_comments_may_have_any_character() {
     for (scheme, set) in [
+        ("mysql", "金额（元） = 0"),
         (
             "mysql",
             "`金额（元）` = 0, 备注 = '超时，\u{a0}“关闭”' /* — */ -- it’s\u{a0}late",
