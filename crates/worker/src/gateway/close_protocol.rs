@@ -191,6 +191,13 @@ impl Run<'_> {
                     client.log_step(OrderStep::GatewayQueried, &query.id, &step);
                     Step::Conclude(Verdict::Unpaid)
                 }
+                // An order that has ended may share its trade with a paused one. That is no fault of the gateway.
+                Step::Close if !query.is_pending && self.check_pause().await.is_err() => {
+                    Step::Conclude(Verdict::Later {
+                        at: time.now() + client.settings.back_off.max,
+                        why: RetryReason::TooEarly,
+                    })
+                }
                 Step::Close => {
                     let mut is_sent = false;
                     let close = async {
