@@ -34,6 +34,7 @@ grant execute on function overdue_is_close_requested, overdue_deadline, overdue_
 create or replace function overdue_keep_deadline(id text) returns text language plpgsql security definer as $$
 declare
     is_close constant boolean := overdue_is_close_requested(id);
+    ids text[] := array[id];
 begin
     if cardinality(overdue_older_processes()) > 0 then
         return 'older_process';
@@ -42,16 +43,45 @@ begin
     -- A close inserts its row first, and then compares the deadline. With this lock, either that row is visible here,
     -- or the close sees the extension.
     if not is_close then
+        ids := ids || overdue_extend_linked(id);
         lock table shop_closes in share mode;
-        if exists (select from shop_closes c where c.order_id = $1 and c.recorded_at is null) then
+        if exists (select from shop_closes c where c.order_id = any(ids) and c.recorded_at is null) then
             return 'closing';
         end if;
     end if;
 
     insert into deadline_changes (order_id, deadline, closes_order_of)
-    select o.id, o.payment_deadline, case when is_close then o.created_at end from orders o where o.id = $1
+    select o.id, o.payment_deadline, case when is_close then o.created_at end from orders o where o.id = any(ids)
     on conflict (order_id) do update set deadline = excluded.deadline, closes_order_of = excluded.closes_order_of;
     return 'kept';
 end
 $$;
-revoke execute on function overdue_keep_deadline from public;
+
+-- Repeats the extension of a copy for the pending orders that share its trades, directly or through others, so that
+-- they keep it if that order ends. Returns their IDs.
+create or replace function overdue_extend_linked(extended text) returns text[] language sql as $$
+    with recursive linked (id) as (
+        select extended collate "C"
+        union
+        select joint.order_id
+        from linked join payments own on own.order_id = linked.id join payments joint using (gateway, trade_no)
+        where gateway <> 'none'
+    ),
+    moved as (
+        update orders o set payment_deadline = first.payment_deadline
+        from orders first
+        where first.id = extended and o.id = any(array(select id from linked)) and (o.status = 'pending') is true
+          and o.payment_deadline < first.payment_deadline and not overdue_is_close_requested(o.id)
+        returning o.id
+    ),
+    logged as (
+        insert into order_log
+            (order_id, from_status, to_status, reason, actor, operator_type, operator, idempotency_key)
+        select moved.id, 'pending', 'pending', format('%s (together with order %s)', l.reason, extended), l.actor,
+               l.operator_type, l.operator,
+               overlay(l.idempotency_key placing moved.id from strpos(l.idempotency_key, ':') + 1 for length(extended))
+        from moved, (select * from order_log where order_id = extended order by id desc limit 1) l
+    )
+    select array(select id from moved)
+$$;
+revoke execute on function overdue_keep_deadline, overdue_extend_linked from public;

@@ -134,13 +134,18 @@ begin
           and (select deadline from overdue_deadline(o.id, o.payment_deadline)) > greatest(begun_at, held_before)
         order by o.id
         for no key update)
-    select array_agg(o.id), array_agg(d.deadline), array_agg(ended_at + (d.deadline - waiting.since))
+    select array_agg(o.id), array_agg(d.deadline),
+           array_agg(d.deadline + greatest(ended_at - waiting.since - waiting.gaps, '0'))
     into ids, before, after
     from locked o,
          overdue_deadline(o.id, o.payment_deadline) d,
+         concat('late-extension:', o.id, ':') as key_start,
          -- A view without a time of creation may show `now()` in its place. A reopened order waits since then.
          lateral (select greatest(begun_at, nullif(o.created_at, transaction_timestamp()),
                                   max(l.at) filter (where l.from_status <> 'pending')) as since,
+                         -- An order that was extended after its deadline had no time to pay in between.
+                         coalesce(sum(l.at - substr(l.idempotency_key, length(key_start) + 1)::timestamptz) filter (
+                             where starts_with(l.idempotency_key, key_start) and l.at > begun_at), '0') as gaps,
                          bool_or(l.from_status = 'pending') as has_changed
                   from order_log l where l.order_id = o.id collate "C" and l.to_status = 'pending') waiting
     where waiting.since < least(ended_at, d.deadline)

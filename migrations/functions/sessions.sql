@@ -15,8 +15,8 @@ begin
           and proname not in ('overdue_caller', 'overdue_items', 'overdue_find_tables', 'overdue_is_id', 'overdue_parked_in_turn',
                               'overdue_refuse_copy', 'overdue_restores', 'overdue_timer_changed', 'overdue_transaction_use',
                               'overdue_decide_payment', 'overdue_joint_amount', 'overdue_payment_rules', 'overdue_transaction_key',
-                              'overdue_trades_under_way', 'overdue_entry_reason', 'overdue_missed_trades', 'overdue_trade_key',
-                              'overdue_deadline')
+                              'overdue_trades_under_way', 'overdue_entry_reason', 'overdue_missed_trades',
+                              'overdue_trade_key', 'overdue_deadline')
           and coalesce('search_path=' || path <> all (proconfig), true)
     loop
         execute format('alter function %s set search_path = %s', f, path);

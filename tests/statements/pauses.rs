@@ -16,7 +16,7 @@ fn client(world: &World) -> Client {
     world.client(1, Purpose::Clients)
 }
 
-/// Returns a world that has been paused for an hour. The order `before` was due by then, and `during` ten minutes later.
+/// Returns a world whose pause began an hour ago. The order `before` was due by then, and `during` ten minutes later.
 async fn paused_world() -> World {
     let world = World::without_broker().await;
     insert_orders(&world, "before during", "pending", "0").await;
@@ -118,6 +118,32 @@ async fn each_order_gets_back_the_time_that_it_lost() {
     .await;
     let armed = "select order_id from outbox join orders o on o.id = order_id and due_at = payment_deadline";
     assert_rows(&world, armed, &["before", "during", "new", "requested"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn an_extension_during_a_pause_adds_to_the_time_left_of_each_order_of_the_trade() {
+    let world = paused_world().await;
+    insert_orders(&world, "joint", "pending", "-50 minutes").await;
+    let rows = "insert into order_book (is_elsewhere, place) values (true, 'shop');
+        insert into payments (order_id, gateway, trade_no) values ('during', 'wechat', 't'), ('joint', 'wechat', 't')";
+    arrange(&world, rows).await;
+
+    let mut transaction = world.pool.begin().await.unwrap();
+    let to = order::Deadline::at(time::OffsetDateTime::now_utc() + time::Duration::minutes(5));
+    shop::extend_in(&mut transaction, &id("during"), to, "called", None)
+        .await
+        .unwrap();
+    sqlx::query("select overdue_keep_deadline('during')")
+        .execute(&mut *transaction)
+        .await
+        .unwrap();
+    transaction.commit().await.unwrap();
+    assert_rows(&world, "select order_id from deadline_changes", &["during", "joint"]).await;
+
+    resume(&world, true).await;
+    let expected = [["during", "15"], ["joint", "15"]];
+    assert_table(&world, &format!("{MINUTES_LEFT} where id <> 'before'"), &expected).await;
     world.close().await;
 }
 

@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 
 use crate::OrderError;
 use crate::error::{deadline_error, explain_no_match};
-use crate::log::{log, log_with_key, suppress_log_trigger};
+use crate::log::{log_with_key, suppress_log_trigger};
 
 /// Longest time that a customer may have to pay: ten years.
 const PAYMENT_TIMEOUT_MAX: Duration = Duration::from_hours(24 * 3653);
@@ -53,14 +53,18 @@ pub async fn extend_in(
         return Err(OrderError::DeadlineComputed);
     }
 
+    // The key keeps the end of a pause from returning the time since the old deadline.
+    let key = (deadline.is_past(now) && !to.is_past(now)).then(|| format!("late-extension:{id}:{deadline}"));
     let reason = format!("extended from {deadline} to {to}: {reason}");
-    log(
+    let pending = OrderStatus::Pending;
+    log_with_key(
         transaction,
         id,
-        Some(OrderStatus::Pending),
-        OrderStatus::Pending,
+        Some(pending),
+        pending,
         &reason,
         operator,
+        key.as_deref(),
     )
     .await?;
 
