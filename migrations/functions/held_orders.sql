@@ -63,7 +63,7 @@ begin
     update order_book
     set held_before = null, backlog_before = greatest(backlog_before, held_before, old_before),
         backlog_orders = backlog_pending + cardinality(held) + coalesce(old_orders, 0),
-        backlog_pending = backlog_pending + cardinality(held),
+        backlog_pending = backlog_pending + cardinality(held) + coalesce(old_orders, 0),
         backlog_progress_at = clock_timestamp(), backlog_counted_at = null
     where held_before is not null or old_before is not null;
     return cardinality(held);

@@ -104,7 +104,7 @@ mod tests {
         "b49d10d977cdb13b",
         "44a692d1318fd35a",
         "a440be7be3e41564",
-        "6b6c97aaf390d662",
+        "c0766570bbeffc79",
     ];
 
     #[test]

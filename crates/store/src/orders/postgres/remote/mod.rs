@@ -103,9 +103,10 @@ impl RemoteOrderTable {
     /// that are paused, or whose payment is under way or waits to be recorded. A service also lists orders that have
     /// got time back, which are left out until `grace` after their new deadline.
     pub async fn without_waiting(&self, mut ids: Vec<OrderId>, grace: Duration) -> Result<Vec<OrderId>, StoreError> {
+        // Without `is true`, a plan that was made for few orders reads a whole backlog for each page.
         let find =
             "select o.id from order_book b join orders o on o.id = any($1) and o.payment_deadline < b.held_before
-             where b.is_only and o.status = 'pending' and not exists (
+             where b.is_only and (o.status = 'pending') is true and not exists (
                  select from order_log l
                  where l.order_id = o.id and l.at >= coalesce(b.switched_at, '-infinity'))
              union all
@@ -118,7 +119,7 @@ impl RemoteOrderTable {
              union all
              -- If pauses cannot explain the later deadline of a copy, the service has shortened the time to pay.
              select o.id from orders o
-             where o.id = any($1) and o.status = 'pending'
+             where o.id = any($1) and (o.status = 'pending') is true
                and o.payment_deadline + $2 * interval '1 second' - statement_timestamp()
                    between '0' and (select sum(ended_at - begun_at) from pauses
                                     where returns_time and ended_at > o.created_at)";
