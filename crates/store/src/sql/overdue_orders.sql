@@ -15,7 +15,8 @@ with overdue_orders as not materialized (
       and o.payment_deadline < statement_timestamp()
       -- Orders on hold wait for an operator. During a dry run, all orders are on hold.
       and o.payment_deadline >= coalesce((select held_before from order_book where is_only), '-infinity')
-      and (not (select exists (select from pauses where ended_at is null)) or not overdue_is_paused(o.id))
+      -- Due orders pile up during a pause, so none is examined. A close that an operator requests has its own timeout.
+      and not exists (select from pauses where ended_at is null)
       and effective.deadline < statement_timestamp()
       and not exists (select from overdue_trades_under_way(o.id))
       and not exists (select from overdue_missed_trades(o.id))
