@@ -10,7 +10,7 @@ use store::{Actor, ItemReply, PostgresStore};
 use crate::deadlines::Deadlines;
 use crate::error::ChangeError;
 
-/// Time for which an extension waits for gateways to report closed trades.
+/// Time for which an extension waits for gateways to report its trades.
 const QUERY_WAIT: Duration = Duration::from_secs(2);
 
 impl Deadlines {
@@ -21,7 +21,7 @@ impl Deadlines {
         let store = PostgresStore::new(self.helpdesk.client.clone());
         if let Some(ItemReply::Done(mut order)) = store.load(from_ref(id), None).await?.items.remove(id) {
             if let Some(checker) = &self.checker {
-                checker.mark_closed_trades(id, &mut order, QUERY_WAIT).await;
+                checker.refresh_trades(id, &mut order, QUERY_WAIT).await;
             }
             warnings = TradeWarning::for_extension(&order.facts.payments, order.facts.deadline);
         }

@@ -5,6 +5,7 @@
 //! This file does no I/O, so that the worker and the model checker can share it.
 
 use order::{CloseOutcome, Trade};
+use time::OffsetDateTime;
 
 /// A trade with the details that only some gateways report.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,6 +16,8 @@ pub struct TradeReport {
     pub other_ids: Vec<String>,
     /// Phase of a payment that the customer has started, but whose funds have not arrived.
     pub phase: Option<Phase>,
+    /// Time at which the trade expires by itself. It is for warnings only, and no proof that the trade is unpaid.
+    pub expires_at: Option<OffsetDateTime>,
 }
 
 /// Response to a request that closes a trade.
@@ -108,6 +111,7 @@ impl From<Trade> for TradeReport {
             trade,
             other_ids: Vec::new(),
             phase: None,
+            expires_at: None,
         }
     }
 }

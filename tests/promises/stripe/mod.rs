@@ -3,6 +3,7 @@
 mod api;
 mod authorizations;
 mod credentials;
+mod extensions;
 mod payments;
 mod refunds;
 mod rejected_closes;

@@ -15,7 +15,7 @@ use crate::localized;
 pub enum TradeWarning {
     /// A trade at this gateway is closed.
     TradeClosed(String),
-    /// A trade at this gateway has this recorded expiry, which is before the deadline.
+    /// A trade at this gateway has this expiry, which is before the deadline.
     TradeExpires(String, #[serde(with = "rfc3339")] OffsetDateTime),
     /// This gateway limits a trade to this number of hours, which may end before the deadline.
     GatewayLimit(String, i64),

@@ -76,6 +76,7 @@ pub(super) struct Session<P> {
     mode: String,
     status: String,
     payment_status: String,
+    expires_at: Option<i64>,
 }
 
 impl PaymentIntent {
@@ -95,6 +96,7 @@ impl PaymentIntent {
             trade,
             other_ids,
             phase,
+            expires_at: None,
         }
     }
 
@@ -217,6 +219,10 @@ impl Session<PaymentIntent> {
         if !matches!(report.trade.state, TradeState::NotPaid | TradeState::Closed) {
             return report;
         }
+
+        report.expires_at = self
+            .expires_at
+            .and_then(|seconds| OffsetDateTime::from_unix_timestamp(seconds).ok());
 
         let intent_status = intent.map(|intent| intent.status.as_str());
         report.trade.state = match (self.status.as_str(), self.payment_status.as_str(), intent_status) {

@@ -131,18 +131,25 @@ impl OrderChecker {
         Ok((status != ShopStatus::Pending || reading.read_only.is_none()).then_some(status))
     }
 
-    /// Queries the started trades for at most `wait`, and marks the closed ones in `order`. Nothing is stored.
-    pub async fn mark_closed_trades(&self, id: &OrderId, order: &mut LoadedOrder, wait: Duration) {
+    /// Queries the started trades for at most `wait`, and updates their state and expiry in `order`. Nothing is stored.
+    pub async fn refresh_trades(&self, id: &OrderId, order: &mut LoadedOrder, wait: Duration) {
         let search = TradeSearch {
             gateways: &self.gateways,
             priority: Priority::Spare,
             until: Instant::now() + wait,
         };
-        let mut closed = search.query(id, order, |_| true).await;
-        closed.retain(|response| response.verdict == Verdict::Unpaid);
+        let responses = search.query(id, order, |_| true).await;
 
         for trade in &mut order.facts.payments {
-            if closed.iter().any(|response| response.query.payment.is_of_trade(trade)) {
+            let Some(response) = responses
+                .iter()
+                .find(|response| response.query.payment.is_of_trade(trade))
+            else {
+                continue;
+            };
+
+            trade.payable_until = response.observed.expires_at.or(trade.payable_until);
+            if response.verdict == Verdict::Unpaid {
                 trade.state = PaymentState::Closed;
             }
         }

@@ -239,6 +239,7 @@ impl Run<'_> {
             self.payment.prepay = Prepay::Created;
         }
         self.observed.state = Some(trade.state.clone());
+        self.observed.expires_at = report.expires_at;
         self.observed.other_ids.clone_from(&report.other_ids);
 
         if is_refunded_by_overdue(client, &query.id, &query.payment.trade_no, trade).await? {

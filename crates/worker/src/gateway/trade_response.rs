@@ -101,6 +101,8 @@ pub(crate) struct Observations {
     pub(crate) close_rejection: Option<String>,
     /// IDs that the shop may store instead of the transaction ID.
     pub(crate) other_ids: Vec<String>,
+    /// Expiry of the trade, if the gateway reports one.
+    pub(crate) expires_at: Option<OffsetDateTime>,
     /// Authorization that the close has cancelled.
     pub(crate) cancelled_authorization: Option<ReportedPayment>,
 }
