@@ -33,6 +33,7 @@ async fn install_fake_clock(world: &World) {
              $$ select pg_catalog.clock_timestamp() + seconds * interval '1 second' from clock.ahead $$;
          create function clock.statement_timestamp() returns timestamptz language sql stable as
              $$ select pg_catalog.statement_timestamp() + seconds * interval '1 second' from clock.ahead $$;
+         alter function overdue_is_payable set search_path = clock, pg_catalog, public;
          alter database {} set search_path = clock, pg_catalog, public",
         world.vhost
     );

@@ -15,8 +15,9 @@ const HOUR: Duration = Duration::from_hours(1);
 const SETTLE_REVIVED: &str = "select overdue_settle_revived(200)";
 
 /// Functions that have no search path, because they name no table or must stay inlinable.
-const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 17] = [
+const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 18] = [
     "overdue_caller",
+    "overdue_deadline",
     "overdue_decide_payment",
     "overdue_entry_reason",
     "overdue_find_tables",

@@ -14,12 +14,13 @@ use crate::remote_orders::remote_store_with_client;
 use crate::remote_payments::add_order_with_trade;
 
 /// Functions that need no grant, because only `security definer` functions call them.
-const INNER_FUNCTIONS: [&str; 18] = [
+const INNER_FUNCTIONS: [&str; 20] = [
     "overdue_add_guard",
     "overdue_begin_watch",
     "overdue_caller",
     "overdue_delete_orders",
     "overdue_end_watch",
+    "overdue_extend_linked",
     "overdue_follow_order",
     "overdue_has_moved_stock",
     "overdue_is_close_request",
@@ -32,6 +33,7 @@ const INNER_FUNCTIONS: [&str; 18] = [
     "overdue_replace_account",
     "overdue_restores",
     "overdue_return_sold",
+    "overdue_return_time",
     "overdue_stop_refunds",
 ];
 
