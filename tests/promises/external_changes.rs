@@ -99,9 +99,10 @@ async fn the_trade_of_an_abandoned_order_is_queried_less_and_less_often() {
     .await;
     process.stop().await;
 
-    let next_query = "select extract(epoch from ask_at - now())::bigint from payments";
-    let delay_s = world.query_i64(next_query).await;
-    assert!((1_700..=1_800).contains(&delay_s), "{delay_s} s");
+    // The delay is a quarter of the trade's age, which has grown while the process started.
+    let postponed = "select count(*) from payments
+                     where ask_at between created_at + interval '150 minutes' and now() + (now() - created_at) / 4";
+    assert_eq!(world.query_i64(postponed).await, 1);
     assert_eq!(simulator.statistics().calls, before + 1);
 
     world.close().await;
