@@ -174,7 +174,8 @@ grant execute on function overdue_set_mode to overdue_operator;
 -- Pauses, and deadlines that only Overdue stores.
 grant select on pauses, deadline_changes to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
 grant execute on function overdue_is_paused, overdue_is_payable, overdue_is_close_requested, overdue_deadline,
-    overdue_deadline_in_effect, overdue_older_processes to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
+    overdue_deadline_in_effect, overdue_older_processes
+    to overdue_relay, overdue_worker, overdue_webhooks, overdue_operator;
 grant execute on function overdue_pause, overdue_resume to overdue_operator;
 grant execute on function overdue_keep_deadline to overdue_api, overdue_console;
 

@@ -21,7 +21,7 @@ pub struct PauseGate {
     last: Arc<Mutex<Option<Reading>>>,
 }
 
-/// Whether there was a pause, with the time at which the query began.
+/// Start of a query, and its result: true if there was a pause.
 type Reading = (Instant, Result<bool, StoreError>);
 
 impl PauseGate {
