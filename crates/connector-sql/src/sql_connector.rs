@@ -14,6 +14,7 @@ use shop_file::{PaymentRecord, ShopFile, TimeZone};
 use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
 
+use crate::check::Candidates;
 use crate::database::Database;
 use crate::driver::Driver;
 use crate::orders::{
@@ -165,6 +166,10 @@ impl Connector for SqlConnector {
         Ok(self.database.waiting_after(previous).await?)
     }
 
+    async fn waiting_with_newest(&self, ids: Vec<OrderId>) -> Result<Vec<FoundOrders>, ConnectorError> {
+        Ok(self.database.waiting_with_newest(ids).await?)
+    }
+
     async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, ConnectorError> {
         Ok(self.database.still_waiting(ids).await?)
     }
@@ -197,7 +202,15 @@ impl Connector for SqlConnector {
     }
 
     async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError> {
-        Ok(self.database.check(ids, gateways).await?)
+        let candidates = match ids {
+            [] => Candidates::WholeTable,
+            _ => Candidates::Named(ids),
+        };
+        Ok(self.database.check(candidates, gateways).await?)
+    }
+
+    async fn check_among(&self, waiting: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError> {
+        Ok(self.database.check(Candidates::Waiting(waiting), gateways).await?)
     }
 
     async fn compare(&self, request: CompareRequest<'_>) -> Result<Comparison, ConnectorError> {

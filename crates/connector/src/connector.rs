@@ -69,6 +69,9 @@ pub trait Connector: Send + Sync + 'static {
     /// Returns the waiting orders in the part of the table after `previous`, or in the first part.
     async fn waiting_after(&self, previous: Option<&TablePart>) -> Result<TablePart, ConnectorError>;
 
+    /// Returns the waiting ones among any number of orders and the newest rows of the table, in batches.
+    async fn waiting_with_newest(&self, ids: Vec<OrderId>) -> Result<Vec<FoundOrders>, ConnectorError>;
+
     /// Returns those of these orders that still wait.
     async fn still_waiting(&self, ids: &[OrderId]) -> Result<FoundOrders, ConnectorError>;
 
@@ -94,6 +97,9 @@ pub trait Connector: Send + Sync + 'static {
     /// Tests the setup by closing these orders, or else some waiting ones, and rolling back. `gateways` names the
     /// gateways that the caller can query.
     async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError>;
+
+    /// As [`Self::check`], but chooses among these waiting orders, oldest first, instead of searching the table.
+    async fn check_among(&self, waiting: &[OrderId], gateways: &[String]) -> Result<Report, ConnectorError>;
 
     /// Closes or pays orders and rolls back, waits until the shop does so itself, and compares the changes of both.
     async fn compare(&self, request: CompareRequest<'_>) -> Result<Comparison, ConnectorError>;

@@ -14,7 +14,8 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
     let client = &deployment.client;
     let mut notes = Vec::new();
 
-    if Mode::of(client).await == Ok(Mode::Watching) {
+    let is_dry_run = Mode::of(client).await == Ok(Mode::Watching);
+    if is_dry_run {
         notes.push(Finding::new(
             Code::DryRun,
             "deployment",
@@ -41,7 +42,8 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
         ));
     }
 
-    if !deployment.has_retention && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
+    // A dry run deletes no orders, and each of its reports would repeat the count.
+    if !is_dry_run && !deployment.has_retention && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
         let advice =
             "set OVERDUE_KEEP_ORDERS for the sweep; `overdue prune --dry-run --keep-orders 90days` counts first";
         notes.push(Finding::new(

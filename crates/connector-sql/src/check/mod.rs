@@ -15,13 +15,13 @@ mod statements;
 mod trial;
 
 use connector::Report;
-use order::OrderId;
 use shop_file::Change;
 use support::finding::{Code, Finding};
 
 pub(crate) use self::coverage::Coverage;
 use self::examination::Check;
 pub(crate) use self::limits::{HOOK_UNTRIED, hook_advice};
+pub(crate) use self::orders::Candidates;
 use self::orders::ChosenOrders;
 pub(crate) use self::preview::Preview;
 pub(crate) use self::trial::advice;
@@ -30,12 +30,11 @@ use crate::driver::{Cause, Connection, SqlError};
 use crate::orders::{Columns, GroupState};
 
 impl Database {
-    /// Tests the shop file. `ids` names the orders that are closed on trial, in transactions that are rolled back. If
-    /// `ids` is empty, waiting orders are chosen, due ones first. `gateways` names the gateways that this process can
-    /// query.
-    pub(crate) async fn check(&self, ids: &[OrderId], gateways: &[String]) -> Result<Report, SqlError> {
+    /// Tests the shop file, and closes some of the candidates in transactions that are rolled back. `gateways` names
+    /// the gateways that this process can query.
+    pub(crate) async fn check(&self, candidates: Candidates<'_>, gateways: &[String]) -> Result<Report, SqlError> {
         self.pool
-            .call(async |connection| Check::new(self, connection).await?.run(ids, gateways).await)
+            .call(async |connection| Check::new(self, connection).await?.run(candidates, gateways).await)
             .await
     }
 
@@ -59,7 +58,7 @@ impl Database {
 }
 
 impl Check<'_> {
-    async fn run(mut self, ids: &[OrderId], gateways: &[String]) -> Result<Report, SqlError> {
+    async fn run(mut self, candidates: Candidates<'_>, gateways: &[String]) -> Result<Report, SqlError> {
         self.examine_setup().await?;
         if self.report.has_errors() {
             let advice = format!("fix the failures, then run overdue shop check {}", self.file.name);
@@ -77,7 +76,7 @@ impl Check<'_> {
             .push("the tables, columns and privileges of all statements exist".to_owned());
 
         let columns = Columns::read(self.connection, self.file).await?;
-        match self.examine_orders(columns, ids, gateways).await {
+        match self.examine_orders(columns, candidates, gateways).await {
             Err(error) if error.cause == Cause::TooManyRows => {
                 self.report.error(Code::TrialFailed, None, &error, advice(&error));
             }
@@ -89,9 +88,14 @@ impl Check<'_> {
     }
 
     /// Runs the file's statements for real orders.
-    async fn examine_orders(&mut self, columns: Columns, ids: &[OrderId], gateways: &[String]) -> Result<(), SqlError> {
+    async fn examine_orders(
+        &mut self,
+        columns: Columns,
+        candidates: Candidates<'_>,
+        gateways: &[String],
+    ) -> Result<(), SqlError> {
         self.examine_newest(columns, gateways).await?;
-        let orders = self.choose_orders(columns, ids).await?;
+        let orders = self.choose_orders(columns, candidates).await?;
         if let Some((id, _)) = orders.shown.first() {
             self.examine_queries(columns, id).await?;
         }

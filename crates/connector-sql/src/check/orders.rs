@@ -23,6 +23,17 @@ const FINDINGS_MAX: usize = 10;
 /// Number of waiting orders among which due ones are sought.
 const WAITING_MAX: usize = 500;
 
+/// Orders among which those for the trial are chosen.
+#[derive(Clone, Copy)]
+pub(crate) enum Candidates<'a> {
+    /// Orders that the user has named. Each of them is tried.
+    Named(&'a [OrderId]),
+    /// All waiting orders, oldest first.
+    Waiting(&'a [OrderId]),
+    /// The waiting orders are unknown, and finding them may read every row.
+    WholeTable,
+}
+
 /// Orders that are closed on trial.
 pub(super) struct ChosenOrders {
     /// Orders whose changes are reported: the given ones, or due ones, or others that wait.
@@ -49,12 +60,16 @@ impl ChosenOrders {
 
 impl Check<'_> {
     /// Chooses the orders that are closed on trial.
-    pub(super) async fn choose_orders(&mut self, columns: Columns, ids: &[OrderId]) -> Result<ChosenOrders, SqlError> {
-        let are_named = !ids.is_empty();
-        let candidates = if are_named {
-            ids.to_vec()
-        } else {
-            self.waiting_ids(columns).await?
+    pub(super) async fn choose_orders(
+        &mut self,
+        columns: Columns,
+        candidates: Candidates<'_>,
+    ) -> Result<ChosenOrders, SqlError> {
+        let are_named = matches!(candidates, Candidates::Named(_));
+        let candidates = match candidates {
+            Candidates::Named(ids) => ids.to_vec(),
+            Candidates::Waiting(ids) => ids.iter().rev().take(WAITING_MAX).cloned().collect(),
+            Candidates::WholeTable => self.waiting_ids(columns).await?,
         };
 
         let schema = self.schema(columns);

@@ -10,7 +10,7 @@ use super::projection::{Projection, found_order, is_row_error};
 use super::table::{IDS_MAX, Part};
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::now;
+use crate::orders::{newest_ids, now};
 
 impl Database {
     /// Returns the waiting orders of the part of the table after `previous`, or of the first part.
@@ -72,6 +72,29 @@ impl Database {
             })
         })
         .await
+    }
+
+    /// Returns the waiting ones among these orders and the newest rows, with the terms that [`Self::waiting_after`]
+    /// would return.
+    pub(crate) async fn waiting_with_newest(&self, mut ids: Vec<OrderId>) -> Result<Vec<FoundOrders>, SqlError> {
+        let newest = self.read_orders(async |connection, schema| newest_ids(connection, schema, "true", IDS_MAX).await);
+        ids.extend(newest.await?);
+
+        // Shorter IDs come first, so that numbers ascend as in the table.
+        ids.sort_by_cached_key(|id| (id.as_str().len(), id.clone()));
+        ids.dedup();
+
+        let mut batches = Vec::new();
+        for batch in ids.chunks(IDS_MAX) {
+            let mut result = self.waiting_among(batch, Projection::Full).await;
+            if is_row_error(&result) {
+                let without_terms = self.waiting_among(batch, Projection::IdOnly).await?;
+                result = self.with_terms(without_terms).await;
+            }
+            batches.push(result?);
+        }
+
+        Ok(batches)
     }
 
     /// Returns those of these orders that still wait.

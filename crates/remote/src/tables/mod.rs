@@ -7,6 +7,7 @@ mod errors;
 mod hooks;
 mod payments;
 mod reading;
+mod waiting;
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -14,7 +15,6 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{
     CloseResult, Connector, FoundOrders, Lookup, OrderError, PayResult, PaymentAttempt, Safeguards, ShopOrder,
-    TablePart,
 };
 use database::Client;
 use order::{Deadline, OrderId};
@@ -193,17 +193,9 @@ impl OrderBackend for TableBackend {
 
     async fn pending(&self) -> Result<Option<Vec<PendingOrder>>, StoreError> {
         let mut orders = Vec::new();
-        let mut previous: Option<TablePart> = None;
-
-        while previous.as_ref().is_none_or(|part| !part.is_last()) {
-            let part = self
-                .connector
-                .waiting_after(previous.as_ref())
-                .await
-                .map_err(store_error)?;
-            let checked = self.deadlines.preview(&part.orders).await?;
-            orders.extend(pending_orders(&part.orders, &checked));
-            previous = Some(part);
+        for found in waiting::all(&*self.connector, &self.client).await? {
+            let checked = self.deadlines.preview(&found).await?;
+            orders.extend(pending_orders(&found, &checked));
         }
 
         Ok(Some(orders))

@@ -49,6 +49,14 @@ impl WatchLog {
         pending_orders(&self.client.query(find, &[]).await?)
     }
 
+    /// Returns the orders that are not known to have ended.
+    pub async fn unfinished(&self) -> Result<Vec<OrderId>, StoreError> {
+        let find = "select order_id from watched_orders
+                    where (status in ('paid', 'closed', 'cancelled', 'deleted')) is not true
+                       or next_read_at is not null";
+        order_ids(&self.client.query(find, &[]).await?, "order_id")
+    }
+
     /// Creates timeouts for the given orders that are due at `arm_from` or later.
     pub async fn arm(&self, pending: &[PendingOrder], arm_from: OffsetDateTime) -> Result<(), StoreError> {
         let arm = "insert into outbox (order_id, due_at)

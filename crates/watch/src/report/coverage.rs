@@ -25,9 +25,10 @@ pub(super) fn of_orders(report: &Report, tables: Option<&dyn Connector>) -> Evid
             ));
         }
         Some(pending) if pending.missed == 0 && report.period.is_listed => {
-            evidence
-                .verified
-                .push("no overdue order of the shop is missing from the dry run".to_owned());
+            let scope = tables.map_or("", |_| " (older rows: as of its last pass over the table)");
+            evidence.verified.push(format!(
+                "no overdue order of the shop is missing from the dry run{scope}"
+            ));
         }
         _ => {}
     }

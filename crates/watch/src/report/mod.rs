@@ -65,8 +65,11 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         return Ok(report);
     }
 
-    match pending_orders::count(reader, orders_max).await {
-        Ok(pending) => report.pending = Some(pending),
+    let pending_ids = match pending_orders::count(reader, orders_max).await {
+        Ok((pending, ids)) => {
+            report.pending = Some(pending);
+            ids
+        }
         Err(error) => {
             let advice = "check that this command has the settings of the processes, and reaches the shop";
             report.blockers.push(Finding::new(
@@ -75,11 +78,11 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
                 format!("cannot be listed: {error}"),
                 advice,
             ));
+            Vec::new()
         }
-    }
+    };
 
-    let has_pending = report.pending.as_ref().is_some_and(|pending| pending.in_shop > Some(0));
-    let (stock, stock_blockers) = stock_sample::take(reader, tables, has_pending).await;
+    let (stock, stock_blockers) = stock_sample::take(reader, tables, &pending_ids).await;
     report.stock = Some(stock);
     report.blockers.extend(blockers::find(&report));
     report.blockers.extend(stock_blockers);

@@ -42,11 +42,12 @@ const ORDERS_MAX: usize = 4096;
 const SEEN_WITHIN: Duration = Duration::from_mins(5);
 
 /// Lists the pending orders, and compares them with those that the dry run has seen. At most `ids_max` are named.
-pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingOrders, StoreError> {
+/// Also returns the IDs of all of them, by deadline.
+pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<(PendingOrders, Vec<OrderId>), StoreError> {
     let now = reader.ready().await?.now();
     let listed = reader.pending().await?;
     let in_shop = listed.as_ref().map(|orders| orders.len() as u64);
-    let orders = match listed {
+    let mut orders = match listed {
         Some(orders) => orders,
         None => WatchLog::new(reader.client().clone()).pending().await?,
     };
@@ -87,5 +88,6 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<PendingO
         }
     }
 
-    Ok(counts)
+    orders.sort_by_key(|order| order.deadline.instant());
+    Ok((counts, orders.into_iter().map(|order| order.id).collect()))
 }

@@ -2,6 +2,7 @@
 
 use connector::{ColumnChange, Connector, RowChange, RowChangeKind};
 use database::Client;
+use order::OrderId;
 use serde::Serialize;
 use store::{SampledItem, StockProblem, StoreError};
 use support::finding::{Code, Finding};
@@ -44,11 +45,12 @@ const ORDERS_MAX: u32 = 5;
 pub(super) async fn take(
     reader: &OrderReader,
     tables: Option<&dyn Connector>,
-    has_pending: bool,
+    pending: &[OrderId],
 ) -> (StockSample, Vec<Finding>) {
+    let has_pending = !pending.is_empty();
     let result = match tables {
         // The orders are in the shop's database, where a trial close needs a pending order.
-        Some(tables) if has_pending => sample_shop_tables(reader.client(), tables).await,
+        Some(tables) if has_pending => sample_shop_tables(reader.client(), tables, pending).await,
         Some(tables) if tables.profile().close_hook.is_some() => Ok((StockSample::InHook, Vec::new())),
         Some(_) => Ok((StockSample::NoOrders, Vec::new())),
 
@@ -142,14 +144,20 @@ fn changes_of_item(item: &SampledItem) -> [SampledChange; 2] {
 }
 
 /// Closes some orders as `overdue shop check` does, in transactions that are rolled back.
-async fn sample_shop_tables(client: &Client, tables: &dyn Connector) -> Result<(StockSample, Vec<Finding>), String> {
+async fn sample_shop_tables(
+    client: &Client,
+    tables: &dyn Connector,
+    pending: &[OrderId],
+) -> Result<(StockSample, Vec<Finding>), String> {
     let gateways = store::registered_gateways(client)
         .await
         .map_err(|error| error.to_string())?;
     let gateways: Vec<String> = gateways.into_iter().map(|gateway| gateway.name).collect();
 
-    // Without IDs, the connector chooses some pending orders.
-    let report = tables.check(&[], &gateways).await.map_err(|error| error.to_string())?;
+    let report = tables
+        .check_among(pending, &gateways)
+        .await
+        .map_err(|error| error.to_string())?;
 
     let mut changes = Vec::new();
     for trial in report.trials.iter().filter(|trial| !trial.is_payment) {
