@@ -40,7 +40,7 @@ pub(crate) struct Cli {
 pub(crate) enum Command {
     /// Run Overdue with a private PostgreSQL and RabbitMQ, for development
     Dev(Box<dev::Args>),
-    /// Install or upgrade Overdue on this machine, or apply changed settings. Needs the Debian package and root
+    /// Install or upgrade Overdue on this machine, or apply changed settings. Needs root, and the package or archive
     Setup(Box<setup::Args>),
     /// Print the effective settings and their sources, without secrets
     Settings(Box<effective_settings::Args>),
@@ -54,7 +54,7 @@ pub(crate) enum Command {
     Run(Box<run::Args>),
     /// Print the OpenAPI description of the HTTP API
     Openapi,
-    /// Create, print, pay, cancel or reopen an order
+    /// Create, find, check or change an order, or decide about its payment
     #[command(subcommand)]
     Order(order::Args),
     /// Arm, cancel, print or list timers
@@ -97,7 +97,7 @@ pub(crate) enum Command {
     Doctor(Box<doctor::Args>),
     /// Check that orders, payments, stock and messages match; exit 1 if a rule is broken
     Audit(audit::Args),
-    /// Run `doctor` and `audit`, and pass their findings to a command if they have changed
+    /// Run `attention`, `doctor` and `audit`, and pass their findings to a command if they have changed
     Notify(notify::Args),
     /// Start a dry run, or report what Overdue would have done during it; exit 1 if something blocks going live
     Watch(Box<watch::Args>),

@@ -55,8 +55,9 @@ pub(crate) const EXIT_CODES: &str = "Exit codes:
   2  a setting or an argument is invalid
   3  a server denied access or cannot be reached; `run` waits for servers that cannot be reached
   4  schema or topology does not match this version, or another deployment owns the virtual host
-  5  the shutdown timeout expired before all work was finished (unfinished messages are delivered again),
-     or `shop compare`, `shop test-hook`, `order check` or `reconcile` reached no conclusion
+  5  the shutdown timeout expired (unfinished messages are delivered again),
+     `shop compare`, `shop test-hook`, `order check` or `reconcile` reached no conclusion,
+     or `resume` found an order locked
  10  any other error";
 
 impl Failure {

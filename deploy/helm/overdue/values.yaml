@@ -25,8 +25,8 @@ settings:
 files:
   secret: ""
   configMap: ""
-  # Name of a Secret with the key files of payment gateways. Only worker, sweep, api and console mount it, at
-  # /etc/overdue/credentials. Name the files in `settings`.
+  # Name of a Secret with the key files of payment gateways and of the shop's hook. Only worker, sweep, api and
+  # console mount it, at /etc/overdue/credentials. Name the files in `settings`.
   credentials: ""
 
 # Text of the shop file: `--set-file shopFile=shop.toml`. The chart stores it in a Secret for worker, sweep, api and

@@ -95,7 +95,7 @@ pub(crate) enum Args {
     },
     /// Query the gateway about an order now; record its payment, or close it if it is due
     Check(Box<CheckArgs>),
-    /// Print an order, its items and its history
+    /// Find an order by any of its numbers, and print its state, payments and history
     Show(Box<ShowArgs>),
 }
 
