@@ -4,12 +4,14 @@ use connector::{PaymentAttempt, ShopOrder, Trade};
 use database::Purpose;
 use order::{Deadline, Money};
 use store::ShopSearch;
-use tests::{World, read_by};
+use tests::{WatchReport, World, read_by};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::shop::{NOW, Shop};
+use crate::support::mall;
 use crate::support::orders::{assert_done, id, load_for_close, settle};
+use crate::support::process::wait_for_rows;
 
 fn pending_order(number: u32) -> ShopOrder {
     let deadline = Deadline::at(OffsetDateTime::now_utc() + time::Duration::HOUR);
@@ -78,6 +80,50 @@ async fn returning_a_coupon_of_mall_does_not_read_those_of_other_members() {
 
     let entries = index_reads_to_close("101").await.saturating_sub(baseline);
     assert!(entries < 200, "{entries} index entries were read");
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_report_is_current_without_reading_the_table_of_orders() {
+    let world = World::new().await;
+    let shop = Shop::open(&world, "mall").await;
+    shop.allow_backdating();
+    let add_completed = async |first_id: u32, hundreds: u32| {
+        let insert = format!(
+            "insert into oms_order (id, member_id, create_time, pay_amount, status)
+                 with recursive numbers (n) as (select 0 union all select n + 1 from numbers where n < 399)
+                 select {first_id} + 100 * a.n + b.n, 1, '2026-01-05 10:00:00', 1, 3 from numbers a, numbers b
+                 where a.n < {hundreds} and b.n < 100;
+             analyze table oms_order"
+        );
+        shop.execute(&insert).await;
+    };
+    let rows_read = async || {
+        let mut rows = 0;
+        for counter in ["Handler_read_next", "Handler_read_prev", "Handler_read_rnd_next"] {
+            rows += shop.server_counter(counter).await;
+        }
+        rows
+    };
+
+    add_completed(1000, 400).await;
+    let process = shop.start_overdue(&world, &[("OVERDUE_WATCH", "true")]);
+    wait_for_rows(&world, 1, "watch_mode where listed_at is not null").await;
+    process.stop().await;
+
+    // One of three watched orders ends. The search has not seen a new order, which is not among the newest rows either.
+    shop.execute("update oms_order set status = 4 where id = 101").await;
+    mall::add_order(&shop, 50_000, 130.0).await;
+    add_completed(50_001, 6).await;
+
+    let before = rows_read().await;
+    let report = WatchReport::of(shop.command(&world, &["watch"])).await;
+    let rows = rows_read().await - before;
+
+    let pending = &report.0["pending"];
+    assert_eq!([&pending["in_shop"], &pending["seen"], &pending["missed"]], [3, 2, 1]);
+    assert!(report.0["stock"]["changes"][0].is_object(), "{report:#?}");
+    assert!(rows < 30_000, "{rows} rows were read");
     world.close().await;
 }
 

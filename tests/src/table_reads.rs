@@ -38,7 +38,7 @@ pub async fn read_by<T>(client: &Client, table: &str, work: impl Future<Output =
 }
 
 /// Returns all reads of a table so far. The client must have a single connection. All other sessions of the database
-/// are terminated, so that they report their reads.
+/// are terminated, so that they report their reads. `table` may be a pattern for `similar to`.
 ///
 /// # Panics
 /// If the database fails.
@@ -56,8 +56,10 @@ pub async fn reads(client: &Client, table: &str) -> TableReads {
         .expect("the current session reports its reads");
 
     let counts = "select
-        (select coalesce(sum(seq_tup_read), 0)::bigint from pg_stat_user_tables where relname = $1) as scanned_rows,
-        (select coalesce(sum(idx_tup_read), 0)::bigint from pg_stat_user_indexes where relname = $1) as index_entries";
+        (select coalesce(sum(seq_tup_read), 0)::bigint from pg_stat_user_tables where relname similar to $1)
+            as scanned_rows,
+        (select coalesce(sum(idx_tup_read), 0)::bigint from pg_stat_user_indexes where relname similar to $1)
+            as index_entries";
     let row = client.query_one(counts, &[&table]).await.expect("the statistics");
     TableReads {
         scanned_rows: row.get("scanned_rows"),

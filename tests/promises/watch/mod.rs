@@ -5,6 +5,7 @@ mod go_live;
 mod guard;
 mod places;
 mod report;
+mod report_cost;
 mod switch;
 
 use gateway_sim::Simulator;

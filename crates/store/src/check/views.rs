@@ -37,14 +37,15 @@ const DUPLICATE_SKU: &str = "select sku_id::text from (select sku_id from invent
     group by sku_id having count(*) > 1 limit 1";
 
 /// Query for the distinct statuses. It jumps from each status to the next greater one, so that it reads few rows if an
-/// index starts with the status, whereas `select distinct` would read all.
+/// index starts with the status, whereas `select distinct` would read all. The cast comes last, because the index of
+/// an enum does not serve its text.
 const STATUSES: &str = "with recursive found (status) as (
-        (select min(status::text) from orders)
+        (select status from orders where status is not null order by status limit 1)
         union all
-        select (select min(o.status::text) from orders o where o.status::text > f.status) from found f
+        select (select o.status from orders o where o.status > f.status order by o.status limit 1) from found f
         where f.status is not null
     )
-    select status from found where status is not null limit 50";
+    select status::text from (select status from found where status is not null limit 50) statuses order by 1";
 
 /// Returns findings of the views `orders` and `inventory`. If one of them is a table with a unique key, its rows are
 /// not checked, because it cannot have duplicates.
