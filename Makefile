@@ -112,10 +112,10 @@ test-servers: build ## test with the servers of another Debian release: DEBIAN=f
 test-rabbitmq-4: ## same as `make test-servers DEBIAN=trixie`
 	$(MAKE) test-servers DEBIAN=trixie
 
-bench: ## measure the main figures of the manual (35 minutes); table, JSON and plot in bench/results/
+bench: ## measure the figures of the manual (over an hour); table, JSON and plot in bench/results/
 	@$(BENCH)
 
-bench-more: ## measure the rest, such as early queries, hot SKUs, partitions and webhooks (hours)
+bench-more: ## measure the rest, such as hot SKUs, partitions and webhooks (hours)
 	@$(BENCH) --more --out bench/results/more
 
 bench-alternatives: ## measure only the comparison with other ways to close orders

@@ -5,6 +5,7 @@ use database::Purpose;
 use time::OffsetDateTime;
 
 use crate::limits::{BATCH, next_batch};
+use crate::ratio::Ratio;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
@@ -122,9 +123,10 @@ const PARTS: [Part; 13] = [
 /// Mentions parameters whose only use may have been cut, because PostgreSQL infers their types from their use.
 const ARGUMENTS: &str = " where coalesce($4::text, $6::text, $7::text, $8::text, $10::text) is not null";
 
-/// Key in [`Run::extra`]: the database's CPU time for closing orders, divided by that for loading them just before. The
-/// speed of a virtual machine changes within seconds, but this ratio does not.
-const RELATIVE_CPU: &str = "times the load query";
+// Keys in `Run::extra`: the database's CPU time for closing orders, and for loading them just before. The speed of a
+// virtual machine changes within seconds, but the ratio of these two does not.
+const CLOSE_CPU: &str = "close, CPU ms";
+const LOAD_CPU: &str = "load, CPU ms";
 
 pub(crate) async fn measure(servers: &Servers, orders: u32, runs: usize) -> Result<Vec<Measurement>> {
     let mut measurements: Vec<Measurement> = PARTS
@@ -143,23 +145,22 @@ pub(crate) async fn measure(servers: &Servers, orders: u32, runs: usize) -> Resu
 
     // Each round measures all parts, so that they share its noise. The first part is the whole close.
     for _ in 0..runs {
-        let mut whole = None;
         for (part, measurement) in PARTS.iter().zip(&mut measurements) {
-            let cpu = close(servers, orders, &part.without).await?;
-            let whole = *whole.get_or_insert(cpu);
-
-            let mut run = Run::default();
-            run.extra.insert(RELATIVE_CPU, cpu);
-            run.extra.insert("of the whole %", cpu / whole * 100.0);
-            measurement.runs.push(run);
+            measurement.runs.push(close(servers, orders, &part.without).await?);
         }
     }
 
-    Ok(measurements)
+    let whole = measurements[0].ratio_of(CLOSE_CPU, LOAD_CPU);
+    let compare = |part: Measurement| {
+        let share = Ratio::of(part.ratio_of(CLOSE_CPU, LOAD_CPU).value(), whole.value());
+        part.with_ratio_of("times the load query", CLOSE_CPU, LOAD_CPU)
+            .with_ratio("of the whole", share)
+    };
+    Ok(measurements.into_iter().map(compare).collect())
 }
 
-/// Loads and closes all orders over one connection, and returns [`RELATIVE_CPU`].
-async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> {
+/// Loads and closes all orders over one connection.
+async fn close(servers: &Servers, count: u32, without: &Without) -> Result<Run> {
     let stage = Stage::new(servers).await;
     let due = Orders::due_at(stage.seconds_from_now(-1.0).await?, count).unarmed();
     stage.seed(due).await?;
@@ -231,7 +232,10 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<f64> 
     }
 
     stage.world.close().await;
-    Ok(close_cpu / load_cpu)
+    Ok(Run {
+        extra: [(CLOSE_CPU, close_cpu * 1000.0), (LOAD_CPU, load_cpu * 1000.0)].into(),
+        ..Run::default()
+    })
 }
 
 /// Returns one of the order store's statements.

@@ -5,13 +5,14 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::calibration::Calibration;
+use crate::lead::{Lead, until_in_time};
 use crate::limits;
 use crate::results::{Measurement, Run};
-use crate::servers::Servers;
+use crate::servers::{Servers, peak_memory_mb};
 use crate::stage::{Orders, Stage, SweepWork};
 
-/// Key in [`Run::extra`]: Overdue's share of the CPU time that it, the broker and the database used together.
-pub(crate) const SHARE: &str = "Overdue's share of the CPU (%)";
+/// Key in [`Run::extra`]: the largest resident size of the first process, until the last event is published.
+pub(crate) const MEMORY: &str = "peak memory (MB)";
 
 /// Parameters of a burst.
 #[derive(Clone)]
@@ -61,11 +62,12 @@ impl Burst {
     }
 
     pub(crate) async fn measure(&self, servers: &Servers, calibration: &Calibration) -> Result<Measurement> {
+        let lead = Lead::new(lead_s(self.orders));
         let run = async || {
             let mut run = if self.cold {
                 self.run_cold(servers).await?
             } else {
-                with_enough_lead(self.orders, async |lead_s| self.run_after(servers, lead_s).await).await?
+                self.run(servers, &lead).await?
             };
             if let Some(limit) = self.limit {
                 run.limit = Some(self.measure_limit(servers, limit).await?);
@@ -80,6 +82,11 @@ impl Burst {
             Some(Limit::Load) => "the load query in a loop",
         };
         Ok(Measurement::new(self.name.clone(), self.description.clone(), runs).compared_with(baseline))
+    }
+
+    /// Runs the burst once, with warm workers and without its limit.
+    pub(crate) async fn run(&self, servers: &Servers, lead: &Lead) -> Result<Run> {
+        until_in_time(async || self.run_after(servers, lead).await).await
     }
 
     async fn create_stage(&self, servers: &Servers) -> Result<Stage> {
@@ -138,10 +145,10 @@ impl Burst {
         Ok(run)
     }
 
-    /// Runs a burst that is due in `lead_s` seconds. Returns `None` if the setup takes longer than that.
-    async fn run_after(&self, servers: &Servers, lead_s: f64) -> Result<Option<Run>> {
+    /// Runs a burst that is due after `lead`. Returns `None` if the setup takes longer than that.
+    async fn run_after(&self, servers: &Servers, lead: &Lead) -> Result<Option<Run>> {
         let stage = self.create_stage(servers).await?;
-        let deadline = stage.seconds_from_now(lead_s).await?;
+        let deadline = stage.seconds_from_now(lead.seconds()).await?;
         stage.seed(self.orders_due_at(deadline).unarmed()).await?;
 
         // Paid orders are armed too, because a real order gets its timeout before it is paid.
@@ -155,12 +162,14 @@ impl Burst {
         let arguments = [self.sweep.arguments("relay,worker"), vec!["--pipelines", &pipelines]].concat();
         let mut running = stage.start(&arguments, self.workers, "consuming").await?;
         stage.warm_up(&mut running).await?;
-        if stage.ensure_before(deadline).await.is_err() {
+        if !lead.end_setup(&stage, deadline).await? {
             stage.stop(running).await?;
             stage.world.close().await;
             return Ok(None);
         }
 
+        // The next wait fails after a minute without progress.
+        stage.sleep_until(deadline - time::Duration::seconds(10)).await?;
         let finished_at = stage.wait_for_settled(&running, self.orders.into()).await?;
         let cpu = stage.cpu_used(&running)?;
         let rate = f64::from(self.orders) / (finished_at - deadline).as_seconds_f64();
@@ -171,7 +180,6 @@ impl Burst {
         };
         run.lateness = Some(stage.lateness("o").await?);
         self.record_table_size(&stage, &mut run).await;
-        run.extra.insert(SHARE, cpu.overdue / cpu.total() * 100.0);
 
         if self.sweep.old_orders > 0 {
             run.extra.insert(
@@ -184,6 +192,9 @@ impl Burst {
         let sent = stage.now().await? - deadline;
         run.extra
             .insert("last event published after (s)", sent.as_seconds_f64());
+
+        let memory_mb = peak_memory_mb(running.processes[0].id()).context("the process has exited")?;
+        run.extra.insert(MEMORY, memory_mb);
 
         stage.close(Some(running)).await?;
         Ok(Some(run))
@@ -217,18 +228,6 @@ impl Burst {
             }
         }
     }
-}
-
-/// Calls `run` with increasing lead times in seconds, until its setup finishes before the deadline.
-pub(crate) async fn with_enough_lead(count: u32, run: impl AsyncFn(f64) -> Result<Option<Run>>) -> Result<Run> {
-    for factor in [1.0, 1.5, 2.5] {
-        if let Some(result) = run(factor * lead_s(count)).await? {
-            return Ok(result);
-        }
-        eprintln!("        the setup missed the deadline; retrying with a later one");
-    }
-
-    anyhow::bail!("the machine is too slow for a burst of {count}")
 }
 
 /// Returns a generous estimate of the seconds needed to seed and arm this many orders.

@@ -18,7 +18,11 @@ const SLOWDOWN_MAX: f64 = 1.15;
 /// A run also counts as disturbed if the hypervisor stole more than this share of the CPU time.
 const STOLEN_MAX: f64 = 0.03;
 
-const ATTEMPTS_MAX: usize = 2;
+/// Duration from which the calibrations at the ends of a run do not represent it, so that only stolen time counts.
+const LONG_RUN: Duration = Duration::from_mins(2);
+
+/// Number of calibrations, about one per second, within which a disturbance must end for the run to be repeated.
+const CALM_CHECKS_MAX: usize = 5;
 
 impl Calibration {
     pub(crate) fn new() -> Self {
@@ -26,28 +30,16 @@ impl Calibration {
         Self { best }
     }
 
-    /// Calibrates before and after `run`, and retries it if it was disturbed. The last attempt always counts.
+    /// Runs `run`, and repeats it once if it was disturbed. If the machine stays slow, a repetition would be no better.
     pub(crate) async fn run_undisturbed(&self, mut run: impl AsyncFnMut() -> Result<Run>) -> Result<Run> {
-        for attempt in 1.. {
-            let slowdown_before = self.slowdown().await;
-            let ticks_before = CpuTicks::read();
-            let mut measured = run().await?;
-
-            let stolen = CpuTicks::read().stolen_share_since(&ticks_before);
-            let slowdown = slowdown_before.max(self.slowdown().await);
-            measured.slowdown = Some(slowdown);
-
-            let is_undisturbed = slowdown <= SLOWDOWN_MAX && stolen <= STOLEN_MAX;
-            if is_undisturbed || attempt == ATTEMPTS_MAX {
-                return Ok(measured);
-            }
-            eprintln!(
-                "        disturbed: calibration took {slowdown:.2} times its best, CPU steal was {:.1} %; retrying",
-                stolen * 100.0
-            );
+        let (measured, is_disturbed) = self.attempt(&mut run).await?;
+        if !is_disturbed || !self.calms_down().await {
+            return Ok(measured);
         }
 
-        unreachable!("the last attempt returns")
+        eprintln!("        repeating the run");
+        let (repeated, _) = self.attempt(&mut run).await?;
+        Ok(repeated)
     }
 
     /// Collects the results of `runs` runs, retrying the disturbed ones.
@@ -57,6 +49,37 @@ impl Calibration {
             results.push(self.run_undisturbed(&mut run).await?);
         }
         Ok(results)
+    }
+
+    /// Calibrates before and after `run`. Returns its result, and true if it was disturbed.
+    async fn attempt(&self, run: &mut impl AsyncFnMut() -> Result<Run>) -> Result<(Run, bool)> {
+        let slowdown_before = self.slowdown().await;
+        let ticks_before = CpuTicks::read();
+        let started = Instant::now();
+        let mut measured = run().await?;
+
+        let is_short = started.elapsed() < LONG_RUN;
+        let stolen = CpuTicks::read().stolen_share_since(&ticks_before);
+        let slowdown = slowdown_before.max(self.slowdown().await);
+        measured.slowdown = Some(slowdown);
+
+        let is_disturbed = (is_short && slowdown > SLOWDOWN_MAX) || stolen > STOLEN_MAX;
+        if is_disturbed {
+            eprintln!(
+                "        disturbed: calibration took {slowdown:.2} times its best, CPU steal was {:.1} %",
+                stolen * 100.0
+            );
+        }
+        Ok((measured, is_disturbed))
+    }
+
+    async fn calms_down(&self) -> bool {
+        for _ in 0..CALM_CHECKS_MAX {
+            if self.slowdown().await <= SLOWDOWN_MAX {
+                return true;
+            }
+        }
+        false
     }
 
     async fn slowdown(&self) -> f64 {

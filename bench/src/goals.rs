@@ -1,7 +1,9 @@
 //! Performance goals. A goal is evaluated only if the measurements that it needs were run.
 
-use crate::results::{Goal, Measurement};
-use crate::{backlog, bursts, console, flows, gateway, idle, reconciliation, recovery, shops};
+use crate::goal_table::{Figure, Goal};
+use crate::ratio::Ratio;
+use crate::results::Measurement;
+use crate::{backlog, bursts, console, dry_run, flows, gateway, idle, large_burst, reconciliation, recovery, shops};
 
 pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     let mut goals = Goals {
@@ -9,6 +11,9 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
         evaluated: Vec::new(),
     };
 
+    goals.check_batch_scan();
+    goals.check_large_burst();
+    goals.check_dry_run();
     goals.check_odd_deadlines();
     goals.check_webhooks();
     goals.check_flows();
@@ -32,6 +37,38 @@ struct Goals<'a> {
 }
 
 impl<'a> Goals<'a> {
+    fn check_batch_scan(&mut self) {
+        if let Some(overdue) = self.find("alternative_overdue")
+            && let Some(scan) = self.find("alternative_batch_scan")
+        {
+            let rate = Ratio::of(overdue.rate(), scan.rate());
+            self.at_least(0.9, "burst: Overdue / batch scan", rate);
+
+            let cpu = Ratio::of(overdue.extra(flows::CPU), scan.extra(flows::CPU));
+            self.at_most(1.5, "CPU per order at 300 per second: Overdue / batch scan", cpu);
+        }
+    }
+
+    fn check_large_burst(&mut self) {
+        if let Some(large) = self.find(large_burst::NAME) {
+            self.at_least(0.9, "large burst / burst of a tenth of its orders", large.ratio());
+            self.at_most(256.0, "large burst: peak memory, MB", large.extra(bursts::MEMORY));
+        }
+    }
+
+    fn check_dry_run(&mut self) {
+        for name in [dry_run::OWN_TABLES, dry_run::SHOP_FILE] {
+            let Some(report) = self.find(name) else { continue };
+
+            let description = format!("{name}: rows read / with a tenth of the table");
+            self.at_most(
+                1.1,
+                &description,
+                report.ratio_of(dry_run::ROWS, dry_run::ROWS_OF_TENTH),
+            );
+        }
+    }
+
     fn check_odd_deadlines(&mut self) {
         if let Some(odd) = self.find("odd") {
             self.at_most(10.0, "odd deadlines: lateness p50, ms", odd.p50_ms());
@@ -54,7 +91,7 @@ impl<'a> Goals<'a> {
             self.at_least(1_000.0, "webhooks: deliveries per second", webhooks.rate());
 
             if let Some(dead) = self.find("webhooks_dead") {
-                let ratio = dead.rate() / webhooks.rate();
+                let ratio = Ratio::of(dead.rate(), webhooks.rate());
                 self.at_least(0.95, "webhooks: rate with a dead endpoint / without", ratio);
             }
         }
@@ -104,7 +141,14 @@ impl<'a> Goals<'a> {
         let Some(burst) = self.find("burst") else { return };
 
         self.at_least(0.9, "burst / settle limit", burst.ratio());
-        self.at_most(15.0, "burst: Overdue's share of the CPU, %", burst.extra(bursts::SHARE));
+
+        let own_cpu_s = burst.median(|run| Some(run.cpu?.overdue));
+        let total_cpu_s = burst.median(|run| Some(run.cpu?.total()));
+        self.at_most(
+            0.15,
+            "burst: Overdue's CPU time / total",
+            Ratio::of(own_cpu_s, total_cpu_s),
+        );
 
         for (name, description) in [
             ("cold", "burst on a cold worker / burst"),
@@ -112,19 +156,23 @@ impl<'a> Goals<'a> {
             ("partitioned", "burst with partitioned tables / burst"),
         ] {
             if let Some(variant) = self.find(name) {
-                self.at_least(0.9, description, variant.rate() / burst.rate());
+                self.at_least(0.9, description, Ratio::of(variant.rate(), burst.rate()));
             }
         }
 
         if let Some(timers) = self.find("timers") {
-            self.at_least(0.8, "burst of timers / burst of orders", timers.rate() / burst.rate());
+            self.at_least(
+                0.8,
+                "burst of timers / burst of orders",
+                Ratio::of(timers.rate(), burst.rate()),
+            );
         }
 
         if let Some(one_by_one) = self.find("one_by_one") {
             self.at_least(
                 20.0,
                 "burst / one transaction per order",
-                burst.rate() / one_by_one.rate(),
+                Ratio::of(burst.rate(), one_by_one.rate()),
             );
         }
     }
@@ -151,12 +199,14 @@ impl<'a> Goals<'a> {
             for (bound, figure) in [
                 (90.0, recovery::P50_S),
                 (240.0, recovery::P99_S),
-                (2.0, recovery::LATER_AGE_RATIO),
                 (6.0, recovery::ABANDONED_EXTRA_CALLS),
                 (0.0, recovery::RECORDED_EXTRA_CALLS),
             ] {
                 self.at_most(bound, figure, lost.extra(figure));
             }
+
+            let ages = lost.ratio_of(recovery::AGE_WHEN_FOUND, recovery::AGE_WHEN_PAID);
+            self.at_most(2.0, "slowest later payment: age when found / when paid", ages);
         }
 
         if let Some(off) = self.find("closes_early_off")
@@ -165,12 +215,12 @@ impl<'a> Goals<'a> {
             self.at_most(
                 1.1,
                 "lateness p50 with early queries / without",
-                on.p50_ms() / off.p50_ms(),
+                Ratio::of(on.p50_ms(), off.p50_ms()),
             );
             self.at_most(
                 1.33,
                 "lateness p99 with early queries / without",
-                on.p99_ms() / off.p99_ms(),
+                Ratio::of(on.p99_ms(), off.p99_ms()),
             );
         }
     }
@@ -200,7 +250,11 @@ impl<'a> Goals<'a> {
 
             if let Some(customers) = self.find(&format!("{shop}_customers")) {
                 let description = format!("{shop} in {server}: customers' p99 with closes / without");
-                self.at_most(1.5, &description, customers.extra(shops::SLOWDOWN));
+                self.at_most(
+                    1.5,
+                    &description,
+                    customers.ratio_of(shops::DURING_CLOSES, shops::WITHOUT_CLOSES),
+                );
 
                 let description = format!("{shop} in {server}: customers' additional deadlocks during closes");
                 self.at_most(0.0, &description, customers.extra(shops::DEADLOCKS));
@@ -239,7 +293,7 @@ impl<'a> Goals<'a> {
             self.at_least(
                 0.9,
                 "burst with the largest backlog / with none",
-                largest.rate() / empty.rate(),
+                Ratio::of(largest.rate(), empty.rate()),
             );
             self.at_most(
                 100.0,
@@ -261,11 +315,11 @@ impl<'a> Goals<'a> {
         self.measurements.iter().find(|measurement| measurement.name == name)
     }
 
-    fn at_least(&mut self, bound: f64, description: &str, value: f64) {
-        self.evaluated.push(Goal::at_least(bound, description, value));
+    fn at_least(&mut self, bound: f64, description: &str, value: impl Into<Figure>) {
+        self.evaluated.push(Goal::at_least(bound, description, value.into()));
     }
 
-    fn at_most(&mut self, bound: f64, description: &str, value: f64) {
-        self.evaluated.push(Goal::at_most(bound, description, value));
+    fn at_most(&mut self, bound: f64, description: &str, value: impl Into<Figure>) {
+        self.evaluated.push(Goal::at_most(bound, description, value.into()));
     }
 }

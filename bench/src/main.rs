@@ -12,16 +12,21 @@ mod backlog;
 mod bursts;
 mod calibration;
 mod console;
+mod dry_run;
 mod flows;
 mod gateway;
+mod goal_table;
 mod goals;
 mod hops;
 mod idle;
+mod large_burst;
+mod lead;
 mod limits;
 mod one_order_per_message;
 mod parts;
 mod plots;
 mod pruning;
+mod ratio;
 mod reads;
 mod reconciliation;
 mod recovery;
@@ -127,7 +132,7 @@ async fn main() -> Result<()> {
     }
 
     results::print(&results::table(&measurements));
-    results::print(&results::goals_table(&goals(&measurements)));
+    results::print(&goal_table::table(&goals(&measurements)));
     eprintln!(
         "{:>4} s  done; results are in {}",
         started.elapsed().as_secs(),
@@ -156,9 +161,10 @@ fn write_results(out: &Path, machine: &Value, measurements: &[Measurement]) -> R
     std::fs::write(out.join("results.json"), format!("{json:#}\n"))?;
 
     let page = format!(
-        "# Benchmark results\n\n{}\n\n{}\n\n{}",
+        "# Benchmark results\n\n{}\n\n{}\n\n## Goals\n\n{}\n\n{}",
         results::machine_line(machine),
         results::table(measurements),
+        goal_table::table(&goals(measurements)),
         include_str!("legend.md")
     );
     std::fs::write(out.join("results.md"), page)?;

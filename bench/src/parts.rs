@@ -11,8 +11,8 @@ use crate::servers::Servers;
 use crate::sizes::{CATCH_UP_PER_SECOND, ODD_PER_SECOND, STEADY_PER_SECOND, Sizes, WEBHOOKS_PER_SECOND};
 use crate::stage::{Orders, Stage};
 use crate::{
-    alternatives, anatomy, arming, backlog, console, flows, gateway, hops, idle, limits, one_order_per_message,
-    pruning, reads, reconciliation, recovery, shops, timers, webhooks,
+    alternatives, anatomy, arming, backlog, console, dry_run, flows, gateway, hops, idle, large_burst, limits,
+    one_order_per_message, pruning, reads, reconciliation, recovery, shops, timers, webhooks,
 };
 
 /// A value of `--only`. The parts marked "(more)" belong to `make bench-more`.
@@ -20,6 +20,8 @@ use crate::{
 pub(crate) enum Part {
     /// Orders due at one instant
     Burst,
+    /// A burst of a million orders
+    LargeBurst,
     /// A burst that is already overdue when the worker starts (more)
     Cold,
     /// One order per message
@@ -60,7 +62,7 @@ pub(crate) enum Part {
     Backlog,
     /// A burst at a rate-limited payment gateway, and other orders during it
     Gateway,
-    /// Payments whose notifications are lost, and closes beside early queries (more)
+    /// Payments whose notifications are lost, and closes beside early queries
     Recovery,
     /// A burst with different numbers of workers and pipelines (more)
     Scale,
@@ -84,10 +86,12 @@ pub(crate) enum Part {
     ShopCompare,
     /// A shop's own PostgreSQL: orders due at arbitrary times, and a burst with a trigger (more)
     ShopPostgres,
-    /// `overdue reconcile` with a large statement, for a shop in PostgreSQL and in MariaDB (more)
+    /// `overdue reconcile` with a large statement, for a shop in PostgreSQL and in MariaDB
     ShopReconcile,
-    /// The console's start page and search, with a million orders (more)
+    /// The console's start page and search, with a million orders
     Console,
+    /// Rows that the report of a dry run reads
+    DryRun,
 }
 
 impl Part {
@@ -102,11 +106,16 @@ impl Part {
         matches!(
             self,
             Self::Burst
+                | Self::LargeBurst
                 | Self::Single
                 | Self::Steady
                 | Self::Timers
                 | Self::Idle
                 | Self::Gateway
+                | Self::Recovery
+                | Self::ShopReconcile
+                | Self::Console
+                | Self::DryRun
                 | Self::Alternatives
                 | Self::Shops
         )
@@ -131,6 +140,7 @@ pub(crate) async fn measure(
         Part::Burst | Part::Hot | Part::Paid | Part::Cold | Part::Partitioned => {
             vec![burst_for(part, sizes).measure(servers, calibration).await?]
         }
+        Part::LargeBurst => vec![large_burst::measure(servers, sizes.orders).await?],
         Part::Pruning => pruning::measure(servers, calibration, &Burst::new(sizes.orders, runs), steady_s).await?,
         Part::Single => {
             let mut measured = Vec::new();
@@ -186,6 +196,7 @@ pub(crate) async fn measure(
         Part::ShopCompare => shops::comparisons(calibration, runs).await?,
         Part::ShopReconcile => reconciliation::measure(calibration, sizes.reconciled, runs).await?,
         Part::Console => console::measure(calibration, sizes.searched, runs).await?,
+        Part::DryRun => dry_run::measure(servers, sizes.searched).await?,
         Part::Anatomy => anatomy::measure(servers, sizes.scale, runs).await?,
     };
 

@@ -5,7 +5,8 @@ use std::path::Path;
 use anyhow::{Result, anyhow};
 use plotters::prelude::*;
 
-use crate::results::{Measurement, with_commas};
+use crate::ratio::with_commas;
+use crate::results::Measurement;
 
 /// Names of the plotted measurements, with their labels.
 const BARS: [(&str, &str); 5] = [

@@ -7,6 +7,7 @@ use comfy_table::{Cell, CellAlignment, Table, presets};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::ratio::{Ratio, format_number, with_commas};
 use crate::servers::Cpu;
 
 /// Percentiles of a delay, usually from an order's deadline to its close.
@@ -46,7 +47,7 @@ pub(crate) struct Run {
     pub(crate) cpu: Option<Cpu>,
     /// Time of the calibration around this run, relative to its best time.
     pub(crate) slowdown: Option<f64>,
-    /// Further values, by a label that includes their unit.
+    /// Further values, by a label that includes their unit. Quotients belong in [`Measurement::with_ratio`].
     #[serde(rename = "more")]
     pub(crate) extra: BTreeMap<&'static str, f64>,
 }
@@ -62,17 +63,8 @@ pub(crate) struct Measurement {
     #[serde(rename = "beside")]
     pub(crate) baseline: &'static str,
     pub(crate) runs: Vec<Run>,
-}
-
-/// A measured value and the bound that it should meet.
-#[derive(Debug, Clone)]
-pub(crate) struct Goal {
-    pub(crate) description: String,
-    pub(crate) value: f64,
-    /// Exactly one of `at_least` and `at_most` is set.
-    pub(crate) at_least: Option<f64>,
-    pub(crate) at_most: Option<f64>,
-    pub(crate) met: bool,
+    #[serde(skip)]
+    ratios: Vec<(&'static str, Ratio)>,
 }
 
 impl Measurement {
@@ -82,12 +74,25 @@ impl Measurement {
             description: description.into(),
             baseline: "",
             runs,
+            ratios: Vec::new(),
         }
     }
 
     /// Sets the description of the baseline.
     pub(crate) fn compared_with(self, baseline: &'static str) -> Self {
         Self { baseline, ..self }
+    }
+
+    /// Adds a ratio of medians to the details.
+    pub(crate) fn with_ratio(mut self, label: &'static str, ratio: Ratio) -> Self {
+        self.ratios.push((label, ratio));
+        self
+    }
+
+    /// Adds the ratio of two values of [`Run::extra`] to the details.
+    pub(crate) fn with_ratio_of(self, label: &'static str, numerator: &str, denominator: &str) -> Self {
+        let ratio = self.ratio_of(numerator, denominator);
+        self.with_ratio(label, ratio)
     }
 
     pub(crate) fn rate(&self) -> f64 {
@@ -98,9 +103,14 @@ impl Measurement {
         self.median(|run| run.limit)
     }
 
-    /// Returns the median of each run's rate divided by its limit. Dividing per run cancels the noise that they share.
-    pub(crate) fn ratio(&self) -> f64 {
-        self.median(|run| Some(run.rate? / run.limit?))
+    /// Returns the median rate divided by the median limit.
+    pub(crate) fn ratio(&self) -> Ratio {
+        Ratio::of(self.rate(), self.limit())
+    }
+
+    /// Divides the medians of two values of [`Run::extra`].
+    pub(crate) fn ratio_of(&self, numerator: &str, denominator: &str) -> Ratio {
+        Ratio::of(self.extra(numerator), self.extra(denominator))
     }
 
     pub(crate) fn extra(&self, name: &str) -> f64 {
@@ -136,12 +146,12 @@ impl Measurement {
         let sorted = self.sorted(&value_of);
         match sorted[..] {
             [] => String::new(),
-            [one] => with_commas(one),
+            [one] => format_number(one),
             [low, .., high] => format!(
                 "{} ({} to {})",
-                with_commas(self.median(value_of)),
-                with_commas(low),
-                with_commas(high)
+                format_number(self.median(value_of)),
+                format_number(low),
+                format_number(high)
             ),
         }
     }
@@ -176,29 +186,14 @@ impl Measurement {
             .extra
             .keys()
             .map(|name| format!("{name}: {}", format_number(self.extra(name))));
-        baseline.into_iter().chain(values).collect::<Vec<_>>().join("; ")
-    }
-}
+        let ratios = self.ratios.iter().map(|(label, ratio)| format!("{label}: {ratio}"));
 
-impl Goal {
-    pub(crate) fn at_least(bound: f64, description: &str, value: f64) -> Self {
-        Self {
-            description: description.to_owned(),
-            value,
-            at_least: Some(bound),
-            at_most: None,
-            met: value >= bound,
-        }
-    }
-
-    pub(crate) fn at_most(bound: f64, description: &str, value: f64) -> Self {
-        Self {
-            description: description.to_owned(),
-            value,
-            at_least: None,
-            at_most: Some(bound),
-            met: value <= bound,
-        }
+        baseline
+            .into_iter()
+            .chain(values)
+            .chain(ratios)
+            .collect::<Vec<_>>()
+            .join("; ")
     }
 }
 
@@ -217,7 +212,7 @@ pub(crate) fn table(measurements: &[Measurement]) -> String {
     ]);
 
     for measurement in measurements {
-        let ratio = measurement.ratio();
+        let ratio = measurement.ratio().value();
         table.add_row([
             Cell::new(&measurement.description),
             Cell::new(measurement.runs.len()),
@@ -238,53 +233,8 @@ pub(crate) fn table(measurements: &[Measurement]) -> String {
     table.to_string()
 }
 
-pub(crate) fn goals_table(goals: &[Goal]) -> String {
-    let mut table = Table::new();
-    table.load_preset(presets::ASCII_MARKDOWN);
-    table.set_header(["goal", "bound", "measured", "met"]);
-
-    for goal in goals {
-        let bound = match (goal.at_least, goal.at_most) {
-            (Some(bound), _) => format!("at least {}", format_number(bound)),
-            (_, Some(bound)) => format!("at most {}", format_number(bound)),
-            _ => String::new(),
-        };
-        table.add_row([
-            goal.description.clone(),
-            bound,
-            format_number(goal.value),
-            if goal.met { "yes" } else { "no" }.to_owned(),
-        ]);
-    }
-
-    table.to_string()
-}
-
 pub(crate) fn json(machine: &Value, measurements: &[Measurement]) -> Value {
     json!({ "machine": machine, "measurements": measurements })
-}
-
-/// Formats a number with decimals only if it is small and has any: `1.23`, `3`, `1,234`.
-fn format_number(value: f64) -> String {
-    if value.abs() >= 10.0 || value.fract() == 0.0 {
-        with_commas(value)
-    } else {
-        format!("{value:.2}")
-    }
-}
-
-/// Rounds to an integer with thousands separators: `12,345`.
-pub(crate) fn with_commas(value: f64) -> String {
-    let digits = format!("{:.0}", value.abs());
-    let mut text = String::new();
-    for (index, digit) in digits.chars().enumerate() {
-        if index > 0 && (digits.len() - index) % 3 == 0 {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-
-    if value <= -0.5 { format!("-{text}") } else { text }
 }
 
 /// Formats a measurement as one line of progress output.

@@ -47,7 +47,7 @@ pub(crate) struct Sizes {
     pub(crate) reads: u32,
     /// Payments in the reconciled statement, and orders in its shop.
     pub(crate) reconciled: u32,
-    /// Orders among which the console searches.
+    /// Orders among which the console searches, and orders beside those of a dry run.
     pub(crate) searched: u32,
     /// Duration of the flows in the parts `hops`, `alternatives` and `reads`.
     pub(crate) short_s: u32,

@@ -3,9 +3,10 @@
 use anyhow::Result;
 use time::format_description::well_known::Rfc3339;
 
-use crate::bursts::with_enough_lead;
+use crate::bursts::lead_s;
 use crate::calibration::Calibration;
 use crate::flows::paced;
+use crate::lead::{Lead, until_in_time};
 use crate::limits;
 use crate::results::{Lateness, Measurement, Run};
 use crate::servers::Servers;
@@ -20,17 +21,18 @@ pub(crate) async fn burst(
     timers: u32,
     runs: usize,
 ) -> Result<Measurement> {
-    let run = async || with_enough_lead(timers, async |lead_s| burst_after(servers, timers, lead_s).await).await;
+    let lead = Lead::new(lead_s(timers));
+    let run = async || until_in_time(async || burst_after(servers, timers, &lead).await).await;
     let runs = calibration.repeat(runs, run).await?;
 
     let description = format!("timers: {timers} due at one instant");
     Ok(Measurement::new("timers", description, runs))
 }
 
-/// Runs a burst that is due in `lead_s` seconds. Returns `None` if the setup takes longer than that.
-async fn burst_after(servers: &Servers, timers: u32, lead_s: f64) -> Result<Option<Run>> {
+/// Runs a burst that is due after `lead`. Returns `None` if the setup takes longer than that.
+async fn burst_after(servers: &Servers, timers: u32, lead: &Lead) -> Result<Option<Run>> {
     let stage = Stage::new(servers).await;
-    let deadline = stage.seconds_from_now(lead_s).await?;
+    let deadline = stage.seconds_from_now(lead.seconds()).await?;
 
     let at = deadline.format(&Rfc3339)?;
     let arm = format!(
@@ -43,7 +45,7 @@ async fn burst_after(servers: &Servers, timers: u32, lead_s: f64) -> Result<Opti
     stage.vacuum_and_checkpoint().await?;
 
     let running = stage.start(&["--only", "worker"], 1, "consuming").await?;
-    if stage.ensure_before(deadline).await.is_err() {
+    if !lead.end_setup(&stage, deadline).await? {
         stage.stop(running).await?;
         stage.world.close().await;
         return Ok(None);

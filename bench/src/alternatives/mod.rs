@@ -12,6 +12,7 @@ use anyhow::Result;
 use crate::alternatives::redis_server::RedisServer;
 use crate::alternatives::scheduler::Kind;
 use crate::calibration::Calibration;
+use crate::ratio::Ratio;
 use crate::results::Measurement;
 use crate::servers::Servers;
 
@@ -76,17 +77,16 @@ pub(crate) async fn measure(
     });
 
     for _ in 0..runs {
-        let mut overdue_rate = None;
         for (candidate, measurement) in CANDIDATES.iter().zip(&mut measurements) {
             let contest = async || contest::run(candidate.kind, servers, &redis, burst, seconds).await;
-            let mut run = calibration.run_undisturbed(contest).await?;
-
-            let rate = run.rate.unwrap_or_default();
-            run.extra
-                .insert("rate relative to Overdue", rate / *overdue_rate.get_or_insert(rate));
-            measurement.runs.push(run);
+            measurement.runs.push(calibration.run_undisturbed(contest).await?);
         }
     }
 
-    Ok(measurements.into())
+    let overdue_rate = measurements[0].rate();
+    let compare = |measurement: Measurement| {
+        let ratio = Ratio::of(measurement.rate(), overdue_rate);
+        measurement.with_ratio("rate relative to Overdue", ratio)
+    };
+    Ok(measurements.map(compare).into())
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 
 use super::trial::{Group, Timeline, Trial};
 use crate::results::{Lateness, Measurement, Run};
@@ -16,7 +16,8 @@ use crate::stage::Stage;
 pub(crate) const SHORTEST_S: &str = "payment to paid order, minimum (s)";
 pub(crate) const P50_S: &str = "payment to paid order, p50 (s)";
 pub(crate) const P99_S: &str = "payment to paid order, p99 (s)";
-pub(crate) const LATER_AGE_RATIO: &str = "later payments, sped up: age when found / age when paid, maximum";
+pub(crate) const AGE_WHEN_FOUND: &str = "slowest later payment, sped up: age when found (ms)";
+pub(crate) const AGE_WHEN_PAID: &str = "slowest later payment, sped up: age when paid (ms)";
 pub(crate) const ABANDONED_EXTRA_CALLS: &str = "abandoned order, sped up: additional calls";
 pub(crate) const RECORDED_EXTRA_CALLS: &str = "order that the shop records: additional calls";
 
@@ -73,9 +74,8 @@ pub(super) async fn measure(servers: &Servers, customers: u32) -> Result<Measure
     }
 
     let mut run = recovery_times(&standard.timelines(&lost).await?);
-    let age_ratio_max = fast.timelines(&later).await?.iter().map(age_ratio).fold(0.0, f64::max);
+    run.extra.extend(slowest_ages(&fast.timelines(&later).await?)?);
     run.extra.extend([
-        (LATER_AGE_RATIO, age_ratio_max),
         (ABANDONED_EXTRA_CALLS, fast.calls(&abandoned) - off.calls(&abandoned)),
         ("abandoned order: calls without early queries", off.calls(&abandoned)),
         (RECORDED_EXTRA_CALLS, standard.calls(&recorded) - off.calls(&recorded)),
@@ -129,6 +129,17 @@ fn recovery_times(payments: &[Timeline]) -> Run {
         extra: extra.into(),
         ..Run::default()
     }
+}
+
+/// Returns the ages of the payment that was found latest in relation to its age.
+fn slowest_ages(payments: &[Timeline]) -> Result<[(&'static str, f64); 2]> {
+    let slowest = payments
+        .iter()
+        .max_by(|left, right| age_ratio(left).total_cmp(&age_ratio(right)))
+        .context("there are no later payments")?;
+
+    let times = [(AGE_WHEN_FOUND, slowest.found_at), (AGE_WHEN_PAID, slowest.paid_at)];
+    Ok(times.map(|(label, at)| (label, (at - slowest.started_at).as_seconds_f64() * 1000.0)))
 }
 
 fn age_ratio(payment: &Timeline) -> f64 {

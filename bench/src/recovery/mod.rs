@@ -7,7 +7,7 @@ mod trial;
 use anyhow::Result;
 
 pub(crate) use self::lost_notifications::{
-    ABANDONED_EXTRA_CALLS, LATER_AGE_RATIO, P50_S, P99_S, RECORDED_EXTRA_CALLS, SHORTEST_S,
+    ABANDONED_EXTRA_CALLS, AGE_WHEN_FOUND, AGE_WHEN_PAID, P50_S, P99_S, RECORDED_EXTRA_CALLS, SHORTEST_S,
 };
 use crate::results::Measurement;
 use crate::servers::Servers;

@@ -20,8 +20,9 @@ use crate::results::{Lateness, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
 
-/// Key in [`Run::extra`]: p99 checkout latency during closes, divided by the baseline.
-pub(crate) const SLOWDOWN: &str = "customers' p99, times that without";
+// Keys in `Run::extra`: p99 checkout latency.
+pub(crate) const DURING_CLOSES: &str = "customers' p99 ms";
+pub(crate) const WITHOUT_CLOSES: &str = "without ms";
 
 /// Key in [`Run::extra`]: customers' deadlocks during closes, minus the baseline.
 pub(crate) const DEADLOCKS: &str = "more deadlocks";
@@ -106,10 +107,8 @@ pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -
     let isolated = Phase::Isolated.select(&checkouts, run_start);
     let shared = Phase::Shared.select(&checkouts, run_start);
     run.extra.extend([
-        (SLOWDOWN, p99_ms(&isolated) / p99_ms(&baseline)),
-        ("times on one machine", p99_ms(&shared) / p99_ms(&baseline)),
-        ("customers' p99 ms", p99_ms(&isolated)),
-        ("without ms", p99_ms(&baseline)),
+        (DURING_CLOSES, p99_ms(&isolated)),
+        (WITHOUT_CLOSES, p99_ms(&baseline)),
         ("on one machine ms", p99_ms(&shared)),
         ("beside a loop ms", p99_ms(&checkouts_during_loop(shop, seconds).await?)),
         (

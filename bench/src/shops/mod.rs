@@ -16,7 +16,7 @@ use anyhow::Result;
 
 use self::bench_shop::{BenchShop, Variant, sql_time};
 use self::busy_shop::CLOSED_PER_SECOND;
-pub(crate) use self::busy_shop::{DEADLOCKS, SLOWDOWN};
+pub(crate) use self::busy_shop::{DEADLOCKS, DURING_CLOSES, WITHOUT_CLOSES};
 use self::closing_loop::ClosingLoop;
 use self::customers::Customers;
 use self::setup::{BASELINE, LEAD_S, close_burst, deadline, start, wait_for_first_search};
