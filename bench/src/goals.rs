@@ -71,8 +71,8 @@ impl<'a> Goals<'a> {
 
     fn check_odd_deadlines(&mut self) {
         if let Some(odd) = self.find("odd") {
-            self.at_most(10.0, "odd deadlines: lateness p50, ms", odd.p50_ms());
-            self.at_most(30.0, "odd deadlines: lateness p99, ms", odd.p99_ms());
+            self.at_most(40.0, "odd deadlines: lateness p50, ms", odd.p50_ms());
+            self.at_most(80.0, "odd deadlines: lateness p99, ms", odd.p99_ms());
             self.at_most(
                 1.1,
                 "odd deadlines: database lookups per order",
@@ -81,8 +81,8 @@ impl<'a> Goals<'a> {
         }
 
         if let Some(odd) = self.find("timers_odd") {
-            self.at_most(10.0, "timers at arbitrary times: lateness p50, ms", odd.p50_ms());
-            self.at_most(30.0, "timers at arbitrary times: lateness p99, ms", odd.p99_ms());
+            self.at_most(40.0, "timers at arbitrary times: lateness p50, ms", odd.p50_ms());
+            self.at_most(80.0, "timers at arbitrary times: lateness p99, ms", odd.p99_ms());
         }
     }
 
@@ -123,7 +123,7 @@ impl<'a> Goals<'a> {
         }
 
         if let Some(steady) = self.find("steady") {
-            self.at_most(15.0, "steady: lateness p99, ms", steady.p99_ms());
+            self.at_most(40.0, "steady: lateness p99, ms", steady.p99_ms());
         }
     }
 

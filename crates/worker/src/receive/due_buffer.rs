@@ -3,6 +3,7 @@
 //! Orders are filed in time slots of 10 ms, and point to the message that brought them. One message may have orders in
 //! many slots, so it counts those that are still open.
 
+mod slots;
 #[cfg(test)]
 mod tests;
 
@@ -19,6 +20,8 @@ use time::OffsetDateTime;
 use tokio::sync::Notify;
 use tokio::sync::futures::OwnedNotified;
 
+use self::slots::{end_of_slot, start_of_batch};
+
 /// Keeps orders in memory until they are due, together with the messages that brought them. A message is acknowledged
 /// when the last of its orders is settled, so the broker delivers it again if the worker dies.
 ///
@@ -29,7 +32,7 @@ use tokio::sync::futures::OwnedNotified;
 #[derive(Clone)]
 pub(crate) struct DueBuffer {
     state: Arc<Mutex<State>>,
-    /// Wakes waiting pipelines if an order is due sooner than all others.
+    /// Wakes waiting pipelines if the next batch starts sooner than they expect.
     earlier_due: Arc<Notify>,
     /// Metric with the number of orders in the buffer.
     buffered_orders: Gauge,
@@ -87,10 +90,6 @@ pub(crate) struct SessionBuffer {
     has_settled: Arc<Notify>,
 }
 
-/// Orders that fall due within the same slot are settled together at its end. Longer slots would make batches
-/// larger and cheaper, but would delay every order.
-const SLOT: Duration = Duration::from_millis(10);
-
 /// Number of orders from which the buffer counts as full.
 const ORDERS_FULL: usize = 131_072;
 
@@ -132,10 +131,10 @@ impl DueBuffer {
         state.orders >= 2 * ORDERS_FULL || state.bytes >= 2 * BYTES_FULL
     }
 
-    /// Returns the time until the first slot ends. `None` means that no order waits.
+    /// Returns the time until the next batch starts. `None` means that no order waits.
     pub(crate) fn next_due_in(&self, now: OffsetDateTime) -> Option<Duration> {
-        let end = self.state.lock().first_slot_end()?;
-        Some(Duration::try_from(end - now).unwrap_or_default())
+        let start = self.state.lock().next_batch_at()?;
+        Some(Duration::try_from(start - now).unwrap_or_default())
     }
 
     /// Returns the number of orders that are due and not taken yet. Orders of ended sessions may be included.
@@ -148,7 +147,7 @@ impl DueBuffer {
         self.state.lock().sessions.len()
     }
 
-    /// Completes when an order is added that is due sooner than all others. The future also notices orders that are
+    /// Completes when an order is added that makes the next batch start sooner. The future also notices orders that are
     /// added between this call and its first poll.
     pub(crate) fn earlier_due(&self) -> OwnedNotified {
         Arc::clone(&self.earlier_due).notified_owned()
@@ -159,6 +158,9 @@ impl DueBuffer {
     pub(crate) fn take_due(&self, now: OffsetDateTime, orders_max: usize) -> Vec<BufferedOrder> {
         let mut state = self.state.lock();
         let mut due = Vec::new();
+        if state.next_batch_at().is_none_or(|start| start > now) {
+            return due;
+        }
 
         while let Some(mut slot) = state.slots.first_entry()
             && *slot.key() <= now
@@ -218,8 +220,8 @@ impl DueBuffer {
 }
 
 impl State {
-    fn first_slot_end(&self) -> Option<OffsetDateTime> {
-        self.slots.first_key_value().map(|(end, _)| *end)
+    fn next_batch_at(&self) -> Option<OffsetDateTime> {
+        start_of_batch(self.slots.iter().map(|(end, orders)| (*end, orders.len())))
     }
 
     /// Hands the message over to its session for acknowledgement if all its orders are settled.
@@ -263,7 +265,7 @@ impl SessionBuffer {
         let key = (self.session, message.tag());
         let message = Arc::new(message);
         let mut state = self.buffer.state.lock();
-        let first_before = state.first_slot_end();
+        let start_before = state.next_batch_at();
 
         let mut open_orders = 0;
         for (index, (_, due)) in message.deadlines().into_iter().flatten().enumerate() {
@@ -281,7 +283,7 @@ impl SessionBuffer {
         }
 
         // Other pipelines are woken as well, because this one may have received more than it can settle alone.
-        if first_before.is_none_or(|before| state.first_slot_end().is_some_and(|first| first < before)) {
+        if start_before.is_none_or(|before| state.next_batch_at().is_some_and(|start| start < before)) {
             self.buffer.earlier_due.notify_waiters();
         }
     }
@@ -332,15 +334,4 @@ impl Drop for SessionBuffer {
 
         self.buffer.buffered_orders.dec_by((before - state.orders) as i64);
     }
-}
-
-/// Rounds a time up to a multiple of [`SLOT`].
-fn end_of_slot(due: OffsetDateTime) -> OffsetDateTime {
-    let slot_ns = SLOT.as_nanos().cast_signed();
-    let over_ns = due.unix_timestamp_nanos().rem_euclid(slot_ns);
-    let rest = Duration::from_nanos(u64::try_from((slot_ns - over_ns) % slot_ns).unwrap_or_default());
-
-    // The latest representable instants cannot be rounded up.
-    due.checked_add(time::Duration::try_from(rest).unwrap_or_default())
-        .unwrap_or(due)
 }

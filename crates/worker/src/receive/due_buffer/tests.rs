@@ -16,14 +16,14 @@ fn names(orders: &[BufferedOrder]) -> Vec<String> {
     names
 }
 
-/// Returns a buffer with three messages: `a` and `b`, due after 5 and 900 ms; `c`, after 9 ms; `d`, after 11 ms.
+/// Returns a buffer with three messages: `a` and `b`, due after 5 and 900 ms; `c`, after 9 ms; `d`, after 31 ms.
 fn filled_buffer() -> (DueBuffer, SessionBuffer) {
     let due = |ms| Deadline::at(at(ms));
     let buffer = DueBuffer::new(Gauge::default());
     let mut session = buffer.join();
     session.add(relay_message(1, &[(id("a"), due(5)), (id("b"), due(900))]));
     session.add(relay_message(2, &[(id("c"), due(9))]));
-    session.add(relay_message(3, &[(id("d"), due(11))]));
+    session.add(relay_message(3, &[(id("d"), due(31))]));
     (buffer, session)
 }
 
@@ -36,8 +36,18 @@ fn orders_of_a_slot_are_taken_together_and_not_before_its_end() {
     let due = buffer.take_due(at(10), 10);
     assert_eq!(names(&due), vec!["a".to_owned(), "c".to_owned()]);
     assert_eq!(messages_of(&due).len(), 2);
-    assert_eq!(buffer.next_due_in(at(10)), Some(Duration::from_millis(10)));
+    assert_eq!(buffer.next_due_in(at(10)), Some(Duration::from_millis(30)));
     assert_eq!(names(&buffer.take_due(at(2_000), 1)), ["d"], "no more than the maximum");
+}
+
+#[test]
+fn orders_of_a_steady_flow_share_a_batch() {
+    let (buffer, mut session) = filled_buffer();
+    session.add(relay_message(4, &[(id("e"), Deadline::at(at(18)))]));
+
+    assert_eq!(buffer.next_due_in(at(0)), Some(Duration::from_millis(40)));
+    assert!(buffer.take_due(at(39), 10).is_empty());
+    assert_eq!(names(&buffer.take_due(at(40), 10)), ["a", "c", "d", "e"]);
 }
 
 #[test]
@@ -88,7 +98,10 @@ async fn an_earlier_due_order_wakes_waiting_pipelines() {
     session.add(relay_message(4, &[(id("later"), Deadline::at(at(5_000)))]));
     assert!(!is_woken().await);
 
-    session.add(relay_message(5, &[(id("overdue"), Deadline::at(at(0)))]));
+    session.add(relay_message(
+        5,
+        &[(id("overdue"), Deadline::at(now() - Duration::from_secs(1)))],
+    ));
     assert!(is_woken().await);
 
     let earlier_due = buffer.earlier_due();
