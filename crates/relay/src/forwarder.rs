@@ -102,13 +102,13 @@ impl Forwarder {
         metrics: RelayMetrics,
     ) -> Self {
         Self {
+            pace: Pace::new(outbox.row_kind()),
             outbox,
             sender,
             confirm_timeout,
             pool,
             connection: None,
             metrics,
-            pace: Pace::new(),
         }
     }
 

@@ -34,6 +34,8 @@ pub(crate) struct Outbox {
     /// True if the last batch of timeouts was full, so that more of them may be waiting.
     has_backlog: bool,
     event_throttle: EventThrottle,
+    /// Time from which the outbox is searched for oversized events again.
+    oversized_due_at: Instant,
     parking: ParkingQueue,
     rejected: RejectedEvents,
     trail: TrailLimit,
@@ -70,6 +72,9 @@ const BATCH_EVENTS: usize = 512;
 /// bulk job that has armed very many orders with later deadlines.
 const DUE_SOON: Duration = Duration::from_mins(1);
 
+/// Pause after a search for oversized events that found none.
+const OVERSIZED_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Delay before a timeout that its lane rejected is retried.
 const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(2);
 
@@ -93,6 +98,7 @@ impl Outbox {
             due_soon_cursor: OutboxCursor::default(),
             has_backlog: false,
             event_throttle: EventThrottle::default(),
+            oversized_due_at: Instant::now(),
             parking,
             rejected,
             trail,
@@ -224,7 +230,7 @@ impl Outbox {
 
         let failure = if size == BatchSize::Full {
             self.measure_backlog(connection, &claimed).await.err()
-        } else if self.cursor.is_full_scan() {
+        } else if self.cursor.is_full_scan() && Instant::now() >= self.oversized_due_at {
             // Oversized events can wait until the others have been sent.
             self.park_oversized_events(connection).await.err()
         } else {
@@ -254,10 +260,14 @@ impl Outbox {
         Ok(())
     }
 
-    async fn park_oversized_events(&self, connection: &mut PgConnection) -> Result<(), StatementError> {
+    async fn park_oversized_events(&mut self, connection: &mut PgConnection) -> Result<(), StatementError> {
         let oversized = self
             .run(claim_oversized_events(connection, self.settings.lease))
             .await?;
+
+        if oversized.is_empty() {
+            self.oversized_due_at = Instant::now() + OVERSIZED_INTERVAL;
+        }
         self.parking.add(oversized);
         Ok(())
     }

@@ -66,7 +66,7 @@ impl TrailLimit {
     }
 }
 
-/// Writes entries as a step of this name. It waits at most 100 ms for locks.
+/// Writes entries as a step of this name. It waits at most 100 ms for locks, and not for the disk.
 pub(crate) async fn write(
     connection: &mut PgConnection,
     step: &str,
@@ -83,10 +83,8 @@ pub(crate) async fn write(
                   select subject, $1, 'relay', detail, at
                   from unnest($2::text[], $3::text[], $4::timestamptz[]) as entries (subject, detail, at)";
 
-    let mut transaction = connection.begin().await?;
-    sqlx::query("set local lock_timeout = '100ms'")
-        .execute(&mut *transaction)
-        .await?;
+    let begin = "begin; set local lock_timeout = '100ms'; set local synchronous_commit = off";
+    let mut transaction = connection.begin_with(begin).await?;
     sqlx::query(insert)
         .bind(step)
         .bind(subjects)
