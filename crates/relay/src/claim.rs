@@ -292,14 +292,17 @@ pub(crate) async fn claim_events(
     .await
 }
 
-/// Returns the ID of the newest row with events, or 0. With the statistics of an empty outbox, `max(id)` would read the
-/// whole index.
-pub(crate) async fn newest_event(connection: &mut PgConnection) -> Result<i64, sqlx::Error> {
-    let newest = "select coalesce((select id from outbox where event is not null order by id desc limit 1), 0)";
+/// Returns the ID of the newest row with the events of a burst, or 0 if no recent row has so many. Only a worker that
+/// is behind settles batches of that size.
+pub(crate) async fn newest_burst(connection: &mut PgConnection) -> Result<i64, sqlx::Error> {
+    let newest = "select coalesce(max(id), 0)
+                  from (select id, events from outbox where event is not null order by id desc limit 256) recent
+                  where events >= 200";
     sqlx::query_scalar(newest).fetch_one(connection).await
 }
 
-/// Returns the ID of the newest row with a timeout, or 0. It avoids `max(id)` as [`newest_event`] does.
+/// Returns the ID of the newest row with a timeout, or 0. With the statistics of an empty outbox, `max(id)` would read
+/// the whole index.
 pub(crate) async fn newest_timeout(connection: &mut PgConnection) -> Result<i64, sqlx::Error> {
     let newest = "select coalesce((select id from outbox where event is null order by id desc limit 1), 0)";
     sqlx::query_scalar(newest).fetch_one(connection).await

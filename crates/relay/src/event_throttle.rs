@@ -1,11 +1,10 @@
 use std::time::{Duration, Instant};
 
-/// `EventThrottle` computes the pause between batches of events while many orders are being settled. Closing orders on
-/// time is urgent and announcing them is not, so the pauses leave most of the time of PostgreSQL and RabbitMQ to the
-/// orders.
+/// `EventThrottle` computes the pause between batches of events during a burst. Closing orders on time is urgent and
+/// announcing them is not, so the pauses leave most of the time of PostgreSQL and RabbitMQ to the orders.
 #[derive(Debug, Default)]
 pub(crate) struct EventThrottle {
-    /// ID of the newest outbox row with events, as of the last full batch.
+    /// ID of the newest outbox row with the events of a burst, as of the last full batch.
     newest: i64,
     /// Time at which `newest` last increased.
     newer_found_at: Option<Instant>,
@@ -13,15 +12,15 @@ pub(crate) struct EventThrottle {
     oldest_age: Duration,
 }
 
-/// Time without a new event after which the backlog no longer counts as growing. It is longer than the pause between
+/// Time without such a row after which the backlog no longer counts as growing. It is longer than the pause between
 /// two batches of orders, in which several batches of events may be sent.
 const GROWTH_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
-/// Age up to which events yield most of the time to orders.
-const YIELDING_AGE_MAX: Duration = Duration::from_secs(10);
+/// Age up to which events yield most of the time to orders. From one minute on, `doctor` reports them as delayed.
+const YIELDING_AGE_MAX: Duration = Duration::from_secs(45);
 
 impl EventThrottle {
-    /// Records the backlog after a full batch: the age of its oldest event, and the ID of the newest row in the outbox.
+    /// Records the backlog after a full batch: the age of its oldest event, and the ID of the newest row of a burst.
     pub(crate) fn record_backlog(&mut self, oldest_age: Duration, newest: i64) {
         self.oldest_age = oldest_age;
 
@@ -35,9 +34,9 @@ impl EventThrottle {
         self.newer_found_at.is_some_and(|at| at.elapsed() < GROWTH_INTERVAL_MAX)
     }
 
-    /// Returns the pause after a full batch that took this long. A growing backlog means that orders are being settled:
-    /// events then use a tenth of the time, or half of it once the oldest has waited for long. Without new events there
-    /// is no pause.
+    /// Returns the pause after a full batch that took this long. A growing backlog means that the burst continues:
+    /// events then use a tenth of the time, or half of it once the oldest has waited for long. Otherwise there is no
+    /// pause.
     pub(crate) fn pause_after(&self, elapsed: Duration) -> Duration {
         if !self.is_growing() {
             Duration::ZERO

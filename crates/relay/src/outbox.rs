@@ -10,7 +10,7 @@ use sqlx::PgConnection;
 use trace::Throttle;
 
 use crate::claim::{
-    ClaimedEvent, ClaimedTimeouts, claim_events, claim_oversized_events, claim_timeouts, delete, newest_event,
+    ClaimedEvent, ClaimedTimeouts, claim_events, claim_oversized_events, claim_timeouts, delete, newest_burst,
     newest_timeout, record_watched, release,
 };
 use crate::event_throttle::EventThrottle;
@@ -254,7 +254,7 @@ impl Outbox {
         claimed: &[ClaimedEvent],
     ) -> Result<(), StatementError> {
         let oldest_age = claimed.iter().map(|row| row.age).max().unwrap_or_default();
-        let newest = self.run(newest_event(connection)).await?;
+        let newest = self.run(newest_burst(connection)).await?;
 
         self.event_throttle.record_backlog(oldest_age, newest);
         Ok(())
