@@ -40,6 +40,10 @@ const ARMING_DURATION: Duration = Duration::from_secs(2);
 /// If no order closes for this long, the remaining orders count as lost.
 const STALL_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Time between two counts of the pending orders. In a burst, the shorter one would take a tenth of the machine.
+const BURST_POLL: Duration = Duration::from_secs(1);
+const FLOW_POLL: Duration = Duration::from_millis(50);
+
 /// Orders of a burst that get a concurrent payment.
 const PAYMENTS: u32 = 100;
 
@@ -151,7 +155,7 @@ impl<'a> Contest<'a> {
     }
 
     /// Waits until no order is pending or progress stalls. Returns the pending count and the time of the last close.
-    async fn wait_until_finished(&self) -> Result<(i64, OffsetDateTime)> {
+    async fn wait_until_finished(&self, interval: Duration) -> Result<(i64, OffsetDateTime)> {
         let mut remaining = i64::MAX;
         let mut last_progress = Instant::now();
         loop {
@@ -163,7 +167,7 @@ impl<'a> Contest<'a> {
             if remaining == 0 || last_progress.elapsed() > STALL_TIMEOUT {
                 break;
             }
-            tokio::time::sleep(Duration::from_millis(50)).await;
+            tokio::time::sleep(interval).await;
         }
 
         let last = "select coalesce(max(closed_at), '2000-01-01Z') from orders";
@@ -291,7 +295,7 @@ async fn burst(kind: Option<Kind>, servers: &Servers, redis: &RedisServer, count
         }
         anyhow::Ok(paid)
     };
-    let (paid, finished) = futures_util::future::join(pay, contest.wait_until_finished()).await;
+    let (paid, finished) = futures_util::future::join(pay, contest.wait_until_finished(BURST_POLL)).await;
     let paid = paid?;
     let (remaining, last) = finished?;
 
@@ -331,7 +335,7 @@ async fn flow(
         .query_time("select max(payment_deadline) from orders")
         .await?;
     contest.stage.sleep_until(last).await?;
-    contest.wait_until_finished().await?;
+    contest.wait_until_finished(FLOW_POLL).await?;
 
     let cpu = contest.cpu()?.since(before).total() / f64::from(PER_SECOND * seconds) * 1e6;
     let lateness = contest.stage.lateness("o").await?;
@@ -358,7 +362,7 @@ async fn killed(
     let at_kill = contest.stage.world.query_i64(PENDING).await;
 
     contest.start().await?;
-    let (remaining, _) = contest.wait_until_finished().await?;
+    let (remaining, _) = contest.wait_until_finished(BURST_POLL).await?;
     extra.insert("pending at kill -9", at_kill as f64);
     extra.insert("never closed after kill -9", remaining as f64);
     contest.close().await;
