@@ -19,8 +19,8 @@ struct Part {
 
 enum Without {
     Nothing,
-    /// The statement's CTEs are cut from the first marker up to the second.
-    Ctes(&'static str, &'static str),
+    /// The first of these CTEs is replaced by an empty one. The second follows it in the statement.
+    Cte(&'static str, &'static str),
     /// These statements remove the part from the schema.
     Schema(&'static str),
     /// The statement does not update `inventory`.
@@ -58,7 +58,7 @@ const PARTS: [Part; 13] = [
     Part {
         name: "events",
         description: "the events",
-        without: Without::Ctes("announced as (", "armed as ("),
+        without: Without::Cte("announced", "armed"),
     },
     Part {
         name: "items",
@@ -68,12 +68,12 @@ const PARTS: [Part; 13] = [
     Part {
         name: "log",
         description: "the row of the log",
-        without: Without::Ctes("logged as (", "announced as ("),
+        without: Without::Cte("logged", "announced"),
     },
     Part {
         name: "key",
         description: "the idempotency key",
-        without: Without::Ctes("recorded as (", "missing_skus as ("),
+        without: Without::Cte("recorded", "totalled"),
     },
     Part {
         name: "stock",
@@ -121,7 +121,7 @@ const PARTS: [Part; 13] = [
 ];
 
 /// Mentions parameters whose only use may have been cut, because PostgreSQL infers their types from their use.
-const ARGUMENTS: &str = " where coalesce($4::text, $6::text, $7::text, $8::text, $10::text) is not null";
+const ARGUMENTS: &str = " and coalesce($4::text, $6::text, $7::text, $8::text, $10::text) is not null";
 
 // Keys in `Run::extra`: the database's CPU time for closing orders, and for loading them just before. The speed of a
 // virtual machine changes within seconds, but the ratio of these two does not.
@@ -252,7 +252,10 @@ fn close_statement(without: &Without) -> Result<String> {
     let close = statement("close")?;
 
     Ok(match without {
-        Without::Ctes(from, to) => close.replacen(between(close, from, to)?, "", 1) + ARGUMENTS,
+        Without::Cte(name, next) => {
+            let cte = between(close, &format!("{name} as ("), &format!("{next} as ("))?;
+            close.replacen(cte, &format!("{name} as (select where false),"), 1) + ARGUMENTS
+        }
         Without::Stock => {
             let stock = between(close, "stock as materialized (", "recorded as (")?;
             close.replacen(stock, "unwritten as (select where false),", 1)

@@ -153,3 +153,45 @@ async fn an_order_that_may_have_a_trade_closes_only_if_that_trade_was_queried() 
     assert_rows(&world, closed, &["begun", "no-trade-number", "queried"]).await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn events_are_written_before_the_stock_is_locked() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "due", "pending", "-1 minute").await;
+    let stock = "
+        insert into inventory values ('tea', 0, 2);
+        insert into order_items values ('due', 'tea', 2);
+        create table writes (position serial, relation text);
+        create function note_write() returns trigger language plpgsql
+            as $$ begin insert into writes (relation) values (tg_table_name); return new; end $$;
+        create trigger noted before update on inventory for each row execute function note_write();
+        create trigger noted before insert on outbox for each row execute function note_write()";
+    arrange(&world, stock).await;
+
+    assert_eq!(close_due(&world, "due").await, ["due"]);
+
+    let writes = "select string_agg(relation, ' ' order by position) from writes";
+    assert_rows(&world, writes, &["outbox inventory"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn each_order_is_logged_with_its_own_missing_skus() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "0 1 2", "pending", "-1 minute").await;
+    let stock = "
+        alter table order_items drop constraint order_items_sku_id_fkey;
+        insert into inventory values ('tea', 0, 2);
+        insert into order_items values ('0', 'tea', 2), ('1', 'pot', 1), ('1', 'cup', 1), ('2', 'lid', 1)";
+    arrange(&world, stock).await;
+
+    close_due(&world, "0 1 2").await;
+
+    let logged = [
+        "0 payment timeout",
+        "1 payment timeout; no stock came back of: cup, pot",
+        "2 payment timeout; no stock came back of: lid",
+    ];
+    assert_rows(&world, "select order_id || ' ' || reason from order_log", &logged).await;
+    world.close().await;
+}

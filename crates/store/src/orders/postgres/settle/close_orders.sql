@@ -121,6 +121,7 @@ settled as (
 recorded as (
     insert into idempotency_keys (key, order_id, outcome, created_at)
     select key, id, 'closed', closed_at from closed where is_first
+    returning 1
 ),
 
 -- Each session adds to rows of its own, so that closes do not wait for each other. A view may lack the amount or have
@@ -142,19 +143,21 @@ missing_skus as (
     select sku_id from reserved r where not exists (select from inventory s where s.sku_id = r.sku_id offset 0)
 ),
 
--- Items whose stock cannot be returned, because the SKU does not exist or the quantity is not positive.
+-- Items whose stock cannot be returned, because the SKU does not exist or the quantity is not positive. They form one
+-- object by order ID, because a join would compare each order of the batch with each of these.
 without_stock as (
-    select id, string_agg(sku_id, ', ' order by sku_id) as skus
-    from lines
-    where not quantity > 0 or sku_id in (select sku_id from missing_skus)
-    group by id
+    select jsonb_object_agg(id, skus) as skus
+    from (select id, string_agg(sku_id, ', ' order by sku_id) as skus
+          from lines
+          where not quantity > 0 or sku_id in (select sku_id from missing_skus)
+          group by id) per_order
 ),
 
 logged as (
     insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key,
                            operator_type, operator, at)
     select c.id, 'pending', 'closed',
-           $6 || coalesce('; no stock came back of: ' || without_stock.skus, '') || coalesce(
+           $6 || coalesce('; no stock came back of: ' || ((select skus from without_stock) ->> c.id), '') || coalesce(
                -- The shop has reopened the order, and may not have taken its stock again.
                case when $11::boolean then (
                    select case count(*) when 1 then '; closed for the second time, so its stock has returned twice'
@@ -164,7 +167,6 @@ logged as (
                case when c.is_first then '' else '; it had ended before' end),
            $4, c.key, $7, $8, c.closed_at
     from closed c
-    left join without_stock on without_stock.id = c.id
 ),
 
 -- The events have the form of `overdue_event`. Their text is put together here, because PostgreSQL's functions for JSON
@@ -174,20 +176,19 @@ logged as (
 announced as (
     insert into outbox (order_id, due_at, traceparent, event, event_id, data, events)
     select min(id), min(closed_at), $10, 'batch', min(key),
-           ('[' || string_agg(
-               '{"event":"order.closed","id":' || to_json(key) || ',"order_id":' || json_id
-               || ',"time":' || json_closed_at
-               || ',"data":{"order_id":' || json_id || ',"payment_deadline":' || json_deadline
-               || ',"closed_at":' || json_closed_at
-               || (select ',"reason":' || to_json($6::text) || ',"actor":' || to_json($4::text) || ',"amount_minor":')
-               || coalesce(amount_minor::text, 'null') || ',"currency":' || coalesce(to_json(currency)::text, 'null')
-               || ',"items":' || items || '}}', ',') || ']')::json,
+           ('[' || string_agg(concat(
+               '{"event":"order.closed","id":', to_json(key), ',"order_id":', json_id, ',"time":', json_closed_at,
+               ',"data":{"order_id":', json_id, ',"payment_deadline":', json_deadline, ',"closed_at":', json_closed_at,
+               (select ',"reason":' || to_json($6::text) || ',"actor":' || to_json($4::text) || ',"amount_minor":'),
+               coalesce(amount_minor::text, 'null'), ',"currency":', coalesce(to_json(currency), 'null'),
+               ',"items":', items, '}}'), ',') || ']')::json,
            count(*)
     from (select c.*, to_json(c.id)::text as json_id, to_json(c.closed_at)::text as json_closed_at, i.items,
                  sum(octet_length(i.items)) over (rows unbounded preceding) / 262144 as bytes_part
           from closed c, overdue_items(c.id) i
           where c.is_first) c
     group by bytes_part, (position - 1) / (select greatest(least(256, 524288 / (1500 + 6 * octet_length($6 || $4))), 1))
+    returning 1
 ),
 
 -- An order with a value in $9 gets a new timeout, at which the worker queries its trades once more.
@@ -199,12 +200,14 @@ armed as (
 -- The result: one row if the clocks differ, and otherwise one per closed order.
 select null as id, now, null as without_stock, null as late_s from clock where not agrees
 union all
-select c.id, c.closed_at, without_stock.skus,
+select c.id, c.closed_at, (select skus from without_stock) ->> c.id,
        -- Orders that were due before Overdue first ran here do not count as late.
        case when c.is_first
            and c.deadline >= coalesce((select registered_at from order_book where is_only), '-infinity')
            then date_part('epoch', c.closed_at - c.deadline) else 0 end
 from closed c
-left join without_stock on without_stock.id = c.id
 union all
+-- Reading `unwritten` locks the stock, for which checkouts and other batches then wait until the commit. The condition
+-- is always true, and makes PostgreSQL write keys and events first.
 select null, null, null, null from unwritten
+where (select count(*) from recorded) + (select count(*) from announced) >= 0
