@@ -160,8 +160,7 @@ impl Session for PostgresSession {
     }
 
     async fn commit(&mut self) -> Result<(), SqlError> {
-        // The query fails in an aborted transaction, which `commit` alone would roll back without an error.
-        self.wire.end("select; commit").await.map_err(|error| match error.kind {
+        self.wire.commit().await.map_err(|error| match error.kind {
             ErrorKind::Unreachable => SqlError::uncertain(error.text),
             _ => error.within("the commit failed"),
         })
@@ -202,6 +201,19 @@ impl Session for PostgresSession {
 
     async fn describe(&mut self, query: &Query) -> Result<Vec<ResultColumn>, SqlError> {
         catalog::result_columns(&query.render(literal), &mut self.wire).await
+    }
+
+    async fn describe_query(&mut self, query: &Query) -> Result<Vec<ResultColumn>, SqlError> {
+        // Errors are rare, so a restart costs less than a savepoint around each call.
+        let columns = catalog::query_columns(&query.render(literal), Scope::Shared, &mut self.wire).await;
+        if columns
+            .as_ref()
+            .is_err_and(|error| error.kind != ErrorKind::Unreachable)
+        {
+            self.wire.restart().await?;
+        }
+
+        columns
     }
 
     async fn full_reads(&mut self, query: &Query) -> Result<Vec<FullRead>, SqlError> {

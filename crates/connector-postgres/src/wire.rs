@@ -31,6 +31,8 @@ pub(crate) struct Wire {
     settings: String,
     /// Scope of the statements in the open transaction, if there is one.
     transaction: Option<Scope>,
+    /// True if a request has failed or was abandoned since [`Self::begin`].
+    may_be_aborted: bool,
     /// Types by their object ID.
     types: HashMap<u32, Type>,
 }
@@ -84,6 +86,7 @@ impl Wire {
             connection,
             settings,
             transaction: None,
+            may_be_aborted: false,
             types: HashMap::new(),
         }
     }
@@ -95,6 +98,7 @@ impl Wire {
 
     pub(crate) async fn begin(&mut self) -> Result<(), SqlError> {
         self.transaction = Some(Scope::Shared);
+        self.may_be_aborted = false;
         self.command(&format!("{BEGIN}; {}", self.settings)).await
     }
 
@@ -103,6 +107,26 @@ impl Wire {
         self.transaction = Some(Scope::Guarded);
         self.command(&format!("begin isolation level repeatable read; {}", self.settings))
             .await
+    }
+
+    /// Replaces a transaction that an error has aborted by a new one. Does nothing in a snapshot.
+    pub(crate) async fn restart(&mut self) -> Result<(), SqlError> {
+        if self.transaction != Some(Scope::Shared) {
+            return Ok(());
+        }
+
+        self.end("rollback").await?;
+        self.begin().await
+    }
+
+    pub(crate) async fn commit(&mut self) -> Result<(), SqlError> {
+        // The query fails in an aborted transaction, which `commit` alone would roll back without an error.
+        let sql = if self.may_be_aborted {
+            "select; commit"
+        } else {
+            "commit"
+        };
+        self.end(sql).await
     }
 
     /// Ends the transaction with these statements.
@@ -119,6 +143,22 @@ impl Wire {
     pub(crate) async fn fetch(&mut self, sql: &str) -> Result<Vec<Row>, SqlError> {
         let rows = self.run(&[sql], Scope::Shared).await.into_last_rows()?;
         self.decode(&rows).await
+    }
+
+    /// Returns the rows of several queries, which share a round trip and a transaction.
+    pub(crate) async fn fetch_each<const N: usize>(&mut self, queries: [String; N]) -> Result<[Vec<Row>; N], SqlError> {
+        let queries = queries.each_ref().map(String::as_str);
+        let Responses { completed, error } = self.run(&queries, Scope::Shared).await;
+        if let Some(error) = error {
+            return Err(error);
+        }
+
+        let mut results = [const { Vec::new() }; N];
+        for (rows, response) in results.iter_mut().zip(completed) {
+            *rows = self.decode(&response.rows).await?;
+        }
+
+        Ok(results)
     }
 
     /// Runs statements in one round trip. Outside of a transaction, they get their own.
@@ -176,6 +216,7 @@ impl Wire {
     }
 
     async fn send(&mut self, sql: String, rows_kept: usize) -> Responses {
+        let had_failure = std::mem::replace(&mut self.may_be_aborted, true);
         let mut messages = sqlx::raw_sql(AssertSqlSafe(sql)).fetch_many(&mut self.connection);
         let mut completed = Vec::new();
         let mut rows = Vec::new();
@@ -199,6 +240,7 @@ impl Wire {
             }
         }
 
+        self.may_be_aborted = had_failure;
         Responses { completed, error: None }
     }
 

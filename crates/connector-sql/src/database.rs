@@ -9,7 +9,7 @@ use shop_file::{Catalog, Settlement, ShopFile};
 use time::OffsetDateTime;
 
 use crate::driver::{Connection, Driver, Pool, SqlError};
-use crate::orders::{Columns, Schema, now};
+use crate::orders::{Columns, Schema};
 
 /// Time after which the types of the columns are read again, because a migration of the shop may change them.
 const COLUMNS_AGE_MAX: Duration = Duration::from_secs(1);
@@ -37,10 +37,13 @@ impl Database {
     /// Checks that the server is the primary and has the table of orders. Returns its time.
     pub(crate) async fn ready(&self) -> Result<OffsetDateTime, SqlError> {
         self.pool
-            .call(async |connection| {
+            .call_in_transaction(async |connection| {
                 self.require_primary(connection).await?;
                 self.schema(connection).await?;
-                now(connection).await
+                let now = connection.clock().await?;
+
+                connection.commit().await?;
+                Ok(now)
             })
             .await
     }
@@ -56,7 +59,7 @@ impl Database {
         )))
     }
 
-    /// Returns the file with the current types of its columns.
+    /// Returns the file with the current types of its columns. A transaction must not have locked or changed rows yet.
     pub(crate) async fn schema(&self, connection: &mut Connection) -> Result<Schema<'_>, SqlError> {
         let cached = *self.columns.lock();
         let columns = match cached {
@@ -108,11 +111,10 @@ impl Database {
         read: impl AsyncFnOnce(&mut Connection, Schema<'_>) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
         self.pool
-            .call(async |connection| {
+            .call_in_transaction(async |connection| {
                 let schema = self.schema(connection).await?;
-
-                connection.begin().await?;
                 let result = read(connection, schema).await?;
+
                 connection.commit().await?;
                 Ok(result)
             })

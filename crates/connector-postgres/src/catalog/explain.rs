@@ -8,11 +8,8 @@ use super::queries::with_target;
 use crate::wire::{Scope, Wire};
 
 /// Settings with which the planner uses an index wherever there is one, even in the small tables of a test shop.
-const PREFER_INDEXES: [&str; 3] = [
-    "set local enable_seqscan = off",
-    "set local enable_hashjoin = off",
-    "set local enable_mergejoin = off",
-];
+const PREFER_INDEXES: &str = "select set_config('enable_seqscan', 'off', true),
+    set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true)";
 
 /// Number of rows up to which a table may be read in full although there is an index.
 const SMALL_TABLE_ROWS: i64 = 1000;
@@ -47,9 +44,14 @@ pub(crate) async fn result_columns(sql: &str, wire: &mut Wire) -> Result<Vec<Res
         return Ok(Vec::new());
     }
 
+    query_columns(sql, Scope::Undone, wire).await
+}
+
+/// Returns the columns of a query, without reading a row.
+pub(crate) async fn query_columns(sql: &str, scope: Scope, wire: &mut Wire) -> Result<Vec<ResultColumn>, SqlError> {
     // The driver reports columns only along with a row, so the join supplies one of nulls.
     let nulls = format!("select q.* from (select) one left join ({sql}\n) q on false");
-    let rows = wire.run(&[&nulls], Scope::Undone).await.into_last_rows()?;
+    let rows = wire.run(&[&nulls], scope).await.into_last_rows()?;
     wire.describe(&rows).await
 }
 
@@ -86,9 +88,10 @@ pub(crate) async fn full_reads(sql: &str, wire: &mut Wire) -> Result<Vec<FullRea
 /// Returns all nodes of a statement's plan.
 async fn plan(sql: &str, wire: &mut Wire) -> Result<Vec<Node>, SqlError> {
     let explain = format!("explain (format json, verbose) {sql}");
-    let mut statements = PREFER_INDEXES.to_vec();
-    statements.push(&explain);
-    let rows = wire.run(&statements, Scope::Undone).await.into_last_rows()?;
+    let rows = wire
+        .run(&[PREFER_INDEXES, &explain], Scope::Undone)
+        .await
+        .into_last_rows()?;
 
     let json: String = wire
         .decode(&rows)

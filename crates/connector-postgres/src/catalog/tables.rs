@@ -7,12 +7,16 @@ use super::queries::with_target;
 use crate::wire::Wire;
 
 pub(crate) async fn table(name: &TableName, wire: &mut Wire) -> Result<Table, SqlError> {
-    let Some(table) = wire.fetch(&with_target(name, include_str!("table.sql"))).await?.pop() else {
+    let queries = [
+        include_str!("table.sql"),
+        include_str!("columns.sql"),
+        include_str!("indexes.sql"),
+    ];
+    let [mut tables, columns, index_parts] = wire.fetch_each(queries.map(|query| with_target(name, query))).await?;
+
+    let Some(table) = tables.pop() else {
         return Err(SqlError::misconfigured(format!("the table {name} does not exist")));
     };
-
-    let columns = wire.fetch(&with_target(name, include_str!("columns.sql"))).await?;
-    let index_parts = wire.fetch(&with_target(name, include_str!("indexes.sql"))).await?;
 
     Ok(Table {
         may_be_view: table.is_true("may_be_view"),

@@ -36,7 +36,6 @@ use self::values::Period;
 use crate::check::{HOOK_UNTRIED, hook_advice};
 use crate::database::Database;
 use crate::driver::{Connection, SqlError};
-use crate::orders::now;
 use crate::recording_signal::RecordingListener;
 
 /// Runs a comparison. It has dedicated connections, because it outlasts the time limits of the pool.
@@ -107,7 +106,7 @@ async fn observe(
     chosen.extend(ids.iter().map(ToString::to_string));
 
     // Wait for the next second: in the second in which an order was placed, `updated_at = now()` would change nothing.
-    let start = now(connection).await?;
+    let start = connection.read_clock().await?;
     let until_next_second = Duration::from_millis(1000 - u64::from(start.millisecond()));
     tokio::time::sleep(until_next_second).await;
 
@@ -130,7 +129,7 @@ async fn observe(
     connection.begin_snapshot().await?;
     let period = Period {
         start,
-        end: now(connection).await?,
+        end: connection.read_clock().await?,
     };
     let predicted = predictions
         .iter()

@@ -12,7 +12,7 @@ use super::stop::Stop;
 use super::unknowns::{TRANSACTION_ID, Unknown};
 use super::values::Period;
 use crate::driver::Connection;
-use crate::orders::{Schema, Snapshot, excluded, now, read};
+use crate::orders::{Schema, Snapshot, excluded, read};
 
 /// Transaction ID that differs from [`TRANSACTION_ID`] in every digit.
 const OTHER_TRANSACTION_ID: &str = "818171615142";
@@ -121,7 +121,7 @@ pub(super) async fn predict(
     let dialect = predictor.connection.dialect();
     let mut period = Period {
         start,
-        end: now(predictor.connection).await?,
+        end: predictor.connection.read_clock().await?,
     };
     let paid_at = period.end;
 
@@ -144,7 +144,7 @@ pub(super) async fn predict(
             (Unknown::PaidAt, with(TRANSACTION_ID, paid_at + TIME_SHIFT)),
         ] {
             let other = predictor.predict(settlement, groups, Some(&variant)).await;
-            period.end = now(predictor.connection).await?;
+            period.end = predictor.connection.read_clock().await?;
 
             let cells = match other {
                 Ok(other) => varying_cells(&prediction.changes, &other.changes, period, dialect),

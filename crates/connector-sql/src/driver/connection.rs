@@ -1,14 +1,22 @@
 //! Connections to a shop's database.
 
 use std::ops::{Deref, DerefMut};
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use shop_file::{Query, Row, ShopFile, Table, TableName};
 use support::finding::Finding;
+use time::OffsetDateTime;
 
 use super::dialect::Dialect;
 use super::error::SqlError;
 use super::types::{Account, Executed, FullRead, LockWait, NoWait, ResultColumn, Rollback, ServerInfo, TableStatus};
+
+/// Time for which a reading of the server's clock is extrapolated.
+const CLOCK_AGE_MAX: Duration = Duration::from_secs(5);
+
+/// Longest round trip whose reading is extrapolated. The result lags behind the server by up to that time.
+const CLOCK_ROUND_TRIP_MAX: Duration = Duration::from_millis(10);
 
 /// Source of connections to one database.
 #[async_trait]
@@ -82,6 +90,12 @@ pub trait Session: Send + Sync {
     /// Validates a statement without running it, and returns its result columns.
     async fn describe(&mut self, query: &Query) -> Result<Vec<ResultColumn>, SqlError>;
 
+    /// As [`Self::describe`], but cheaper, and only for queries. A failure may roll the transaction back and begin
+    /// another one, unless it is a snapshot.
+    async fn describe_query(&mut self, query: &Query) -> Result<Vec<ResultColumn>, SqlError> {
+        self.describe(query).await
+    }
+
     /// Returns the tables that a statement would read in full, without running it or its triggers.
     async fn full_reads(&mut self, query: &Query) -> Result<Vec<FullRead>, SqlError>;
 
@@ -114,16 +128,47 @@ pub trait Session: Send + Sync {
 }
 
 /// Session of any driver.
-pub struct Connection(Box<dyn Session>);
+pub struct Connection {
+    session: Box<dyn Session>,
+    /// Time of the server, and the instant at which it was received.
+    clock: Option<(OffsetDateTime, Instant)>,
+}
 
 impl Connection {
     /// Wraps a driver's session.
     pub fn new(session: impl Session + 'static) -> Self {
-        Self(Box::new(session))
+        Self {
+            session: Box::new(session),
+            clock: None,
+        }
+    }
+
+    /// Returns the server's time, from a recent reading if there is one.
+    pub(crate) async fn clock(&mut self) -> Result<OffsetDateTime, SqlError> {
+        match self.clock {
+            Some((time, read_at)) if read_at.elapsed() < CLOCK_AGE_MAX => {
+                // Finer fractions would be lost when Overdue stores the time.
+                Ok((time + read_at.elapsed()).truncate_to_microsecond())
+            }
+            _ => self.read_clock().await,
+        }
+    }
+
+    /// Queries the server's time.
+    pub(crate) async fn read_clock(&mut self) -> Result<OffsetDateTime, SqlError> {
+        let started = Instant::now();
+        let row = Query::new(self.dialect().select_now()).row(self).await?;
+        let time = row
+            .at(0)
+            .instant()
+            .ok_or_else(|| SqlError::unreachable("the database did not return its time"))?;
+
+        self.clock = (started.elapsed() < CLOCK_ROUND_TRIP_MAX).then(|| (time, Instant::now()));
+        Ok(time)
     }
 
     pub(crate) async fn close(self) -> Result<(), SqlError> {
-        self.0.close().await
+        self.session.close().await
     }
 }
 
@@ -131,13 +176,13 @@ impl Deref for Connection {
     type Target = dyn Session;
 
     fn deref(&self) -> &Self::Target {
-        &*self.0
+        &*self.session
     }
 }
 
 impl DerefMut for Connection {
     fn deref_mut(&mut self) -> &mut Self::Target {
-        &mut *self.0
+        &mut *self.session
     }
 }
 

@@ -18,8 +18,15 @@ pub(crate) struct Pool {
     has_idle_reaper: Arc<AtomicBool>,
 }
 
-/// Manager that opens connections, and checks them before they are used again.
+/// Manager that opens connections.
 struct DriverManager(Box<dyn Driver>);
+
+/// First request of a call, which shows whether a pooled connection still works.
+#[derive(Clone, Copy)]
+enum Opening {
+    Ping,
+    Begin,
+}
 
 /// Maximum number of connections per process. More would not be faster, because customers change the same stock.
 const CONNECTIONS_MAX: usize = 4;
@@ -42,7 +49,6 @@ impl Pool {
             .max_size(CONNECTIONS_MAX)
             .runtime(Runtime::Tokio1)
             .wait_timeout(Some(CALL_MAX))
-            .recycle_timeout(Some(PING_MAX))
             .build();
 
         Self {
@@ -61,24 +67,57 @@ impl Pool {
         &self,
         work: impl AsyncFnOnce(&mut Connection) -> Result<T, SqlError>,
     ) -> Result<T, SqlError> {
-        let connection = self.pool.get().await.map_err(|error| match error {
-            PoolError::Backend(error) => error,
-            error => SqlError::unreachable(error.to_string()),
-        })?;
+        self.run(Opening::Ping, work).await
+    }
 
-        let mut borrowed = Borrowed(Some(connection));
+    /// As [`Self::call`], but begins a transaction first, which saves the ping. `work` must end that transaction.
+    pub(crate) async fn call_in_transaction<T>(
+        &self,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        self.run(Opening::Begin, work).await
+    }
+
+    async fn run<T>(
+        &self,
+        opening: Opening,
+        work: impl AsyncFnOnce(&mut Connection) -> Result<T, SqlError>,
+    ) -> Result<T, SqlError> {
+        let mut borrowed = self.borrow(opening).await?;
         let result = tokio::time::timeout(CALL_MAX, work(borrowed.connection()))
             .await
-            .unwrap_or_else(|_| {
-                let text = format!("the shop's database did not respond within {} s", CALL_MAX.as_secs());
-                Err(SqlError::uncertain(text))
-            });
+            .unwrap_or_else(|_| Err(SqlError::uncertain(no_response(CALL_MAX))));
         if result.is_ok() {
             borrowed.return_to_pool();
             self.close_idle_later();
         }
 
         result
+    }
+
+    /// Returns a connection that has responded to the opening. Pooled connections that fail are replaced.
+    async fn borrow(&self, opening: Opening) -> Result<Borrowed, SqlError> {
+        loop {
+            let connection = self.pool.get().await.map_err(|error| match error {
+                PoolError::Backend(error) => error,
+                error => SqlError::unreachable(error.to_string()),
+            })?;
+            let is_new = Object::metrics(&connection).recycle_count == 0;
+            let limit = if is_new { CALL_MAX } else { PING_MAX };
+
+            let mut borrowed = Borrowed(Some(connection));
+            let response = match opening {
+                Opening::Ping if is_new => return Ok(borrowed),
+                Opening::Ping => tokio::time::timeout(limit, borrowed.connection().ping()).await,
+                Opening::Begin => tokio::time::timeout(limit, borrowed.connection().begin()).await,
+            };
+
+            match response.unwrap_or_else(|_| Err(SqlError::unreachable(no_response(limit)))) {
+                Ok(()) => return Ok(borrowed),
+                Err(error) if is_new => return Err(error),
+                Err(_) => {}
+            }
+        }
     }
 
     /// Starts a task that closes idle connections until the pool is empty, unless that task is running already.
@@ -99,6 +138,10 @@ impl Pool {
             has_idle_reaper.store(false, Ordering::Relaxed);
         });
     }
+}
+
+fn no_response(limit: Duration) -> String {
+    format!("the shop's database did not respond within {} s", limit.as_secs())
 }
 
 /// Connection that is closed when dropped, because it may be in the middle of a transaction.
@@ -132,7 +175,8 @@ impl Manager for DriverManager {
         self.0.connect().await
     }
 
-    async fn recycle(&self, connection: &mut Connection, _: &Metrics) -> RecycleResult<SqlError> {
-        Ok(connection.ping().await?)
+    /// Accepts every connection, because [`Pool::borrow`] tests it.
+    async fn recycle(&self, _: &mut Connection, _: &Metrics) -> RecycleResult<SqlError> {
+        Ok(())
     }
 }

@@ -42,16 +42,16 @@ impl Columns {
 
         // Some values can be assigned but not compared, such as PostgreSQL's `json`.
         let mut described = connection
-            .describe(&select(file.closed.as_deref().unwrap_or("null")))
+            .describe_query(&select(file.closed.as_deref().unwrap_or("null")))
             .await;
         let can_test_closed = !described.as_ref().is_err_and(is_rejection);
         if !can_test_closed {
-            described = connection.describe(&select("null")).await;
+            described = connection.describe_query(&select("null")).await;
         }
         let columns = described.map_err(|error| error.at(file, orders.table.line))?;
 
         let can_test_closed_by_hook = match &file.closed_by_hook {
-            Some(condition) => match connection.describe(&select(condition)).await {
+            Some(condition) => match connection.describe_query(&select(condition)).await {
                 Err(error) if !is_rejection(&error) => return Err(error),
                 described => described.is_ok(),
             },

@@ -78,7 +78,7 @@ pub(crate) async fn read(
         if unread.is_empty() {
             // The time is read last, because callers take it for the database's time at the end of this call.
             return Ok(Snapshot {
-                now: now(connection).await?,
+                now: connection.clock().await?,
                 rows,
                 trades: trades.into_iter().collect(),
                 unqueried_gateways: file.orders.unqueried_gateways.clone(),
@@ -185,15 +185,6 @@ pub(crate) async fn ids_meeting(
         .map_err(|error| error.at(file, condition.line))?;
 
     Ok(rows.iter().filter_map(Row::order_id).collect())
-}
-
-/// Returns the time of the database.
-pub(crate) async fn now(connection: &mut Connection) -> Result<OffsetDateTime, SqlError> {
-    let row = Query::new(connection.dialect().select_now()).row(connection).await?;
-
-    row.at(0)
-        .instant()
-        .ok_or_else(|| SqlError::unreachable("the database did not return its time"))
 }
 
 pub(super) async fn order_rows(

@@ -13,7 +13,7 @@ use shop_file::{Index, Query, Row};
 use time::{Duration, OffsetDateTime};
 
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Schema, creation_time, meets_waiting, now};
+use crate::orders::{Schema, creation_time, meets_waiting};
 
 /// Delay between a row's `created` and its commit that every poll allows for.
 const COMMIT_DELAY_USUAL: Duration = Duration::seconds(2);
@@ -48,7 +48,7 @@ impl Carts {
             return Ok(());
         }
 
-        let now = now(connection).await?;
+        let now = connection.clock().await?;
         let previous = self.polled_at.replace(now).unwrap_or(now);
 
         // Consecutive polls overlap, so recent orders are remembered in order to report each only once.

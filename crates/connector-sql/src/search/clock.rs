@@ -6,7 +6,7 @@ use time::Duration;
 
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Columns, now};
+use crate::orders::Columns;
 
 /// Greatest difference between two time zones. A wrong zone cannot explain a greater lag.
 pub(crate) const ZONE_DIFFERENCE_MAX: Duration = Duration::hours(26);
@@ -25,7 +25,7 @@ impl Database {
                 orders.table.text, orders.id.text
             );
             let rows = Query::new(&newest).rows(connection).await?;
-            let now = now(connection).await?;
+            let now = connection.clock().await?;
 
             let ages: Vec<Duration> = rows
                 .iter()

@@ -15,7 +15,7 @@ use super::projection::{Projection, found_order, is_row_error};
 use super::table::IDS_MAX;
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{Columns, OrderRow, creation_time, now, padded};
+use crate::orders::{Columns, OrderRow, creation_time, padded};
 
 /// Progress of a search for new orders.
 #[derive(Debug, Clone)]
@@ -94,7 +94,7 @@ impl Database {
                     skipped: IdGaps::default(),
                 }
             } else {
-                let now = now(connection).await?;
+                let now = connection.clock().await?;
                 let last = position.and_then(|position| OffsetDateTime::parse(position, &Rfc3339).ok());
                 Cursor::Times {
                     last: last.unwrap_or(now).min(now),
@@ -146,7 +146,7 @@ impl Database {
                 next.carts
                     .add_to(&mut rows, connection, schema, select, is_thorough)
                     .await?;
-                Ok((rows, now(connection).await?))
+                Ok((rows, connection.clock().await?))
             })
             .await?;
 
@@ -269,7 +269,7 @@ impl Database {
         }
 
         // The cursor stops at the present, because a shop may write times in the future.
-        let now = now(connection).await?;
+        let now = connection.clock().await?;
         *last = now.min(*last);
 
         Ok(rows)

@@ -10,7 +10,7 @@ use super::projection::{Projection, found_order, is_row_error};
 use super::table::{IDS_MAX, Part};
 use crate::database::Database;
 use crate::driver::{Connection, Fetch as _, SqlError};
-use crate::orders::{newest_ids, now};
+use crate::orders::newest_ids;
 
 impl Database {
     /// Returns the waiting orders of the part of the table after `previous`, or of the first part.
@@ -141,7 +141,7 @@ impl Database {
 
 async fn with_database_time(connection: &mut Connection, waiting: Vec<FoundOrder>) -> Result<FoundOrders, SqlError> {
     Ok(FoundOrders {
-        now: now(connection).await?,
+        now: connection.clock().await?,
         waiting,
         not_waiting: Vec::new(),
     })

@@ -10,7 +10,7 @@ use time::{Duration, OffsetDateTime};
 use crate::compare::orders::require_order;
 use crate::compare::stop::Stop;
 use crate::driver::Connection;
-use crate::orders::{OrderRow, Schema, excluded, now, read};
+use crate::orders::{OrderRow, Schema, excluded, read};
 
 /// Problem of an order that is paid and cancelled, and the fix if ordinary paid orders look like that.
 pub(super) const PAID_AND_CANCELLED: &str = "meets `paid`, but also has the status that `cancelled` names";
@@ -62,7 +62,7 @@ impl Plan {
         }
 
         let mut plan = Self {
-            start: now(connection).await?,
+            start: connection.read_clock().await?,
             steps: Vec::new(),
             missing: Vec::new(),
             optional: Vec::new(),
