@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shop_file::{Catalog, Plan};
+use shop_file::{Catalog, Plan, Settlement};
 use tokio::sync::Mutex;
 
 use crate::database::Database;
@@ -23,18 +23,30 @@ pub(super) struct CurrentPlan {
 }
 
 impl PlanCache {
+    /// Returns the plan for a transaction with this number of orders.
     pub(super) async fn get(
         &self,
         database: &Database,
         connection: &mut Connection,
+        order_count: usize,
     ) -> Result<Arc<CurrentPlan>, SqlError> {
+        // One order runs the statements as written, which is correct whatever triggers and keys the tables have.
+        let settlement = database.close_statements()?;
+        if order_count == 1 && names_changed_tables(settlement) {
+            return Ok(Arc::new(CurrentPlan {
+                plan: Plan::sequential(settlement),
+                catalog: Catalog::new(),
+                read_at: Instant::now(),
+            }));
+        }
+
         let mut cached = self.0.lock().await;
         if let Some(current) = cached.as_ref().filter(|current| current.read_at.elapsed() < AGE_MAX) {
             return Ok(Arc::clone(current));
         }
 
         let catalog = database.catalog(connection).await?;
-        let plan = Plan::batched(database.close_statements()?, &catalog);
+        let plan = Plan::batched(settlement, &catalog);
 
         let previous_blocker = cached.as_ref().and_then(|current| current.plan.batching_blocker());
         if let Some(reason) = plan.batching_blocker()
@@ -53,4 +65,12 @@ impl PlanCache {
 
         Ok(current)
     }
+}
+
+/// Returns false if only the definitions show which tables of a join a statement changes, and must therefore lock.
+fn names_changed_tables(settlement: &Settlement) -> bool {
+    let unknown = Catalog::new();
+    settlement
+        .changes()
+        .all(|change| change.statement.changed_tables(&unknown).len() <= 1)
 }

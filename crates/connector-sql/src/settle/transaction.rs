@@ -124,7 +124,8 @@ impl Closer {
         locking: &Locking,
     ) -> Result<Result<Committed, SqlError>, SqlError> {
         let schema = self.database.schema(connection).await?;
-        let current = self.plans.get(&self.database, connection).await?;
+        let order_count = groups.iter().map(|group| group.ids.len()).sum();
+        let current = self.plans.get(&self.database, connection, order_count).await?;
         let job = Job {
             schema,
             settlement: self.database.close_statements()?,
