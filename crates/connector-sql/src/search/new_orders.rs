@@ -24,6 +24,8 @@ pub(crate) struct NewOrders {
     carts: Carts,
     /// Number of polls so far.
     polls: u32,
+    /// Time of the last thorough poll.
+    thorough_at: Instant,
     /// True if the last poll has reached `ORDERS_MAX` or `CATCH_UP_STEP`.
     is_full: bool,
 }
@@ -49,6 +51,9 @@ const GAP_AGE_MAX: Duration = Duration::from_mins(1);
 
 /// Every nth poll is thorough: it also checks the gaps that are older than [`RECENT_GAP_AGE`].
 const THOROUGH_POLL_INTERVAL: u32 = 10;
+
+/// Time after which a poll is thorough in any case, so that longer pauses between polls do not delay late commits.
+const THOROUGH_AFTER: Duration = Duration::from_secs(4);
 
 /// Time that a transaction may take between the time of creation that it writes and its commit.
 const COMMIT_DELAY_MAX: time::Duration = time::Duration::seconds(5);
@@ -78,6 +83,19 @@ impl NewOrders {
             Cursor::Times { last } => last.format(&Rfc3339).unwrap_or_default(),
         }
     }
+
+    /// Counts a poll, and returns true if it is to be thorough.
+    fn count_poll(&mut self) -> bool {
+        self.polls = self.polls.wrapping_add(1);
+
+        let is_thorough =
+            self.polls.is_multiple_of(THOROUGH_POLL_INTERVAL) || self.thorough_at.elapsed() >= THOROUGH_AFTER;
+        if is_thorough {
+            self.thorough_at = Instant::now();
+        }
+
+        is_thorough
+    }
 }
 
 impl Database {
@@ -105,6 +123,7 @@ impl Database {
                 cursor,
                 carts: Carts::default(),
                 polls: 0,
+                thorough_at: Instant::now(),
                 is_full: false,
             })
         })
@@ -124,8 +143,7 @@ impl Database {
     async fn poll(&self, search: &mut NewOrders, projection: Projection) -> Result<FoundOrders, SqlError> {
         // The poll advances a copy, so that an error leaves the search unchanged.
         let mut next = search.clone();
-        next.polls = next.polls.wrapping_add(1);
-        let is_thorough = next.polls.is_multiple_of(THOROUGH_POLL_INTERVAL);
+        let is_thorough = next.count_poll();
 
         let (rows, now) = self
             .read_orders(async |connection, schema| {

@@ -1,6 +1,6 @@
 //! Search for orders in the tables of a shop, which sends no messages about them. One process searches at a time.
 //!
-//! - `new_orders` polls for new rows twice a second. It finds an order within a second after its commit.
+//! - `new_orders` polls for new rows. While orders arrive, it finds each within a second after its commit.
 //! - `table_reading` reads the whole table in parts, and finds what `new_orders` misses: carts that become orders
 //!   later, reopened orders, changed deadlines, and IDs that are used again.
 //! - `pending_orders` finds the orders that the shop has paid or cancelled, so that their open trades are closed.
@@ -10,6 +10,7 @@ mod hook_review;
 mod intake;
 mod new_orders;
 mod pending_orders;
+mod poll_pace;
 mod rechecks;
 mod run;
 mod table_reading;

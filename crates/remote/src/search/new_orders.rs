@@ -9,11 +9,9 @@ use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::StoreError;
 use time::OffsetDateTime;
 
+use super::poll_pace::{POLL_EVERY, PollPace};
 use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};
-
-/// Time between two polls.
-const POLL_EVERY: Duration = Duration::from_millis(500);
 
 /// Duration from which a poll counts as slow. Such a poll has probably scanned the table, for example because the time
 /// of creation has no index.
@@ -28,6 +26,7 @@ const RECORD_SEEN_EVERY: Duration = Duration::from_secs(5);
 /// Progress of the poll in this process.
 struct Cursor {
     feed: Box<dyn OrderFeed>,
+    pace: PollPace,
     /// Time of the last poll that reached the newest order.
     polled_at: Option<OffsetDateTime>,
     /// Last value of `polled_at` that was stored.
@@ -90,10 +89,12 @@ impl OrderSearch {
         let found = self.record_if_outage(feed.poll().await).await?;
         let elapsed = started.elapsed();
 
+        let interval = current.pace.after_poll(&found, started);
         let pause = if feed.has_more() {
             Duration::ZERO
         } else if feed.has_ids() || elapsed < SLOW_POLL_MIN {
-            POLL_EVERY
+            // The round trips to a distant server count towards the interval, up to a limit.
+            interval.saturating_sub(elapsed.min(POLL_EVERY / 3))
         } else {
             // Without an index on the time of creation, each poll reads the whole table.
             elapsed.saturating_mul(PAUSE_FACTOR / 2).min(PAUSE_MAX)
@@ -145,6 +146,7 @@ impl OrderSearch {
 
         Ok(Cursor {
             feed,
+            pace: PollPace::new(Instant::now()),
             polled_at: None,
             recorded_at: None,
         })

@@ -75,6 +75,9 @@ impl OrderSearch {
 
         loop {
             let (pending, next) = self.intake.search.pending(after.as_ref(), ORDERS_MAX).await?;
+            if pending.is_empty() && next.is_none() {
+                return Ok(elapsed);
+            }
             let ids: Vec<OrderId> = pending.iter().map(|order| order.id.clone()).collect();
 
             let started = Instant::now();
