@@ -85,16 +85,7 @@ impl Servers {
     /// # Errors
     /// If a server does not start, with the end of its log. The other server may be running then.
     pub fn start(&self, programs: &Programs) -> Result<State> {
-        let mut state = match self.state()? {
-            Some(state) => state,
-            None => State::new()?,
-        };
-        let _reservation = self.choose_ports(&mut state.ports)?;
-        state.write(&self.directory.join("state"))?;
-
-        if let Some(folder) = &self.certificates {
-            certificates::create(folder)?;
-        }
+        let (state, _reservation) = self.prepare()?;
 
         let rabbitmq_settings = rabbitmq::Settings {
             programs: &programs.rabbitmq,
@@ -109,6 +100,17 @@ impl Servers {
         })?;
 
         programs.remember(&self.directory)?;
+        Ok(state)
+    }
+
+    /// Starts PostgreSQL alone, as [`Self::start`] does.
+    ///
+    /// # Errors
+    /// If it does not start, with the end of its log.
+    pub fn start_postgres(&self, programs: &Programs) -> Result<State> {
+        let (state, _reservation) = self.prepare()?;
+
+        self.postgres.start(&self.postgres_settings(programs, &state))?;
         Ok(state)
     }
 
@@ -177,6 +179,22 @@ impl Servers {
     /// If the folder of the programs cannot be put on `PATH`.
     pub fn rabbitmqctl(&self, programs: &Programs, state: &State) -> Result<Command> {
         self.rabbitmq.control(&programs.rabbitmq, state.ports)
+    }
+
+    /// Stores the ports, passwords and certificates for a start.
+    fn prepare(&self) -> Result<(State, PortReservation)> {
+        let mut state = match self.state()? {
+            Some(state) => state,
+            None => State::new()?,
+        };
+        let reservation = self.choose_ports(&mut state.ports)?;
+        state.write(&self.directory.join("state"))?;
+
+        if let Some(folder) = &self.certificates {
+            certificates::create(folder)?;
+        }
+
+        Ok((state, reservation))
     }
 
     /// Gives free ports to the servers that do not run.
