@@ -4,6 +4,7 @@
 mod checks;
 mod closes;
 mod compare;
+mod costs;
 mod extra;
 mod hook_calls;
 mod hook_client;

@@ -1,5 +1,7 @@
 //! Search paths, and migrations of the shop.
 
+use tests::eventually;
+
 use crate::shop::{Shop, close, trigger_function};
 
 #[tokio::test]
@@ -52,6 +54,24 @@ async fn an_open_connection_keeps_working_after_columns_change_their_types() {
 
     close(&*connector, &["2", "3"]).await.unwrap();
     assert_eq!(shop.state().await, "EXPIRED EXPIRED EXPIRED, stock 100");
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_new_type_of_the_id_is_noticed_by_the_poll() {
+    let shop = Shop::open().await;
+    shop.edit_file("id = \"id\"", "id = \"token\"");
+    let mut feed = shop.connector().new_orders(None).await.unwrap();
+
+    shop.execute(r#"alter table "Order" alter token drop default, alter token type float8 using id"#)
+        .await;
+
+    eventually("the type is rejected", async || {
+        feed.poll()
+            .await
+            .is_err_and(|error| error.text.contains("the ID has the type"))
+    })
+    .await;
     shop.finish().await;
 }
 

@@ -3,8 +3,9 @@
 use connector::{PaymentAttempt, ShopOrder, Trade};
 use database::Purpose;
 use order::{Deadline, Money};
+use sqlx::Row as _;
 use store::ShopSearch;
-use tests::{WatchReport, World, read_by};
+use tests::{WatchReport, World, eventually, read_by};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
@@ -187,5 +188,30 @@ async fn polls_by_a_numeric_time_share_their_prepared_statements() {
     }
 
     assert!(shop.server_counter("Prepared_stmt_count").await < 20);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_poll_takes_three_statements_and_no_ping() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    let mut search = shop.connector().new_orders(None).await.unwrap();
+
+    let mut connection = shop.connect("mall").await;
+    let mut statements = async || -> u64 {
+        let show = "show global status where variable_name in ('Questions', 'Com_admin_commands', 'Com_stmt_prepare')";
+        let rows = sqlx::raw_sql(show).fetch_all(&mut connection).await.unwrap();
+        rows.iter()
+            .map(|row| row.get_unchecked::<String, _>(1).parse::<u64>().unwrap())
+            .sum()
+    };
+
+    // Some polls also read the clock or the indexes. The count includes one `show`.
+    eventually("a poll sends begin, one query and commit", async || {
+        let before = statements().await;
+        search.poll().await.unwrap();
+        statements().await - before == 3 + 1
+    })
+    .await;
     world.close().await;
 }
