@@ -3,6 +3,7 @@
 use crate::goal_table::{Figure, Goal};
 use crate::ratio::Ratio;
 use crate::results::Measurement;
+use crate::shops::statements;
 use crate::{backlog, bursts, console, dry_run, flows, gateway, idle, large_burst, reconciliation, recovery, shops};
 
 pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
@@ -24,6 +25,7 @@ pub(crate) fn goals(measurements: &[Measurement]) -> Vec<Goal> {
     goals.check_recovery();
     goals.check_idle();
     goals.check_shops();
+    goals.check_statements();
     goals.check_reconciliation();
     goals.check_console();
     goals.check_backlog();
@@ -258,6 +260,20 @@ impl<'a> Goals<'a> {
 
                 let description = format!("{shop} in {server}: customers' additional deadlocks during closes");
                 self.at_most(0.0, &description, customers.extra(shops::DEADLOCKS));
+            }
+        }
+    }
+
+    fn check_statements(&mut self) {
+        for (name, busy_max) in [(statements::POSTGRES, 2_400.0), (statements::MARIADB, 1_200.0)] {
+            let Some(measured) = self.find(name) else { continue };
+
+            for (bound, label) in [
+                (300.0, statements::IDLE),
+                (busy_max, statements::BUSY),
+                (1_000.0, statements::FOUND),
+            ] {
+                self.at_most(bound, &format!("{name}: {label}"), measured.extra(label));
             }
         }
     }

@@ -76,6 +76,8 @@ pub(crate) enum Part {
     Reads,
     /// A burst in a shop's own MariaDB, and in its own PostgreSQL
     Shops,
+    /// Statements at a shop's database, idle and at one order per second
+    ShopStatements,
     /// Bursts in other setups of a shop's own MariaDB (more)
     ShopBurst,
     /// Orders in a shop's own MariaDB, due at arbitrary times (more)
@@ -118,6 +120,7 @@ impl Part {
                 | Self::DryRun
                 | Self::Alternatives
                 | Self::Shops
+                | Self::ShopStatements
         )
     }
 }
@@ -189,6 +192,7 @@ pub(crate) async fn measure(
             shops::mall_burst(servers, calibration, runs).await?,
             shops::postgres::batched_burst(servers, calibration, runs).await?,
         ],
+        Part::ShopStatements => shops::statements::measure(servers, runs).await?,
         Part::ShopBurst => shops::bursts(servers, calibration, runs).await?,
         Part::ShopOdd => shops::odd(servers, calibration, runs, steady_s).await?,
         Part::ShopCustomers => shops::customers(servers, calibration, runs, steady_s).await?,

@@ -9,6 +9,7 @@ mod customers;
 pub(crate) mod postgres;
 mod setup;
 mod shop_sql;
+pub(crate) mod statements;
 
 use std::time::Instant;
 

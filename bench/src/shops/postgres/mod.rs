@@ -1,6 +1,6 @@
 //! Orders in a shop's own PostgreSQL database, on the server that Overdue uses too.
 
-mod tables;
+pub(super) mod tables;
 
 use std::time::Duration;
 
@@ -92,7 +92,7 @@ async fn flow(servers: &Servers, shop: &World, seconds: u32) -> Result<Run> {
     let mut customers = tokio::time::interval(Duration::from_millis(10));
     for _ in 0..orders {
         customers.tick().await;
-        tables::check_out(&shop.pool).await?;
+        tables::check_out(&shop.pool, 3.0 + 27.0 * fastrand::f64()).await?;
     }
 
     stage.wait_for_settled(&running, orders.into()).await?;

@@ -38,17 +38,18 @@ pub(super) async fn reset_orders(pool: &PgPool, deadline: OffsetDateTime) -> Res
     Ok(())
 }
 
-/// Adds an order with two lines that is due after 3 to 30 seconds.
-pub(super) async fn check_out(pool: &PgPool) -> Result<()> {
+/// Adds an order with two lines that is due after `due_s` seconds, and returns its ID.
+pub(crate) async fn check_out(pool: &PgPool, due_s: f64) -> Result<i64> {
     let statement = "
         with placed as (
             insert into shop.orders (status, placed_at)
-            values ('unpaid', now() - interval '57 seconds' + random() * interval '27 seconds') returning id
+            values ('unpaid', now() - interval '1 minute' + $2 * interval '1 second') returning id
         ), taken as (update shop.stock set allocated = allocated + 1 where id in ($1, $1 + 500) returning id)
-        insert into shop.lines (order_id, sku, quantity) select placed.id, taken.id, 1 from placed, taken";
+        insert into shop.lines (order_id, sku, quantity) select placed.id, taken.id, 1 from placed, taken
+        returning order_id";
 
-    query(statement).bind(fastrand::i32(1..=500)).execute(pool).await?;
-    Ok(())
+    let sku = fastrand::i32(1..=500);
+    Ok(query_scalar(statement).bind(sku).bind(due_s).fetch_one(pool).await?)
 }
 
 /// Closes the pending orders with the shop file's updates, after reading all rows. Returns orders per second.
@@ -99,7 +100,7 @@ pub(super) async fn close_in_loop(pool: &PgPool) -> Result<f64> {
 }
 
 /// Fails unless all orders are closed and their stock is released.
-pub(super) async fn check_closed(pool: &PgPool) -> Result<()> {
+pub(crate) async fn check_closed(pool: &PgPool) -> Result<()> {
     let select = "select (select count(*) from shop.orders where status = 'unpaid') + sum(allocated) from shop.stock";
     let left: i64 = query_scalar(select).fetch_one(pool).await?;
 
