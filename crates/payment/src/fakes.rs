@@ -163,7 +163,7 @@ pub(crate) fn certificate() -> Certificate {
 }
 
 pub(crate) fn rsa_signature(message: &str) -> String {
-    private_key().sign(message.as_bytes()).unwrap()
+    private_key().sign_blocking(message.as_bytes()).unwrap()
 }
 
 pub(crate) fn refund_request() -> RefundRequest {

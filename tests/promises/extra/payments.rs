@@ -371,7 +371,7 @@ async fn gateway_calls_run_concurrently_up_to_the_limit() {
     })
     .await;
     // Much longer than a slow machine takes to make a call, so that calls pile up.
-    scene.simulator.set_delay(Duration::from_millis(200));
+    scene.simulator.set_delay(Duration::from_secs(2));
 
     let count: u32 = 2_000;
     let create_due_orders = format!(
@@ -397,6 +397,12 @@ async fn gateway_calls_run_concurrently_up_to_the_limit() {
         scene.amqp.publish_due(body.as_bytes()).await;
     }
 
+    eventually("calls pile up", async || {
+        scene.simulator.statistics().in_flight_max >= 64
+    })
+    .await;
+    scene.simulator.set_delay(Duration::from_millis(200));
+
     // No order of a batch closes until two thirds of its calls are made, so the calls show progress first.
     wait_for_zero("all calls are made", async || {
         (3 * u64::from(count)).saturating_sub(scene.worker.counters().gateway_calls)
@@ -420,11 +426,6 @@ async fn gateway_calls_run_concurrently_up_to_the_limit() {
         statistics.calls,
         3 * u64::from(count),
         "query, close, confirm, once each"
-    );
-    assert!(
-        statistics.in_flight_max >= 64,
-        "at most {} calls at a time",
-        statistics.in_flight_max
     );
     assert!(statistics.in_flight_max <= 128, "more calls at a time than are allowed");
 

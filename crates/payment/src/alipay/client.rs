@@ -150,7 +150,7 @@ impl Client {
     }
 
     async fn send(&self, method: &str, content: &Value) -> Result<Envelope, GatewayError> {
-        let request = self.request(method, &content.to_string())?;
+        let request = self.request(method, &content.to_string()).await?;
         let response = self.environment.transport.send(request).await?;
 
         let (parts, body) = response.into_parts();
@@ -173,7 +173,7 @@ impl Client {
         })
     }
 
-    fn request(&self, method: &str, content: &str) -> Result<Request<Vec<u8>>, GatewayError> {
+    async fn request(&self, method: &str, content: &str) -> Result<Request<Vec<u8>>, GatewayError> {
         let timestamp = beijing_time::format(self.environment.clock.now());
         let mut parameters = BTreeMap::from([
             ("app_id", self.app_id.as_str()),
@@ -186,7 +186,7 @@ impl Client {
             ("biz_content", content),
         ]);
         parameters.extend(self.certificates.iter().flat_map(AlipayCertificates::parameters));
-        let signature = self.private_key.sign(text_to_sign(&parameters).as_bytes())?;
+        let signature = self.private_key.sign(text_to_sign(&parameters).into_bytes()).await?;
 
         // The signature covers all parameters, but `biz_content` is sent in the body, and the others in the URL.
         parameters.remove("biz_content");

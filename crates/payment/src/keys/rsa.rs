@@ -1,5 +1,6 @@
 //! RSA keys, and the signatures of Chinese gateways: SHA-256 with PKCS#1 v1.5.
 
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use data_encoding::BASE64;
@@ -7,6 +8,7 @@ use ring::rand::SystemRandom;
 use ring::signature::{RSA_PKCS1_2048_8192_SHA256, RSA_PKCS1_SHA256, RsaKeyPair, UnparsedPublicKey};
 use rustls_pki_types::PrivateKeyDer;
 use secrecy::SecretString;
+use tokio::sync::Semaphore;
 
 use super::BadKey;
 use crate::GatewayError;
@@ -16,6 +18,8 @@ use crate::gateway::parse::invalid;
 #[derive(Clone)]
 pub struct PrivateKey {
     pair: Arc<RsaKeyPair>,
+    /// One permit per core. More threads would not sign faster, and would crowd out those of the runtime.
+    threads: Arc<Semaphore>,
     pub(super) pem: SecretString,
 }
 
@@ -31,8 +35,10 @@ impl PrivateKey {
             ))
         })?;
 
+        let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
         Ok(Self {
             pair: Arc::new(pair),
+            threads: Arc::new(Semaphore::new(cores)),
             pem: pem(label, der.secret_der()).into(),
         })
     }
@@ -43,8 +49,19 @@ impl PrivateKey {
         self.pair.public().as_ref() == public_key.0
     }
 
-    /// Returns the signature of a message as base64.
-    pub(crate) fn sign(&self, message: &[u8]) -> Result<String, GatewayError> {
+    /// Returns the signature of a message as base64. Signing takes about a millisecond, so a backlog at one gateway
+    /// would delay all other tasks if it ran on the threads of the runtime.
+    pub(crate) async fn sign(&self, message: Vec<u8>) -> Result<String, GatewayError> {
+        let _permit = self.threads.acquire().await;
+        let key = self.clone();
+
+        tokio::task::spawn_blocking(move || key.sign_blocking(&message))
+            .await
+            .map_err(|error| GatewayError::Transient(format!("signing was interrupted: {error}")))?
+    }
+
+    /// As [`Self::sign`], on the current thread.
+    pub(crate) fn sign_blocking(&self, message: &[u8]) -> Result<String, GatewayError> {
         let mut signature = vec![0; self.pair.public().modulus_len()];
         self.pair
             .sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message, &mut signature)

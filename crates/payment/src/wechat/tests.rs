@@ -113,7 +113,11 @@ async fn a_close_goes_to_every_route() {
     let (client, gateway) = client_with_routes("ORDER_NOT_EXIST", signed(&[]), signed(&[]));
 
     assert_eq!(client.close("842317").await, Ok(CloseOutcome::Accepted));
-    assert_eq!(gateway.paths.lock()[1..], ["/pay/closeorder"; 2]);
+
+    let mut paths = gateway.paths.lock().clone();
+    paths.sort();
+    assert_eq!(paths[..2], ["/pay/closeorder"; 2]);
+    assert_eq!(paths[2..], ["/v3/pay/transactions/out-trade-no/842317/close"]);
 }
 
 #[tokio::test]

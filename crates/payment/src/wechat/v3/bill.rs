@@ -49,7 +49,9 @@ impl Client {
 
         pacer.wait().await;
         let path_and_query = &url[Position::BeforePath..Position::AfterQuery];
-        let request = self.request(Method::GET, url.as_str(), path_and_query, Vec::new())?;
+        let request = self
+            .request(Method::GET, url.as_str(), path_and_query, Vec::new())
+            .await?;
         let file = transfer::to_file(&*self.environment.transport, request).await?;
 
         let file = file.into_std().await;

@@ -139,12 +139,13 @@ impl Client {
         path_and_query: &str,
         body: Vec<u8>,
     ) -> Result<Response<Vec<u8>>, GatewayError> {
-        let request = self.request(method, &self.merchant.url(path_and_query), path_and_query, body)?;
+        let url = self.merchant.url(path_and_query);
+        let request = self.request(method, &url, path_and_query, body).await?;
         Ok(self.environment.transport.send(request).await?)
     }
 
     /// Returns a request to `url` whose signature covers `path_and_query`.
-    pub(super) fn request(
+    pub(super) async fn request(
         &self,
         method: Method,
         url: &str,
@@ -154,7 +155,7 @@ impl Client {
         let timestamp = self.environment.clock.now().unix_timestamp();
         let nonce = self.environment.nonce.next();
         let message = signature::request_message(method.as_str(), path_and_query, timestamp, &nonce, &body);
-        let signature = self.private_key.sign(&message)?;
+        let signature = self.private_key.sign(message).await?;
 
         let mchid = &self.merchant.mchid;
         let serial_no = &self.serial_no;
