@@ -17,8 +17,9 @@ const PAUSES: Policy = Policy {
 
 /// Rate limit that all kinds of calls to a gateway share.
 pub(super) struct RateLimit {
-    /// `None` if no rate is configured.
-    limiter: Option<DefaultDirectRateLimiter>,
+    /// `None` if no rate is configured. The lock queues the waiting calls: without it, all of them would wake up
+    /// whenever one may start, and a call could lose that race any number of times.
+    limiter: Option<tokio::sync::Mutex<DefaultDirectRateLimiter>>,
     pause: Mutex<Pause>,
     /// Each waiting call holds a clone.
     waiting: Arc<()>,
@@ -35,7 +36,7 @@ impl RateLimit {
         let quota = calls_per_second.map(|rate| Quota::per_second(rate).allow_burst(burst(rate)));
 
         Self {
-            limiter: quota.map(RateLimiter::direct),
+            limiter: quota.map(|quota| RateLimiter::direct(quota).into()),
             pause: Mutex::new(Pause {
                 until: Instant::now(),
                 delays: PAUSES.delays(),
@@ -44,7 +45,7 @@ impl RateLimit {
         }
     }
 
-    /// Waits until the next call may start.
+    /// Waits until the next call may start. Calls pass the configured rate in the order of their arrival.
     pub(super) async fn wait(&self) {
         let _waiting = Arc::clone(&self.waiting);
 
@@ -54,7 +55,7 @@ impl RateLimit {
         }
 
         if let Some(limiter) = &self.limiter {
-            limiter.until_ready().await;
+            limiter.lock().await.until_ready().await;
         }
     }
 
@@ -92,4 +93,26 @@ impl RateLimit {
 /// a whole second's quota arrives in one burst.
 fn burst(rate: NonZeroU32) -> NonZeroU32 {
     NonZeroU32::new((rate.get() / 5).min(10)).unwrap_or(NonZeroU32::MIN)
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_new_call_does_not_overtake_a_waiting_one() {
+        let limit = RateLimit::new(NonZeroU32::new(100));
+        let mut waiting = Box::pin(limit.wait());
+        while (&mut waiting).now_or_never().is_some() {
+            waiting = Box::pin(limit.wait());
+        }
+
+        // The rate permits another call after 10 ms.
+        tokio::time::sleep(Duration::from_millis(20)).await;
+
+        assert!(limit.wait().now_or_never().is_none());
+        waiting.await;
+    }
 }
