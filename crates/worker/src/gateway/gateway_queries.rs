@@ -1,9 +1,10 @@
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use order::OrderId;
 use store::{PauseGate, ServerTime};
 use tokio::task::{JoinError, JoinSet};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tracing::Instrument;
 
@@ -21,10 +22,19 @@ pub(crate) struct GatewayQueries<'a> {
     in_flight: JoinSet<(OrderId, Vec<TradeResponse>)>,
     pending: HashMap<OrderId, Vec<TradeQuery>>,
     ends_at: Instant,
+    /// Time until which responses are collected before the next ones are returned.
+    collect_until: Option<Instant>,
 }
 
 /// Maximum time during which gateways are queried for one batch.
 pub(crate) const GATEWAY_TIME_MAX: Duration = Duration::from_secs(300);
+
+/// Minimum time between two lists of responses while a batch is busy. Each list costs the order store several
+/// statements, and a rate limit lets the responses arrive one by one.
+const COLLECT_FOR: Duration = Duration::from_millis(100);
+
+/// Number of orders without a response from which a batch is busy.
+const BUSY_ORDERS: usize = 32;
 
 impl<'a> GatewayQueries<'a> {
     pub(crate) fn new(gateways: &'a Gateways, time_max: Duration) -> Self {
@@ -34,6 +44,7 @@ impl<'a> GatewayQueries<'a> {
             in_flight: JoinSet::new(),
             pending: HashMap::new(),
             ends_at,
+            collect_until: None,
         }
     }
 
@@ -79,9 +90,13 @@ impl<'a> GatewayQueries<'a> {
             return Ok(responses);
         }
 
+        if let Some(until) = self.collect_until {
+            tokio::time::sleep_until(until).await;
+        }
+
         let mut next = tokio::select! {
             next = self.in_flight.join_next() => next,
-            () = tokio::time::sleep_until(self.ends_at.into()) => return Ok(self.give_up()),
+            () = tokio::time::sleep_until(self.ends_at) => return Ok(self.give_up()),
             () = shutdown.cancelled() => return Err(Interrupted),
         };
 
@@ -92,6 +107,8 @@ impl<'a> GatewayQueries<'a> {
             next = self.in_flight.try_join_next();
         }
 
+        let is_busy = self.in_flight.len() >= BUSY_ORDERS;
+        self.collect_until = is_busy.then(|| Instant::now() + COLLECT_FOR);
         Ok(responses)
     }
 
@@ -156,6 +173,31 @@ mod tests {
 
         ids.sort();
         assert_eq!(ids, ["1", "2", "3"]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_busy_batch_collects_responses() {
+        let gateways = Gateways::none();
+        let shutdown = CancellationToken::new();
+
+        for (orders, expected) in [(BUSY_ORDERS, [1, 1]), (BUSY_ORDERS + 1, [1, 3])] {
+            let mut queries = start_queries(&gateways, &[]);
+            for number in (0..).take(orders) {
+                queries.in_flight.spawn(async move {
+                    tokio::time::sleep(COLLECT_FOR.mul_f64(0.3) * number).await;
+                    let query = TradeQuery::new(id("1"), deadline(), payment_facts(), now());
+                    (id("1"), vec![TradeResponse::new(query, Verdict::Unpaid)])
+                });
+            }
+
+            for count in expected {
+                assert_eq!(
+                    queries.next_responses(&shutdown).await.unwrap().len(),
+                    count,
+                    "orders: {orders}"
+                );
+            }
+        }
     }
 
     #[tokio::test]
