@@ -1,15 +1,18 @@
 //! A burst of orders with open payments at a rate-limited gateway, and the latency of other orders during it.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use gateway_sim::Simulator;
 use tests::{alipay_environment, eventually, simulator, wechat_environment};
 use time::OffsetDateTime;
+use tokio::runtime::{Builder, Runtime};
 use worker::GatewaySettings;
 
 use crate::bursts::lead_s;
 use crate::calibration::Calibration;
+use crate::ratio::Ratio;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
@@ -17,6 +20,11 @@ use crate::stage::{Orders, Stage};
 // Keys in `Run::extra`.
 pub(crate) const WITHOUT_PAYMENT: &str = "p99 of orders without a payment (ms)";
 pub(crate) const AT_OTHER_GATEWAY: &str = "p99 of orders at another gateway (ms)";
+pub(crate) const WITHOUT_BACKLOG: &str = "p99 of orders at another gateway before the burst (ms)";
+const BEFORE_OLD: &str = "p99 of new orders before (ms)";
+const BESIDE_OLD: &str = "p99 of new orders while old ones close (ms)";
+
+const LIMIT: &str = "the default rate limit, at three calls per order";
 
 /// How long the simulator takes for a call.
 pub(crate) const CALL_LATENCY: Duration = Duration::from_millis(20);
@@ -37,8 +45,7 @@ pub(crate) async fn measure(
     orders: u32,
     runs: usize,
 ) -> Result<Measurement> {
-    let calls_per_second = GatewaySettings::default().calls_per_second_max;
-    let limit = f64::from(calls_per_second.context("no default rate limit")?.get()) / CALLS_PER_ORDER;
+    let limit = orders_per_second_max()?;
     let runs = calibration
         .repeat(runs, async || run(servers, orders, limit).await)
         .await?;
@@ -47,15 +54,12 @@ pub(crate) async fn measure(
         "{orders} orders due at one instant, each with an open payment; a gateway call takes {} ms",
         CALL_LATENCY.as_millis()
     );
-    Ok(
-        Measurement::new("gateway", description, runs)
-            .compared_with("the default rate limit, at three calls per order"),
-    )
+    Ok(Measurement::new("gateway", description, runs).compared_with(LIMIT))
 }
 
 async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
     let stage = Stage::new(servers).await;
-    let wechat = simulator().await;
+    let wechat = separate_simulator().await?;
     let alipay = simulator().await;
 
     let start = stage.seconds_from_now(lead_s(orders)).await?;
@@ -81,7 +85,7 @@ async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
     let calls = wechat.statistics().calls as f64 / f64::from(orders);
     ensure!(calls >= CALLS_PER_ORDER, "only {calls} calls per order");
 
-    let mut run = Run {
+    let run = Run {
         rate: Some(f64::from(orders) / elapsed.as_seconds_f64()),
         limit: Some(limit),
         lateness: Some(stage.lateness("o").await?),
@@ -89,40 +93,72 @@ async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
         extra: [
             ("gateway calls per order", calls),
             (WITHOUT_PAYMENT, stage.lateness("plain").await?.p99_ms),
-            (
-                "p99 of orders at another gateway before the burst (ms)",
-                stage.lateness("calm").await?.p99_ms,
-            ),
+            (WITHOUT_BACKLOG, stage.lateness("calm").await?.p99_ms),
             (AT_OTHER_GATEWAY, stage.lateness("alipay").await?.p99_ms),
         ]
         .into(),
         ..Run::default()
     };
 
-    close_old_orders(&stage, &alipay, limit, &mut run).await?;
-
     stage.close(Some(running)).await?;
     Ok(run)
 }
 
+/// Starts a simulator on threads of its own. Otherwise, the responses of the other gateway would queue behind its
+/// signatures.
+async fn separate_simulator() -> Result<Simulator> {
+    static RUNTIME: LazyLock<std::io::Result<Runtime>> = LazyLock::new(|| {
+        Builder::new_multi_thread()
+            .thread_name("busy-gateway")
+            .enable_all()
+            .build()
+    });
+
+    Ok(RUNTIME.as_ref()?.spawn(simulator()).await?)
+}
+
 /// Releases old orders, and measures their rate and the latency of new orders at the same gateway.
-async fn close_old_orders(stage: &Stage, alipay: &Simulator, limit: f64, run: &mut Run) -> Result<()> {
+pub(crate) async fn old_orders(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Measurement> {
+    let runs = calibration
+        .repeat(runs, async || close_old_orders(servers).await)
+        .await?;
+
+    let description = "old orders with open payments, and new ones at the same gateway";
+    let measurement = Measurement::new("gateway_old", description, runs).compared_with(LIMIT);
+    let slowdown = Ratio::of(measurement.extra(BESIDE_OLD), measurement.extra(BEFORE_OLD));
+    Ok(measurement.with_ratio("p99 beside old orders / before", slowdown))
+}
+
+async fn close_old_orders(servers: &Servers) -> Result<Run> {
+    let stage = Stage::new(servers).await;
+    let alipay = simulator().await;
+    let running = stage
+        .start_with(&[], 1, "consuming", &alipay_environment(&alipay))
+        .await?;
+    let close_new_orders = async |prefix: &str| {
+        let new = spread(prefix, stage.seconds_from_now(3.0).await?, CALM);
+        seed_with_payments(&stage, new, "alipay", &alipay).await?;
+        stage.sleep_until(new.deadline + CALM).await?;
+        stage.wait_until_all_closed().await;
+        anyhow::Ok(new.count)
+    };
+    close_new_orders("calm").await?;
+
+    let limit = orders_per_second_max()?;
     let count = (limit * CALM.as_secs_f64() * 2.0) as u32;
     let old = Orders {
         prefix: "backlog",
         ..Orders::due_at(stage.seconds_from_now(-86_400.0).await?, count).unarmed()
     };
     stage.world.execute("update order_book set held_before = now()").await;
-    seed_with_payments(stage, old, "alipay", alipay).await?;
+    seed_with_payments(&stage, old, "alipay", &alipay).await?;
     let backdate = "update orders set created_at = payment_deadline - interval '1 hour' where id like 'backlog%'";
     stage.world.execute(backdate).await;
     stage.world.execute("select overdue_close_held(true)").await;
 
     let closed = "select count(*) from orders where id like 'backlog%' and status = 'closed'";
     eventually("old orders close", async || stage.world.query_i64(closed).await > 0).await;
-    let new = spread("new", stage.seconds_from_now(3.0).await?, CALM);
-    seed_with_payments(stage, new, "alipay", alipay).await?;
-    stage.wait_until_all_closed().await;
+    let new_count = close_new_orders("new").await?;
 
     let first = stage
         .query_time("select min(closed_at) from orders where id like 'backlog%'")
@@ -130,13 +166,24 @@ async fn close_old_orders(stage: &Stage, alipay: &Simulator, limit: f64, run: &m
     let last = stage
         .query_time("select max(closed_at) from orders where id like 'backlog%'")
         .await?;
-    let rate = f64::from(count + new.count) / (last - first).as_seconds_f64();
-    let slowdown = stage.lateness("new").await?.p99_ms / stage.lateness("calm").await?.p99_ms;
-    run.extra.extend([
-        ("rate limit used while old orders close (%)", 100.0 * rate / limit),
-        ("p99 of new orders while old ones close (% of calm)", 100.0 * slowdown),
-    ]);
-    Ok(())
+    let run = Run {
+        rate: Some(f64::from(count + new_count) / (last - first).as_seconds_f64()),
+        limit: Some(limit),
+        extra: [
+            (BEFORE_OLD, stage.lateness("calm").await?.p99_ms),
+            (BESIDE_OLD, stage.lateness("new").await?.p99_ms),
+        ]
+        .into(),
+        ..Run::default()
+    };
+
+    stage.close(Some(running)).await?;
+    Ok(run)
+}
+
+fn orders_per_second_max() -> Result<f64> {
+    let calls_per_second = GatewaySettings::default().calls_per_second_max;
+    Ok(f64::from(calls_per_second.context("no default rate limit")?.get()) / CALLS_PER_ORDER)
 }
 
 /// Returns orders that fall due one after another during this period.

@@ -189,9 +189,17 @@ impl<'a> Goals<'a> {
         let Some(burst) = self.find("gateway") else { return };
 
         self.at_least(0.9, "gateway: burst / rate limit", burst.ratio());
-        for others in [gateway::WITHOUT_PAYMENT, gateway::AT_OTHER_GATEWAY] {
-            self.at_most(100.0, &format!("gateway: {others}"), burst.extra(others));
-        }
+        self.at_most(
+            100.0,
+            "gateway: p99 without a payment, ms",
+            burst.extra(gateway::WITHOUT_PAYMENT),
+        );
+
+        let slowdown = Ratio::of(
+            burst.extra(gateway::AT_OTHER_GATEWAY),
+            burst.extra(gateway::WITHOUT_BACKLOG),
+        );
+        self.at_most(2.0, "gateway: p99 at another gateway / without the backlog", slowdown);
     }
 
     fn check_recovery(&mut self) {

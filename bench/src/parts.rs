@@ -62,6 +62,8 @@ pub(crate) enum Part {
     Backlog,
     /// A burst at a rate-limited payment gateway, and other orders during it
     Gateway,
+    /// Old orders at a rate-limited payment gateway, and new ones beside them (more)
+    GatewayOld,
     /// Payments whose notifications are lost, and closes beside early queries
     Recovery,
     /// A burst with different numbers of workers and pipelines (more)
@@ -183,6 +185,7 @@ pub(crate) async fn measure(
             measured
         }
         Part::Gateway => vec![gateway::measure(servers, calibration, sizes.gateway, runs).await?],
+        Part::GatewayOld => vec![gateway::old_orders(servers, calibration, runs).await?],
         Part::Recovery => recovery::measure(servers, sizes).await?,
         Part::Scale => scale(servers, calibration, sizes.scale, runs).await?,
         Part::Hops => hops::measure(servers, calibration, runs, short_s).await?,
