@@ -64,7 +64,7 @@ async fn a_report_reads_few_rows_of_a_shop_file() {
     world.close().await;
 }
 
-/// Watches the only pending order, and counts the rows that `overdue watch` and `overdue go-live` read together.
+/// Watches the only pending order, and counts the rows that `overdue watch` and a blocked `overdue go-live` read.
 async fn assert_few_rows_are_read(world: &World, settings: &[(&str, &str)]) {
     let command = |arguments: &[&str]| {
         let mut command = world.command(arguments);
@@ -82,8 +82,8 @@ async fn assert_few_rows_are_read(world: &World, settings: &[(&str, &str)]) {
         assert_eq!(report.0["pending"]["in_shop"], 1, "{report:#?}");
         assert!(report.0["stock"]["changes"][0].is_object(), "{report:#?}");
 
-        let output = command(&["go-live", "--force"]).output().await.unwrap();
-        assert!(output.status.success(), "{output:?}");
+        let output = command(&["go-live"]).output().await.unwrap();
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
     };
     let reads = read_by(&world.client(1, Purpose::Shop), "order%|items|sales", commands).await;
 

@@ -8,8 +8,9 @@ use crate::StoreError;
 
 /// Finds a SKU with more reserved stock than all pending orders need.
 const OVER_RESERVED: &str = "select s.sku_id::text from inventory s
-    left join (select i.sku_id, sum(i.quantity) as quantity from orders o join order_items i on i.order_id = o.id
-               where o.status = 'pending' and i.quantity > 0 group by i.sku_id) needed on needed.sku_id = s.sku_id
+    left join (select i.sku_id, sum(i.quantity) as quantity from order_items i
+               where i.order_id = any(array(select id from orders where status = 'pending')) and i.quantity > 0
+               group by i.sku_id) needed on needed.sku_id = s.sku_id
     where s.reserved > coalesce(needed.quantity, 0) limit 1";
 
 /// Finds a recent paid order without a time of payment.

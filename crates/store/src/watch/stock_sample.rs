@@ -87,7 +87,8 @@ fn stock_change(numbers: Vec<String>) -> Option<StockChange> {
 /// columns.
 pub async fn has_reserved_stock_without_items(client: &Client) -> Result<bool, StoreError> {
     let find = "select exists (select from inventory where reserved > 0) and not exists (
-                    select from orders o join order_items i on i.order_id = o.id where o.status = 'pending')";
+                    select from order_items
+                    where order_id = any(array(select id from orders where status = 'pending')))";
 
     Ok(client.query_value(find, &[]).await?)
 }

@@ -13,11 +13,15 @@ item as (
     where i.quantity > 0 group by 1, 2, 3
 ),
 
--- Quantity that all pending orders together need of each SKU.
+-- Quantity that all pending orders together need of each SKU. The array makes PostgreSQL use the index of the items;
+-- for a join, it may read all of them.
 needed as (
-    select i.sku_id, sum(i.quantity) as total from orders o join order_items i on i.order_id = o.id
-    where o.status = 'pending' and i.quantity > 0 and i.sku_id in (select sku_id from item)
-      and not exists (select from unreserved_orders u where u.order_id = o.id collate "C")
+    select i.sku_id, sum(i.quantity) as total from order_items i
+    where i.order_id = any(array(
+              select o.id from orders o
+              where o.status = 'pending'
+                and not exists (select from unreserved_orders u where u.order_id = o.id collate "C")))
+      and i.quantity > 0 and i.sku_id in (select sku_id from item)
     group by 1
 )
 
