@@ -66,7 +66,8 @@ impl Bills {
     fn without_bill(&self, day: Period, now: OffsetDateTime) -> Summary {
         if now - day.until < self.may_be_late_for {
             let date = day.since.date();
-            let doubt = format!("{date} has no statement, which means either no trades or a delay; try again tomorrow");
+            let doubt =
+                format!("there is no statement for {date}, which means no trades or a delay; try again tomorrow");
             return self.summary(day, Some(doubt));
         }
 
