@@ -7,6 +7,7 @@ pub(crate) mod due_buffer;
 pub(crate) mod follow_up_publisher;
 pub(crate) mod follow_ups;
 pub(crate) mod forward_batch;
+mod idle_check;
 pub(crate) mod outbox_writer;
 pub(crate) mod pipeline;
 pub(crate) mod pipeline_settings;

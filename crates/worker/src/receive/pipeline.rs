@@ -11,6 +11,7 @@ use order::Shard;
 use support::retry::Policy;
 
 use super::batch_processor::BatchProcessor;
+use super::idle_check::IdleCheck;
 use super::poison_guard::PoisonGuard;
 use super::receipt_log::ReceiptLog;
 use super::session_loop::{SessionLoop, SessionResult};
@@ -23,6 +24,7 @@ pub(crate) struct Pipeline {
     /// True if the queue holds messages of foreign publishers: programs other than Overdue, such as a shop.
     pub(crate) is_foreign: bool,
     pub(crate) receipts: ReceiptLog,
+    pub(crate) idle_check: IdleCheck,
     pub(crate) processor: BatchProcessor,
 }
 
@@ -48,7 +50,15 @@ impl Pipeline {
 
         loop {
             // Messages stay in the queue until the order store is ready for them.
-            if let Some(time) = self.processor.handler.wait_until_ready(&retry_until).await? {
+            let check = self.processor.handler.wait_until_ready(&retry_until);
+            let time = if was_idle {
+                self.idle_check
+                    .run(self.processor.limits.renew_idle_after, check)
+                    .await?
+            } else {
+                check.await?
+            };
+            if let Some(time) = time {
                 self.processor.clock = Some(time);
             }
 

@@ -10,6 +10,7 @@ use super::batch_processor::{BatchProcessor, Limits};
 use super::due_buffer::DueBuffer;
 use super::follow_up_publisher::FollowUpPublisher;
 use super::follow_ups::GATEWAY_ORDERS_MAX;
+use super::idle_check::IdleCheck;
 use super::outbox_writer::OutboxWriter;
 use super::pipeline::Pipeline;
 use super::pipeline_settings::PipelineSettings;
@@ -32,6 +33,8 @@ pub struct Worker {
     lanes: Lanes,
     gateways: Gateways,
     settings: PipelineSettings,
+    /// Shared by the pipelines of `store`.
+    idle_check: IdleCheck,
 }
 
 /// Maximum number of orders in a batch of a pipeline that queries gateways. Such batches stay in memory for long.
@@ -68,6 +71,7 @@ impl Worker {
             lanes,
             gateways,
             settings,
+            idle_check: IdleCheck::default(),
         }
     }
 
@@ -104,10 +108,15 @@ impl Worker {
             return Vec::new();
         }
 
+        let idle_check = match kind {
+            TimeoutKind::Payment | TimeoutKind::Gateway => self.idle_check.clone(),
+            TimeoutKind::Timer => IdleCheck::default(),
+        };
         let new_pipeline = |shard, buffer| Pipeline {
             broker: self.broker.clone(),
             shard,
             is_foreign: false,
+            idle_check: idle_check.clone(),
             receipts: ReceiptLog::new(self.gateways.step_log()),
             processor: self.processor(kind, shard, Arc::clone(&handler), buffer, retry_until),
         };
