@@ -1,4 +1,4 @@
--- A small shop on PostgreSQL, for docs/existing-shop.md. The two procedures stand in for the shop's application.
+-- A small shop on PostgreSQL, for the guides. The procedures stand in for the shop's application.
 
 create table skus (
     id integer primary key,
@@ -26,6 +26,15 @@ create table order_lines (
 create index on order_lines (order_id);
 
 insert into skus values (1, 'tea', 16.00, 100);
+
+-- Adds the orders of the day that sample-bill.csv covers.
+create procedure add_past_orders() language sql as $$
+    insert into orders (status, total, created_at, paid_at, closed_at) values
+        ('paid', 16, '2026-11-01 09:00+08', '2026-11-01 09:01:10+08', null),
+        ('closed', 32, '2026-11-01 10:00+08', null, '2026-11-01 10:30+08'),
+        ('closed', 48, '2026-11-01 11:00+08', null, '2026-11-01 11:30+08'),
+        ('closed', 64, '2026-11-01 12:00+08', null, '2026-11-01 12:30+08');
+$$;
 
 -- Orders two packs of tea, and does not pay.
 create procedure place_order() language sql as $$
