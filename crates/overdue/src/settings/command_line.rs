@@ -113,13 +113,12 @@ pub(crate) struct CommandLine<T> {
 
 fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<CommandLine<T>, Error> {
     let mut original = T::command();
+    let mut command = with_trimmed_variables(original.clone(), &|name| var_os(name));
+
     // clap completes the names of values only when the command is built, and errors use those names.
     original.build();
     let sources = variable_sources(&original, arguments);
     let explain = |error| with_variable(error, &sources);
-
-    let mut command = with_trimmed_variables(T::command(), &|name| var_os(name));
-    command.build();
 
     let matches = command.try_get_matches_from_mut(arguments).map_err(explain)?;
     Ok(CommandLine {
