@@ -94,7 +94,10 @@ const PAYMENTS: &str = "
 
 /// Returns the payments of these orders by trade number.
 pub(crate) async fn load_payment_records(world: &World, order_ids: &[&str]) -> HashMap<String, PaymentRecord> {
-    let rows = sqlx::query(PAYMENTS).bind(order_ids).fetch_all(&world.pool).await;
+    // PostgreSQL overestimates the query, and would take far longer to compile it than to run it.
+    let mut transaction = world.pool.begin_with("begin; set local jit = off").await.unwrap();
+    let rows = sqlx::query(PAYMENTS).bind(order_ids).fetch_all(&mut *transaction).await;
+    transaction.commit().await.unwrap();
 
     let mut records = HashMap::new();
     for row in rows.unwrap() {
