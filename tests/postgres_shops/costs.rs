@@ -19,7 +19,7 @@ async fn a_poll_takes_five_statements() {
     let statements = count_statements(&mut shop).await;
     let mut feed = shop.connector().new_orders(None).await.unwrap();
 
-    // Some polls also read the clock, the types or the indexes.
+    // Some polls also read the types or the indexes.
     eventually("a poll sends begin, settings, two queries and commit", async || {
         feed.poll().await.unwrap();
         statements.swap(0, Ordering::Relaxed) == 5
@@ -38,7 +38,7 @@ async fn the_close_of_one_order_does_not_read_the_catalog() {
     statements.store(0, Ordering::Relaxed);
     connector.close(&[order], None).await.unwrap();
 
-    // The close takes 13, and up to 7 more for the clock and types. The four tables would add 24.
+    // The close takes 13, and up to 7 more for types. The four tables would add 24.
     let count = statements.load(Ordering::Relaxed);
     assert!(count <= 20, "{count} statements");
     assert_eq!(shop.state().await, "EXPIRED UNPAID UNPAID, stock 96");

@@ -5,7 +5,7 @@ use shop_file::{Column, Query, Syntax, TableName, TableUse, Value};
 use time::OffsetDateTime;
 
 use crate::catalog::with_shop_tables;
-use crate::settings::set_local;
+use crate::settings::{SELECT_NOW, set_local};
 
 pub(crate) struct PostgresDialect;
 
@@ -31,7 +31,7 @@ impl Dialect for PostgresDialect {
     }
 
     fn select_now(&self) -> &'static str {
-        "select floor(extract(epoch from clock_timestamp()) * 1000)::bigint"
+        SELECT_NOW
     }
 
     fn select_offset_minutes(&self) -> &'static str {

@@ -10,6 +10,7 @@ use connector_sql::{
 };
 use shop_file::{Query, Row, Table, TableName};
 use support::finding::Finding;
+use time::OffsetDateTime;
 
 use crate::catalog;
 use crate::dialect::PostgresDialect;
@@ -138,6 +139,10 @@ impl Session for PostgresSession {
         }
 
         Ok(())
+    }
+
+    fn transaction_clock(&self) -> Option<(OffsetDateTime, Instant)> {
+        self.wire.clock
     }
 
     async fn begin_snapshot(&mut self) -> Result<(), SqlError> {

@@ -11,7 +11,11 @@ pub(crate) const LOCK_WAIT: &str = "500ms";
 /// Time limit of a statement, and of a pause within a transaction, after which a vanished process loses its locks.
 pub(crate) const STATEMENT_MAX: Duration = Duration::from_secs(30);
 
+/// Query for the server's time, in milliseconds since 1970.
+pub(crate) const SELECT_NOW: &str = "select floor(extract(epoch from clock_timestamp()) * 1000)::bigint";
+
 /// Returns a `select` that applies the settings until the transaction ends. Overdue's own override those of the URL.
+/// Its first column is the server's time, which saves a statement.
 pub(crate) fn select(from_url: &[(String, String)], time_zone: &str) -> String {
     let limit = STATEMENT_MAX.as_millis().to_string();
     let own = [
@@ -32,7 +36,7 @@ pub(crate) fn select(from_url: &[(String, String)], time_zone: &str) -> String {
     let mut calls: Vec<_> = from_url.iter().map(|(name, value)| set_local(name, value)).collect();
     calls.extend(own.map(|(name, value)| set_local(name, value)));
 
-    format!("select {}", calls.join(", "))
+    format!("{SELECT_NOW}, {}", calls.join(", "))
 }
 
 /// Returns an expression that changes a setting until the transaction ends.

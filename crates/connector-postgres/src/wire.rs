@@ -4,6 +4,7 @@
 //! trace, are therefore wrapped in a savepoint. Callers choose this with a [`Scope`].
 
 use std::collections::HashMap;
+use std::time::Instant;
 
 use connector::ErrorKind;
 use connector_sql::{ResultColumn, SqlError};
@@ -11,6 +12,7 @@ use futures_util::StreamExt as _;
 use shop_file::{Row, Value};
 use sqlx::postgres::{PgColumn, PgRow};
 use sqlx::{AssertSqlSafe, Column as _, Connection as _, Either, PgConnection, Row as _};
+use time::OffsetDateTime;
 
 use crate::error::sql_error;
 use crate::settings::set_local;
@@ -33,6 +35,8 @@ pub(crate) struct Wire {
     transaction: Option<Scope>,
     /// True if a request has failed or was abandoned since [`Self::begin`].
     may_be_aborted: bool,
+    /// Server's time at [`Self::begin`] and the instant of its receipt, until the transaction ends.
+    pub(crate) clock: Option<(OffsetDateTime, Instant)>,
     /// Types by their object ID.
     types: HashMap<u32, Type>,
 }
@@ -87,6 +91,7 @@ impl Wire {
             settings,
             transaction: None,
             may_be_aborted: false,
+            clock: None,
             types: HashMap::new(),
         }
     }
@@ -99,7 +104,13 @@ impl Wire {
     pub(crate) async fn begin(&mut self) -> Result<(), SqlError> {
         self.transaction = Some(Scope::Shared);
         self.may_be_aborted = false;
-        self.command(&format!("{BEGIN}; {}", self.settings)).await
+        let rows = self
+            .send(format!("{BEGIN}; {}", self.settings), 1)
+            .await
+            .into_last_rows()?;
+
+        self.clock = rows.first().and_then(server_time).map(|time| (time, Instant::now()));
+        Ok(())
     }
 
     /// Starts a transaction that keeps its view of the data, also after an error.
@@ -132,6 +143,7 @@ impl Wire {
     /// Ends the transaction with these statements.
     pub(crate) async fn end(&mut self, sql: &str) -> Result<(), SqlError> {
         self.transaction = None;
+        self.clock = None;
         self.command(sql).await
     }
 
@@ -317,6 +329,11 @@ impl Wire {
     pub(crate) async fn close(self) -> Result<(), SqlError> {
         self.connection.close().await.map_err(sql_error)
     }
+}
+
+fn server_time(settings: &PgRow) -> Option<OffsetDateTime> {
+    let milliseconds = text(settings, 0).ok()??.parse().ok()?;
+    Value::Int(milliseconds).instant()
 }
 
 fn text(row: &PgRow, position: usize) -> Result<Option<&str>, SqlError> {

@@ -87,7 +87,11 @@ impl Connector for SqlConnector {
     async fn load(&self, ids: &[OrderId]) -> Result<(OffsetDateTime, HashMap<OrderId, Lookup>), ConnectorError> {
         let snapshot = self
             .database
-            .read_at_primary(async |connection, schema| read(connection, schema, ids).await)
+            .read_at_primary(async |connection, schema| {
+                // This time decides whether an order is due, and the server's clock may just have been set back.
+                connection.forget_clock();
+                read(connection, schema, ids).await
+            })
             .await?;
 
         Ok((snapshot.now, snapshot.orders()))

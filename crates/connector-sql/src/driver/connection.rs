@@ -56,6 +56,11 @@ pub trait Session: Send + Sync {
     /// Starts a transaction.
     async fn begin(&mut self) -> Result<(), SqlError>;
 
+    /// Returns the server's time and the instant of its receipt, if the open transaction has read it at its start.
+    fn transaction_clock(&self) -> Option<(OffsetDateTime, Instant)> {
+        None
+    }
+
     /// Starts a transaction whose queries see the database as it is now, plus its own changes. The session must not
     /// return to a pool afterwards.
     async fn begin_snapshot(&mut self) -> Result<(), SqlError>;
@@ -145,13 +150,18 @@ impl Connection {
 
     /// Returns the server's time, from a recent reading if there is one.
     pub(crate) async fn clock(&mut self) -> Result<OffsetDateTime, SqlError> {
-        match self.clock {
+        match self.session.transaction_clock().or(self.clock) {
             Some((time, read_at)) if read_at.elapsed() < CLOCK_AGE_MAX => {
                 // Finer fractions would be lost when Overdue stores the time.
                 Ok((time + read_at.elapsed()).truncate_to_microsecond())
             }
             _ => self.read_clock().await,
         }
+    }
+
+    /// Makes [`Self::clock`] ignore the readings of earlier transactions.
+    pub(crate) fn forget_clock(&mut self) {
+        self.clock = None;
     }
 
     /// Queries the server's time.
