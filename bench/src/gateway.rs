@@ -62,7 +62,8 @@ async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
     let wechat = separate_simulator().await?;
     let alipay = simulator().await;
 
-    let start = stage.seconds_from_now(lead_s(orders)).await?;
+    // Each order needs a payment and a trade as well.
+    let start = stage.seconds_from_now(2.0 * lead_s(orders)).await?;
     let deadline = start + CALM + Duration::from_secs(1);
     let shortest = Duration::from_secs_f64(f64::from(orders) / limit);
 
