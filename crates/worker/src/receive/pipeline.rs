@@ -11,8 +11,8 @@ use order::Shard;
 use support::retry::Policy;
 
 use super::batch_processor::BatchProcessor;
-use super::idle_check::IdleCheck;
 use super::poison_guard::PoisonGuard;
+use super::ready_check::ReadyCheck;
 use super::receipt_log::ReceiptLog;
 use super::session_loop::{SessionLoop, SessionResult};
 use crate::call::retry_until::{Interrupted, SHORT_BACK_OFF};
@@ -24,7 +24,7 @@ pub(crate) struct Pipeline {
     /// True if the queue holds messages of foreign publishers: programs other than Overdue, such as a shop.
     pub(crate) is_foreign: bool,
     pub(crate) receipts: ReceiptLog,
-    pub(crate) idle_check: IdleCheck,
+    pub(crate) ready_check: ReadyCheck,
     pub(crate) processor: BatchProcessor,
 }
 
@@ -47,12 +47,14 @@ impl Pipeline {
         let mut restart_delays = SHORT_BACK_OFF.delays();
         let mut poison_guard = PoisonGuard::default();
         let mut was_idle = false;
+        let mut is_starting = true;
 
         loop {
-            // Messages stay in the queue until the order store is ready for them.
+            // Messages stay in the queue until the order store is ready for them. After a failure, an earlier check
+            // proves nothing.
             let check = self.processor.handler.wait_until_ready(&retry_until);
-            let time = if was_idle {
-                self.idle_check
+            let time = if std::mem::take(&mut is_starting) || was_idle {
+                self.ready_check
                     .run(self.processor.limits.renew_idle_after, check)
                     .await?
             } else {

@@ -10,10 +10,10 @@ use super::batch_processor::{BatchProcessor, Limits};
 use super::due_buffer::DueBuffer;
 use super::follow_up_publisher::FollowUpPublisher;
 use super::follow_ups::GATEWAY_ORDERS_MAX;
-use super::idle_check::IdleCheck;
 use super::outbox_writer::OutboxWriter;
 use super::pipeline::Pipeline;
 use super::pipeline_settings::PipelineSettings;
+use super::ready_check::ReadyCheck;
 use super::receipt_log::ReceiptLog;
 use crate::call::retry_until::RetryUntil;
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
@@ -34,7 +34,7 @@ pub struct Worker {
     gateways: Gateways,
     settings: PipelineSettings,
     /// Shared by the pipelines of `store`.
-    idle_check: IdleCheck,
+    ready_check: ReadyCheck,
 }
 
 /// Maximum number of orders in a batch of a pipeline that queries gateways. Such batches stay in memory for long.
@@ -71,7 +71,7 @@ impl Worker {
             lanes,
             gateways,
             settings,
-            idle_check: IdleCheck::default(),
+            ready_check: ReadyCheck::default(),
         }
     }
 
@@ -108,15 +108,15 @@ impl Worker {
             return Vec::new();
         }
 
-        let idle_check = match kind {
-            TimeoutKind::Payment | TimeoutKind::Gateway => self.idle_check.clone(),
-            TimeoutKind::Timer => IdleCheck::default(),
+        let ready_check = match kind {
+            TimeoutKind::Payment | TimeoutKind::Gateway => self.ready_check.clone(),
+            TimeoutKind::Timer => ReadyCheck::default(),
         };
         let new_pipeline = |shard, buffer| Pipeline {
             broker: self.broker.clone(),
             shard,
             is_foreign: false,
-            idle_check: idle_check.clone(),
+            ready_check: ready_check.clone(),
             receipts: ReceiptLog::new(self.gateways.step_log()),
             processor: self.processor(kind, shard, Arc::clone(&handler), buffer, retry_until),
         };

@@ -1,4 +1,5 @@
-//! Readiness check that idle pipelines share when they renew their subscriptions, because it queries the shop.
+//! Readiness check that pipelines share when they start or renew an idle subscription. The check queries the shop, and
+//! makes PostgreSQL plan the largest statements on each connection that it uses.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -10,9 +11,9 @@ use crate::call::retry_until::Interrupted;
 
 /// Result and time of the last successful check of one store. Clones share them.
 #[derive(Clone, Default)]
-pub(crate) struct IdleCheck(Arc<Mutex<Option<(ServerTime, Instant)>>>);
+pub(crate) struct ReadyCheck(Arc<Mutex<Option<(ServerTime, Instant)>>>);
 
-impl IdleCheck {
+impl ReadyCheck {
     /// Returns the store's time. Runs `check` only if no check has succeeded within `age_max`.
     pub(crate) async fn run(
         &self,
@@ -36,7 +37,7 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_recent_success_replaces_a_check() {
-        let shared = IdleCheck::default();
+        let shared = ReadyCheck::default();
         let ready = || async { Ok(Some(ServerTime::from(OffsetDateTime::UNIX_EPOCH))) };
         let busy = || async { Ok(None) };
 
