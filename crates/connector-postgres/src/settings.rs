@@ -15,7 +15,7 @@ pub(crate) const STATEMENT_MAX: Duration = Duration::from_secs(30);
 pub(crate) const SELECT_NOW: &str = "select floor(extract(epoch from clock_timestamp()) * 1000)::bigint";
 
 /// Returns a `select` that applies the settings until the transaction ends. Overdue's own override those of the URL.
-/// Its first column is the server's time, which saves a statement.
+/// The first column is the server's time, which saves a statement.
 pub(crate) fn select(from_url: &[(String, String)], time_zone: &str) -> String {
     let limit = STATEMENT_MAX.as_millis().to_string();
     let own = [

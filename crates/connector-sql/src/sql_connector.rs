@@ -88,7 +88,7 @@ impl Connector for SqlConnector {
         let snapshot = self
             .database
             .read_at_primary(async |connection, schema| {
-                // This time decides whether an order is due, and the server's clock may just have been set back.
+                // The server's clock decides whether an order is due, and may just have been set back.
                 connection.forget_clock();
                 read(connection, schema, ids).await
             })
