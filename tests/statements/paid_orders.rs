@@ -70,11 +70,11 @@ async fn a_watched_order_is_denied_only_by_a_response_after_its_payment() {
     let world = World::without_broker().await;
     let records = "
         insert into watched_orders (order_id, status, payment_deadline, ended_at)
-            select unnest('{paid, denied, stale, again, refunded, parked, old, closed, under-way}'::text[]),
+            select unnest('{paid, denied, early, stale, again, refunded, parked, old, closed, under-way}'::text[]),
                    'paid', now(), now();
         insert into watched_trades (order_id, gateway, trade_no, is_seen, answered_at)
-            select order_id, 'wechat', order_id, false, now() - interval '1 second' from watched_orders;
-        update watched_trades set answered_at = now() where order_id = 'again';
+            select order_id, 'wechat', order_id, false, now() from watched_orders;
+        update watched_trades set answered_at = now() - interval '1 second' where order_id in ('early', 'stale');
         update watched_orders set decision = 'close' where order_id in ('stale', 'again');
         update watched_orders set gateway = 'wechat' where order_id = 'paid';
         update watched_orders set under_way_at = now() where order_id in ('paid', 'under-way');
@@ -89,6 +89,7 @@ async fn a_watched_order_is_denied_only_by_a_response_after_its_payment() {
         [
             "again: denied by 1 gateway",
             "denied: denied by 1 gateway",
+            "early: undecided",
             "paid: confirmed",
             "stale: undecided"
         ]

@@ -255,6 +255,10 @@ async fn unpaid_trade_is_queried_again_15_minutes_after_its_order_has_ended() {
     );
     // An undecided order keeps its blocker until the decision.
     assert_eq!(watched_where(&world, "problem_kind is not null").await, ["undecided"]);
+
+    // The time of a response is compared with `ended_at`, so it must come from the same clock.
+    let by_another_clock = "select order_id from watched_trades where answered_at <> '2024-01-01 12:00Z'";
+    assert_rows(&world, by_another_clock, &[]).await;
     world.close().await;
 }
 

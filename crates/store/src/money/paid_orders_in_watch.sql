@@ -4,7 +4,7 @@
 -- $1: earliest deadline.
 -- $2: maximum number of orders.
 with paid as materialized (
-    select order_id, gateway, decision, ended_at from watched_orders
+    select order_id, gateway, ended_at from watched_orders
     where status = 'paid' and not is_refunded and problem_kind is null and (gateway is not null or under_way_at is null)
       and payment_deadline >= $1
     order by payment_deadline desc
@@ -17,6 +17,6 @@ lateral (
     select coalesce(array_agg(t.gateway), '{}') as unpaid_gateways,
            coalesce(array_agg(t.trade_no), '{}') as unpaid_trade_nos
     from watched_trades t
-    -- A response that led to a decision is older than the payment.
-    where t.order_id = paid.order_id and (paid.decision is null or t.answered_at >= paid.ended_at)
+    -- Earlier responses may be older than the payment. Both times are by the clock of the order store.
+    where t.order_id = paid.order_id and t.answered_at >= paid.ended_at
 ) trades

@@ -55,8 +55,8 @@ answered as (
 )
 
 -- Stores the response per trade. `not_found_at` keeps the first of successive reports that the trade does not exist.
-insert into watched_trades as t (order_id, gateway, trade_no, is_seen, not_found_at)
-select id, gateway, trade_no, is_seen, case when finding in ('not_found', 'missed', 'absent') then $6 end
+insert into watched_trades as t (order_id, gateway, trade_no, is_seen, answered_at, not_found_at)
+select id, gateway, trade_no, is_seen, $6, case when finding in ('not_found', 'missed', 'absent') then $6 end
 -- `answered` is read, so that orders are locked before their trades.
 from note, (select count(*) from answered) first
 order by id collate "C", gateway, trade_no
