@@ -4,13 +4,16 @@ mod special_orders;
 mod store_replies;
 mod unclassified_orders;
 
-use order::{OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment};
+use std::time::Duration;
+
+use order::{Deadline, OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment, RetryReason};
 use store::{Revision, TradeFinding};
 use time::OffsetDateTime;
 
 use super::*;
 use crate::fakes::{deadline, id, now, overdue, overdue_at_gateway, payment_facts, receipt};
 use crate::gateway::gateway_settings::GatewaySettings;
+use crate::outcome::RetryTime;
 
 const MINUTE: Duration = Duration::from_mins(1);
 
