@@ -68,10 +68,12 @@ impl DemoShop for ShopWithJob {
     }
 
     async fn counts(&self) -> Result<Counts, DemoError> {
-        // The shop stores the closes of its job as cancellations.
+        // The shop stores the closes of its job as cancellations. The lock keeps the job from running meanwhile.
+        let closed_by_job = self.closed_by_job.lock().await;
         let counts = self.shop.counts().await?;
-        let closed = self.closed_by_job.lock().await.len();
-        let closed = i64::try_from(closed).unwrap_or(i64::MAX).min(counts.cancelled);
+        let closed = i64::try_from(closed_by_job.len())
+            .unwrap_or(i64::MAX)
+            .min(counts.cancelled);
 
         Ok(Counts {
             closed,
