@@ -16,6 +16,7 @@ mod attention_actions;
 mod attention_list;
 mod backlog;
 mod balance_period;
+mod bursts;
 mod closing;
 mod copies;
 mod daily_reconciliation;

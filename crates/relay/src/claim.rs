@@ -292,12 +292,9 @@ pub(crate) async fn claim_events(
     .await
 }
 
-/// Returns the ID of the newest row with the events of a burst, or 0 if no recent row has so many. Only a worker that
-/// is behind settles batches of that size.
+/// Returns the ID of the newest row with the events of a burst, or 0 if no recent row has so many.
 pub(crate) async fn newest_burst(connection: &mut PgConnection) -> Result<i64, sqlx::Error> {
-    let newest = "select coalesce(max(id), 0)
-                  from (select id, events from outbox where event is not null order by id desc limit 256) recent
-                  where events >= 200";
+    let newest = include_str!("newest_burst.sql");
     sqlx::query_scalar(newest).fetch_one(connection).await
 }
 
