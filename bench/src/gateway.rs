@@ -12,7 +12,7 @@ use worker::GatewaySettings;
 
 use crate::bursts::lead_s;
 use crate::calibration::Calibration;
-use crate::ratio::Ratio;
+use crate::lead::{Lead, until_in_time};
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
@@ -46,9 +46,9 @@ pub(crate) async fn measure(
     runs: usize,
 ) -> Result<Measurement> {
     let limit = orders_per_second_max()?;
-    let runs = calibration
-        .repeat(runs, async || run(servers, orders, limit).await)
-        .await?;
+    let lead = Lead::new(lead_s(orders));
+    let run_in_time = async || until_in_time(async || run(servers, orders, limit, &lead).await).await;
+    let runs = calibration.repeat(runs, run_in_time).await?;
 
     let description = format!(
         "{orders} orders due at one instant, each with an open payment; a gateway call takes {} ms",
@@ -57,13 +57,13 @@ pub(crate) async fn measure(
     Ok(Measurement::new("gateway", description, runs).compared_with(LIMIT))
 }
 
-async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
+/// Returns `None` if the setup has missed the first deadline.
+async fn run(servers: &Servers, orders: u32, limit: f64, lead: &Lead) -> Result<Option<Run>> {
     let stage = Stage::new(servers).await;
     let wechat = separate_simulator().await?;
     let alipay = simulator().await;
 
-    // Each order needs a payment and a trade as well.
-    let start = stage.seconds_from_now(2.0 * lead_s(orders)).await?;
+    let start = stage.seconds_from_now(lead.seconds()).await?;
     let deadline = start + CALM + Duration::from_secs(1);
     let shortest = Duration::from_secs_f64(f64::from(orders) / limit);
 
@@ -76,7 +76,11 @@ async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
     let environment = [wechat_environment(&wechat), alipay_environment(&alipay)].concat();
     let running = stage.start_with(&[], 1, "consuming", &environment).await?;
     stage.wait_until_timeouts_published().await;
-    stage.ensure_before(start).await?;
+    if !lead.end_setup(&stage, start).await? {
+        stage.stop(running).await?;
+        stage.world.close().await;
+        return Ok(None);
+    }
 
     stage.sleep_until(deadline + shortest).await?;
     stage.wait_until_all_closed().await;
@@ -102,7 +106,7 @@ async fn run(servers: &Servers, orders: u32, limit: f64) -> Result<Run> {
     };
 
     stage.close(Some(running)).await?;
-    Ok(run)
+    Ok(Some(run))
 }
 
 /// Starts a simulator on threads of its own. Otherwise, the responses of the other gateway would queue behind its
@@ -126,7 +130,7 @@ pub(crate) async fn old_orders(servers: &Servers, calibration: &Calibration, run
 
     let description = "old orders with open payments, and new ones at the same gateway";
     let measurement = Measurement::new("gateway_old", description, runs).compared_with(LIMIT);
-    let slowdown = Ratio::of(measurement.extra(BESIDE_OLD), measurement.extra(BEFORE_OLD));
+    let slowdown = measurement.ratio_of(BESIDE_OLD, BEFORE_OLD);
     Ok(measurement.with_ratio("p99 beside old orders / before", slowdown))
 }
 

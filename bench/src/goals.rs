@@ -195,10 +195,7 @@ impl<'a> Goals<'a> {
             burst.extra(gateway::WITHOUT_PAYMENT),
         );
 
-        let slowdown = Ratio::of(
-            burst.extra(gateway::AT_OTHER_GATEWAY),
-            burst.extra(gateway::WITHOUT_BACKLOG),
-        );
+        let slowdown = burst.ratio_of(gateway::AT_OTHER_GATEWAY, gateway::WITHOUT_BACKLOG);
         self.at_most(2.0, "gateway: p99 at another gateway / without the backlog", slowdown);
     }
 
