@@ -27,31 +27,37 @@ use self::run::Run;
 use self::simulators::{Simulators, WeChatVersions};
 use self::stripe::Checkout;
 
+/// Default number of schedules. `make test-schedules` runs 10,000 in each test.
+const SCHEDULES: usize = 2_000;
+
+/// Default number of schedules of the tests that differ from the first only in their gateways.
+const VARIANT_SCHEDULES: usize = 600;
+
 #[tokio::test(flavor = "multi_thread")]
 async fn random_schedules_end_with_ledgers_and_books_agreeing_to_the_cent() {
-    run_schedules(WeChatVersions::V3, GatewayMix::WithoutStripe).await;
+    run_schedules(WeChatVersions::V3, GatewayMix::WithoutStripe, SCHEDULES).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_schedules_with_wechat_v2_end_with_ledgers_and_books_agreeing_to_the_cent() {
-    run_schedules(WeChatVersions::V2, GatewayMix::WithoutStripe).await;
+    run_schedules(WeChatVersions::V2, GatewayMix::WithoutStripe, VARIANT_SCHEDULES).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_schedules_with_both_wechat_versions_end_with_ledgers_and_books_agreeing_to_the_cent() {
-    run_schedules(WeChatVersions::Both, GatewayMix::WithoutStripe).await;
+    run_schedules(WeChatVersions::Both, GatewayMix::WithoutStripe, VARIANT_SCHEDULES).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_schedules_with_stripe_end_with_ledgers_and_books_agreeing_to_the_cent() {
-    run_schedules(WeChatVersions::V3, GatewayMix::MostlyStripe).await;
+    run_schedules(WeChatVersions::V3, GatewayMix::MostlyStripe, VARIANT_SCHEDULES).await;
 }
 
-async fn run_schedules(versions: WeChatVersions, mix: GatewayMix) {
+async fn run_schedules(versions: WeChatVersions, mix: GatewayMix, count: usize) {
     let _permit = tests::heavy_load_permit().await;
     let seed = tests::seed();
     let mut random = Random(seed);
-    let schedules = draw_schedules(&mut random, mix);
+    let schedules = draw_schedules(&mut random, mix, count);
     let checkouts: Vec<&Checkout> = schedules
         .iter()
         .flat_map(|schedule| &schedule.attempts)
