@@ -72,7 +72,7 @@ impl Shop {
         };
         eventually_within(TIME_LIMIT, "the shop listens", listens).await;
 
-        let client = reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0);
+        let client = tests::http::builder().no_proxy().pool_max_idle_per_host(0);
         Self {
             application,
             database,

@@ -162,7 +162,7 @@ async fn assert_console_requires_password(root: &Path, address: &str) {
     let password = std::fs::read_to_string(root.join("run/secrets/console-password")).expect("the password");
 
     for (password, status) in [(password.trim(), 200), ("another password", 401)] {
-        let request = reqwest::Client::new()
+        let request = tests::http::client()
             .get(format!("http://{address}/console"))
             .basic_auth("admin", Some(password));
         assert_eq!(request.send().await.expect("a response").status(), status);

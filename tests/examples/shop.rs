@@ -92,7 +92,7 @@ impl Shop {
 
     async fn call(&self, path: &str, body: Value) -> Value {
         let url = format!("http://127.0.0.1:{}/shop/{path}", self.port);
-        let response = reqwest::Client::new()
+        let response = tests::http::client()
             .post(url)
             .json(&body)
             .send()

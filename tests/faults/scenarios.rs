@@ -273,7 +273,7 @@ async fn disk_alarm(rounds: u32) -> ScenarioResult {
         .start(&["run", "--only", "worker", "--listen", "127.0.0.1:0"]);
     let ready_url = format!("{}/readyz", idle.http_base().await);
     let readiness = async || {
-        reqwest::get(&ready_url)
+        tests::http::get(&ready_url)
             .await
             .expect("a response")
             .text()

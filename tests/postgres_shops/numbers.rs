@@ -120,7 +120,13 @@ async fn pages_show_numbers_and_fall_back_to_ids_while_the_shop_is_down() {
     let wait_for_text = async |query: &str, text: &str| {
         let url = format!("{base}/console/orders{query}");
         eventually(&format!("{url} shows {text}"), async || {
-            reqwest::get(&url).await.unwrap().text().await.unwrap().contains(text)
+            tests::http::get(&url)
+                .await
+                .unwrap()
+                .text()
+                .await
+                .unwrap()
+                .contains(text)
         })
         .await;
     };

@@ -246,7 +246,7 @@ async fn after_a_jump_of_the_databases_clock_the_orders_close_at_their_deadlines
     process.wait_for_log("sweeping").await;
     let base = process.http_base().await;
     let readyz = async || {
-        let response = reqwest::get(format!("{base}/readyz")).await.unwrap();
+        let response = tests::http::get(format!("{base}/readyz")).await.unwrap();
         (response.status(), response.text().await.unwrap())
     };
     eventually("the process is ready", async || readyz().await.0 == StatusCode::OK).await;

@@ -41,7 +41,7 @@ async fn a_process_works_with_four_connections() {
 
     wait_for_empty_outbox(&world).await;
     eventually("the readiness check gets a connection", async || {
-        reqwest::get(format!("{base}/readyz"))
+        tests::http::get(format!("{base}/readyz"))
             .await
             .is_ok_and(|response| response.status() == StatusCode::OK)
     })

@@ -340,7 +340,7 @@ pub(crate) async fn post_order(base: &str, id: &str) -> u16 {
         "currency": "CNY",
     });
 
-    reqwest::Client::new()
+    tests::http::client()
         .post(format!("{base}/orders"))
         .json(&order)
         .send()

@@ -80,7 +80,7 @@ async fn assert_invalid_order_ids_are_rejected(server: &Server) {
 }
 
 async fn assert_bodies_need_the_json_content_type(server: &Server) {
-    let client = Client::new();
+    let client = tests::http::client();
     let body = order_json("o-1").to_string();
 
     for content_type in [
@@ -143,7 +143,7 @@ async fn assert_extreme_numbers_do_not_overflow(world: &World, server: &Server) 
     // A single quantity exceeds it.
     let body =
         r#"{"id":"above","items":[{"sku":"lot","quantity":9223372036854775808}],"amount_minor":1,"currency":"CNY"}"#;
-    let response = authorized_post(&Client::new(), server, "/orders")
+    let response = authorized_post(&tests::http::client(), server, "/orders")
         .body(body)
         .header("Content-Type", "application/json")
         .send()
@@ -159,7 +159,7 @@ async fn the_request_id_appears_in_the_response_and_the_log() {
     let settings = tests::wechat_environment(&simulator);
     let settings: Vec<(&str, &str)> = settings.iter().map(|(name, value)| (*name, value.as_str())).collect();
     let server = Server::start(&world, &settings).await;
-    let client = Client::new();
+    let client = tests::http::client();
 
     // Sends an unsigned notification, and returns the request ID of the response.
     let request_id_for = async |given: Option<&str>| {
@@ -208,7 +208,7 @@ async fn cross_site_requests_are_rejected_when_no_token_is_configured() {
     let world = World::new().await;
     world.add_stock("tea", 100).await;
     let server = Server::start(&world, &[("OVERDUE_API_TOKEN", "")]).await;
-    let client = Client::new();
+    let client = tests::http::client();
     let send = async |headers: &[(&str, &str)]| {
         let mut request = client
             .request(Method::POST, format!("{}/orders", server.base))
@@ -244,7 +244,7 @@ async fn cross_site_requests_are_rejected_when_no_token_is_configured() {
 async fn wrong_tokens_are_logged_and_delayed_while_the_right_token_is_not() {
     let world = World::new().await;
     let server = Server::start(&world, &[]).await;
-    let client = Client::new();
+    let client = tests::http::client();
     let status_with_token = async |token: &str| {
         client
             .get(format!("{}/orders/o-1", server.base))
@@ -297,7 +297,7 @@ async fn one_address_cannot_exhaust_the_connections() {
 
     // The server closes the connections above the limit per address, and still serves other addresses.
     server.process.wait_for_log("an address has too many connections").await;
-    let client = Client::builder()
+    let client = tests::http::builder()
         .local_address("127.0.0.2".parse::<IpAddr>().unwrap())
         .build()
         .unwrap();
@@ -305,7 +305,7 @@ async fn one_address_cannot_exhaust_the_connections() {
     assert_eq!(response.status(), StatusCode::OK);
 
     drop(connections);
-    let client = Client::new();
+    let client = tests::http::client();
     eventually("the first address can connect again", async || {
         client.get(format!("{}/healthz", server.base)).send().await.is_ok()
     })
@@ -319,7 +319,7 @@ async fn one_address_cannot_exhaust_the_connections() {
 async fn concurrent_token_guesses_block_only_the_guessing_client() {
     let world = World::new().await;
     let server = Server::start(&world, &[]).await;
-    let proxy = Client::new();
+    let proxy = tests::http::client();
     let status = async |client: &str, token: String| {
         let request = proxy
             .get(format!("{}/orders/o-1", server.base))

@@ -15,7 +15,7 @@ async fn metrics_and_doctor_report_a_loop_that_always_fails() {
     let reports = r#"select count(*) from processes where delayed_loops @> '[{"name": "stock_repairs"}]'"#;
     eventually("a heartbeat has the loop", async || world.query_i64(reports).await == 1).await;
     eventually("only the working loop has a success", async || {
-        let metrics = reqwest::get(&url).await.unwrap().text().await.unwrap();
+        let metrics = tests::http::get(&url).await.unwrap().text().await.unwrap();
         let last_success = |name| gauge(&metrics, "last_success_timestamp_seconds", name);
 
         assert_eq!(last_success("stock_repairs"), 0.0);

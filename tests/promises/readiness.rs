@@ -7,7 +7,7 @@ use tests::{Proxy, World, eventually};
 
 /// Returns the status and body of a GET request.
 async fn get(base: &str, path: &str) -> (StatusCode, String) {
-    let response = reqwest::get(format!("{base}{path}")).await.unwrap();
+    let response = tests::http::get(format!("{base}{path}")).await.unwrap();
     (response.status(), response.text().await.unwrap())
 }
 

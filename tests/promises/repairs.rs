@@ -149,7 +149,7 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
 
     let base = sweep.http_base().await;
     eventually("the order counts as moved, not as rescued", async || {
-        let metrics = reqwest::get(format!("{base}/metrics"))
+        let metrics = tests::http::get(format!("{base}/metrics"))
             .await
             .unwrap()
             .text()

@@ -172,7 +172,7 @@ async fn orders_wait_while_a_table_hides_rows_and_close_afterwards() {
     let message = "row security hides rows of public.payments from the user";
     process.wait_for_log(message).await;
 
-    let ready = reqwest::get(format!("{}/readyz", process.http_base().await))
+    let ready = tests::http::get(format!("{}/readyz", process.http_base().await))
         .await
         .unwrap();
     assert_eq!(ready.status().as_u16(), 503);

@@ -95,7 +95,7 @@ async fn rotated_secrets_are_reloaded_from_their_files() {
 
     // The order does not exist, so an accepted token results in 404.
     let status_with = async |token: &str| {
-        let request = reqwest::Client::new()
+        let request = tests::http::client()
             .get(format!("{base}/orders/nobody"))
             .bearer_auth(token);
         request.send().await.unwrap().status().as_u16()

@@ -89,7 +89,7 @@ impl Shop {
 
     async fn wait_for_one_outcome(&self, outcome: &str) {
         let url = format!("{}/metrics", self.process.http_base().await);
-        let metrics = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
+        let metrics = async || tests::http::get(&url).await.unwrap().text().await.unwrap();
         let line = format!("outcome=\"{outcome}\"}} 1");
         eventually(&format!("an event is {outcome}"), async || {
             metrics().await.contains(&line)

@@ -79,7 +79,7 @@ pub(crate) fn http_client() -> reqwest::Client {
     // Another test may have installed the provider already.
     let _ = rustls::crypto::ring::default_provider().install_default();
 
-    reqwest::Client::builder().no_proxy().build().unwrap()
+    tests::http::builder().no_proxy().build().unwrap()
 }
 
 /// Parses a line `export NAME='value'` of the simulator's output.

@@ -226,7 +226,7 @@ impl PhpServer {
         let timestamp = OffsetDateTime::now_utc().unix_timestamp() - age_s;
         let signer = Signer::new(vec![Key::parse(&key.into()).unwrap()]);
 
-        let request = reqwest::Client::new()
+        let request = tests::http::client()
             .post(format!("http://{}/hook.php", self.address))
             .header("webhook-id", "msg_1")
             .header("webhook-timestamp", timestamp)

@@ -94,7 +94,7 @@ async fn an_event_that_arrives_before_the_shop_records_the_payment_needs_no_rede
 
     let (headers, body) = simulator.stripe_notification("pi_1");
     let url = format!("{}/payments/stripe/notify", process.http_base().await);
-    reqwest::Client::new()
+    tests::http::client()
         .post(url)
         .headers(headers)
         .body(body)

@@ -14,6 +14,7 @@ mod endpoints;
 mod eventually;
 mod gateway;
 mod heavy;
+pub mod http;
 pub mod manual;
 mod mysql_server;
 pub mod order_sources;

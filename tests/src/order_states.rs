@@ -86,7 +86,7 @@ impl<F: Fn(&[&str]) -> Command> Readers<F> {
 
         Self {
             base: console.http_base().await,
-            client: reqwest::Client::new(),
+            client: crate::http::client(),
             command,
             console,
         }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use reqwest::{Client, Method, StatusCode};
+use reqwest::{Method, StatusCode};
 use serde_json::Value;
 use url::Url;
 
-use crate::run_script;
+use crate::{http, run_script};
 
 /// A busy RabbitMQ 4.3 needs over a minute to delete the queues of a virtual host.
 const MANAGEMENT_TIMEOUT: Duration = Duration::from_mins(5);
@@ -56,10 +56,7 @@ pub async fn set_consumer_timeout(timeout_ms: u32, check_interval_ms: u32) {
 pub async fn management(method: Method, path: &[&str], body: Option<Value>) -> Value {
     install();
 
-    // The client is not shared, because it is tied to a runtime, and each test has a separate one.
-    // It skips the system's CA certificates, which take longer to load than most requests take.
-    let client = Client::builder()
-        .tls_certs_only([])
+    let client = http::builder()
         .timeout(MANAGEMENT_TIMEOUT)
         .build()
         .expect("an HTTP client");

@@ -86,7 +86,7 @@ async fn processes_stay_ready_when_a_newer_broker_takes_over() {
 
     let all_ready = async || {
         for (_, ready_url) in &processes {
-            if reqwest::get(ready_url).await.expect("a response").status() != StatusCode::OK {
+            if tests::http::get(ready_url).await.expect("a response").status() != StatusCode::OK {
                 return false;
             }
         }

@@ -55,7 +55,7 @@ pub(crate) async fn a_burst_closes_by_hook(world: &World, application: &'static 
 
 async fn close_in_loop(shop: &Shop, ids: &[String]) -> Duration {
     // Unlike Overdue, the loop reuses its connections.
-    let client = reqwest::Client::builder().no_proxy().build().unwrap();
+    let client = tests::http::builder().no_proxy().build().unwrap();
     let close = async |id: &String| {
         let request = sign(client.post(shop.url(HOOK)), HOOK_KEY, "close", id);
         request.send().await.unwrap().bytes().await.unwrap();

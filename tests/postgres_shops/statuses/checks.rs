@@ -78,7 +78,13 @@ async fn a_renamed_status_and_late_trade_numbers_block_going_live() {
     let url = format!("{}/metrics", process.http_base().await);
     let metric = r#"overdue_shop_orders_not_waiting{statuses="orderStatus to 'pay', details {}"} 12"#;
     eventually(metric, async || {
-        reqwest::get(&url).await.unwrap().text().await.unwrap().contains(metric)
+        tests::http::get(&url)
+            .await
+            .unwrap()
+            .text()
+            .await
+            .unwrap()
+            .contains(metric)
     })
     .await;
 

@@ -52,7 +52,7 @@ async fn a_check_in_the_console_ends_the_entry_of_an_order_that_staff_have_marke
     stage.execute(r#"update "Order" set "orderStatus" = 'PAID'"#).await;
 
     let url = format!("{}/console/refunds/confirm", process.http_base().await);
-    let refund = reqwest::Client::new()
+    let refund = tests::http::client()
         .post(url)
         .body(format!("action=payment-return&note=stale&refund_no={number}"));
     let page = refund.send().await.unwrap().text().await.unwrap();
@@ -62,7 +62,7 @@ async fn a_check_in_the_console_ends_the_entry_of_an_order_that_staff_have_marke
     );
 
     let url = format!("{}/console/act/payment-check", process.http_base().await);
-    let request = reqwest::Client::new().post(url).body(format!("refund_no={number}"));
+    let request = tests::http::client().post(url).body(format!("refund_no={number}"));
     request.send().await.unwrap().error_for_status().unwrap();
     stage.wait_for_row("operator_actions where state = 'done'").await;
     stage.wait_for_row("refunds where resolution is not null").await;

@@ -42,7 +42,7 @@ async fn post(process: &Process, id: u32, action: &str) -> (u16, Value) {
             .into();
     }
 
-    let request = reqwest::Client::new()
+    let request = tests::http::client()
         .post(format!("{}/orders/{id}/{action}", process.http_base().await))
         .header("content-type", "application/json")
         .header("idempotency-key", format!("{action}-{id}"));
@@ -55,7 +55,7 @@ async fn post(process: &Process, id: u32, action: &str) -> (u16, Value) {
 
 async fn assert_action(console: &Process, id: u32, action: &str, expected: &str) {
     let url = format!("{}/console/act/order-{action}", console.http_base().await);
-    let request = reqwest::Client::new().post(url).body(format!("order={id}&minutes=15"));
+    let request = tests::http::client().post(url).body(format!("order={id}&minutes=15"));
 
     let page = request.send().await.unwrap().text().await.unwrap();
     assert!(page.contains(expected), "{action} {id}: {page}");

@@ -38,7 +38,7 @@ async fn a_check_settles_new_orders_and_only_reports_old_ones() {
     assert_check(&stage, "1", ["payment paid", "close-old"]).await;
 
     for id in ["2", "01", "1x"] {
-        let request = reqwest::Client::new().post(format!("{base}/orders/{id}/check"));
+        let request = tests::http::client().post(format!("{base}/orders/{id}/check"));
         assert_eq!(request.send().await.unwrap().status(), 404, "{id}");
     }
     for table in ["orders", "outbox", "received_payments"] {

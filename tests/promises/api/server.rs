@@ -42,7 +42,7 @@ impl Server {
         let process = world.start_command(command);
         let base = process.http_base().await;
 
-        let client = Client::builder().timeout(Duration::from_secs(60)).build().unwrap();
+        let client = tests::http::builder().timeout(Duration::from_secs(60)).build().unwrap();
         let mut server = Self {
             process,
             base,

@@ -148,7 +148,7 @@ async fn console_without_users_is_disabled_if_an_api_token_is_set() {
 
     process.wait_for_log("there is no console at").await;
     let url = format!("{}/console", process.http_base().await);
-    assert_eq!(reqwest::get(url).await.unwrap().status(), 404);
+    assert_eq!(tests::http::get(url).await.unwrap().status(), 404);
 
     process.kill().await;
     world.close().await;

@@ -394,11 +394,11 @@ async fn doctor_runs_in_a_console_without_a_broker() {
     let base = process.http_base().await;
 
     let url = format!("{base}/console/act/doctor-run");
-    let response = reqwest::Client::new().post(url).send().await.unwrap();
+    let response = tests::http::client().post(url).send().await.unwrap();
     assert!(response.status().is_success());
 
     eventually("the report is shown", async || {
-        let response = reqwest::get(format!("{base}/console/doctor")).await.unwrap();
+        let response = tests::http::get(format!("{base}/console/doctor")).await.unwrap();
         let page = response.text().await.unwrap();
         page.contains("OVERDUE_AMQP_URL is not set") && page.contains("role relay")
     })

@@ -58,7 +58,7 @@ impl TestConsole {
         let process = world.start_command(command);
         let base = process.http_base().await;
 
-        let client = Client::builder()
+        let client = tests::http::builder()
             .redirect(reqwest::redirect::Policy::none())
             .build()
             .unwrap();

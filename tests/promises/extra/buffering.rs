@@ -42,7 +42,7 @@ async fn publish_outbox(world: &World, orders: i64) {
 
 /// Reads the number of buffered orders from a process's metrics.
 async fn scrape_buffered_orders(base: &str) -> i64 {
-    let response = reqwest::get(format!("{base}/metrics")).await.unwrap();
+    let response = tests::http::get(format!("{base}/metrics")).await.unwrap();
     let metrics = response.text().await.unwrap();
 
     let value = metrics

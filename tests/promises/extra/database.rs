@@ -189,7 +189,7 @@ async fn assert_target_session_attrs_select_the_host(url: &str) {
 }
 
 async fn assert_concurrent_gets_return(base: &str, order_id: &str, status: u16) {
-    let requests = (0..REQUESTS).map(|_| reqwest::get(format!("{base}/orders/{order_id}")));
+    let requests = (0..REQUESTS).map(|_| tests::http::get(format!("{base}/orders/{order_id}")));
     for response in join_all(requests).await {
         assert_eq!(response.unwrap().status(), status);
     }

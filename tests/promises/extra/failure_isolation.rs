@@ -136,7 +136,7 @@ async fn a_failure_of_all_orders_parks_none_and_they_close_after_the_fix() {
         }
 
         let readyz = async || {
-            let response = reqwest::get(format!("{base}/readyz")).await.unwrap();
+            let response = tests::http::get(format!("{base}/readyz")).await.unwrap();
             (response.status().as_u16(), response.text().await.unwrap())
         };
         let causes = ["order_log", "closed_at", "not today", "changed nothing"];

@@ -64,7 +64,7 @@ async fn alerts_and_dashboard_use_only_exported_metrics() {
     command.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
     let process = world.start_command(command);
     let url = format!("{}/metrics", process.http_base().await);
-    let scrape = async || reqwest::get(&url).await.unwrap().text().await.unwrap();
+    let scrape = async || tests::http::get(&url).await.unwrap().text().await.unwrap();
 
     // The metrics per kind of timer appear only with the first timer.
     world.execute("select overdue_arm('sms', '1', now())").await;

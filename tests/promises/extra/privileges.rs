@@ -155,11 +155,11 @@ async fn assert_order_routes_work(world: &World, base: &str) {
 
 async fn assert_timer_routes_and_metrics_work(base: &str) {
     let timer_url = format!("{base}/timers/receipt/A-1");
-    let request = reqwest::Client::new().put(&timer_url).json(&json!({ "after_s": 60 }));
+    let request = tests::http::client().put(&timer_url).json(&json!({ "after_s": 60 }));
     assert_eq!(request.send().await.unwrap().status(), 201);
 
     post(base, "/timers/receipt/A-1/fire", json!({})).await;
-    let timer: Value = reqwest::get(&timer_url).await.unwrap().json().await.unwrap();
+    let timer: Value = tests::http::get(&timer_url).await.unwrap().json().await.unwrap();
     assert_eq!(timer["state"], "fired");
 
     let metrics_url = format!("{base}/metrics");
@@ -213,7 +213,7 @@ async fn assert_endpoint_stops_and_resumes(
 
 async fn assert_console_actions_work(world: &World, base: &str) {
     let act = async |action: &str, form: &str| {
-        let request = reqwest::Client::new()
+        let request = tests::http::client()
             .post(format!("{base}/console/act/{action}"))
             .body(form.to_owned());
         let response = request.send().await.unwrap();
@@ -336,7 +336,7 @@ async fn wait_for_count(world: &World, query: &str, count: i64) {
 
 /// Sends a request that must succeed, with its path as the idempotency key.
 async fn post(base: &str, path: &str, body: Value) {
-    let response = reqwest::Client::new()
+    let response = tests::http::client()
         .post(format!("{base}{path}"))
         .header("Idempotency-Key", path)
         .json(&body)
@@ -350,7 +350,7 @@ async fn post(base: &str, path: &str, body: Value) {
 }
 
 async fn get_text(url: &str) -> String {
-    reqwest::get(url).await.unwrap().text().await.unwrap()
+    tests::http::get(url).await.unwrap().text().await.unwrap()
 }
 
 /// Records a payment of the wrong amount that waits for an operator, and returns its refund number.

@@ -7,7 +7,7 @@ use sqlx::{AssertSqlSafe, Connection, PgConnection};
 use tests::{Process, Proxy, World, eventually};
 
 async fn readyz(base: &str) -> (StatusCode, String) {
-    let response = reqwest::get(format!("{base}/readyz")).await.unwrap();
+    let response = tests::http::get(format!("{base}/readyz")).await.unwrap();
     (response.status(), response.text().await.unwrap())
 }
 
@@ -102,7 +102,7 @@ async fn an_exhausted_pool_is_reported() {
         create trigger slow before insert on orders for each row execute function slow()";
     sqlx::raw_sql(slow).execute(&mut shop).await.unwrap();
 
-    let client = reqwest::Client::new();
+    let client = tests::http::client();
     let requests: Vec<_> = (0..ORDERS)
         .map(|number| {
             let client = client.clone();
@@ -153,7 +153,7 @@ async fn a_process_that_fails_its_broker_check_is_never_ready_or_registered() {
     broker.restore();
 
     eventually("the process exits", async || {
-        if let Ok(response) = reqwest::get(format!("{base}/readyz")).await {
+        if let Ok(response) = tests::http::get(format!("{base}/readyz")).await {
             assert_eq!(response.status(), StatusCode::SERVICE_UNAVAILABLE);
         }
         process.has_exited()

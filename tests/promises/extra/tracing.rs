@@ -61,7 +61,7 @@ async fn one_trace_leads_from_the_request_to_the_close() {
         "currency": "CNY",
         "payment_timeout_s": 2,
     });
-    let response = reqwest::Client::new()
+    let response = tests::http::client()
         .post(format!("{base}/orders"))
         .json(&order)
         .header("traceparent", format!("00-{TRACE_ID}-{SHOP_SPAN_ID}-01"))

@@ -128,7 +128,7 @@ async fn circuit_opens_for_an_unavailable_endpoint_and_probes_use_no_attempts() 
 }
 
 async fn scrape_metrics(base: &str) -> String {
-    let response = reqwest::get(format!("{base}/metrics")).await.unwrap();
+    let response = tests::http::get(format!("{base}/metrics")).await.unwrap();
     response.text().await.unwrap()
 }
 

@@ -12,7 +12,7 @@ async fn call(simulator: &Simulator, method: Method, path: &str) -> Value {
     let settings: HashMap<_, _> = simulator.stripe_settings().into_iter().collect();
     let base_url = settings["OVERDUE_STRIPE_BASE_URL"].trim_end_matches('/');
 
-    let request = reqwest::Client::new()
+    let request = tests::http::client()
         .request(method, format!("{base_url}/v1/{path}"))
         .bearer_auth(STRIPE_KEY)
         .header("Stripe-Version", Stripe::API_VERSION);

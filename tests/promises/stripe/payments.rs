@@ -49,7 +49,7 @@ async fn a_payment_counts_as_recovered_only_if_its_event_was_lost() {
     let process = shop.world.start_command(command);
     let url = format!("{}/metrics", process.http_base().await);
     eventually("the metrics have the payment", async || {
-        let metrics = reqwest::get(&url).await.unwrap().text().await.unwrap();
+        let metrics = tests::http::get(&url).await.unwrap().text().await.unwrap();
         metrics.contains("overdue_recovered_payments_total 1\n")
             && metrics.contains("overdue_recovered_amount_minor_total{currency=\"CNY\"} 1999\n")
     })

@@ -58,7 +58,7 @@ async fn only_go_live_ends_a_stored_watch_and_running_processes_then_close() {
     );
     world.wait_for_status(&"due".parse().unwrap(), "closed").await;
 
-    let metrics = reqwest::get(&metrics_url).await.unwrap().text().await.unwrap();
+    let metrics = tests::http::get(&metrics_url).await.unwrap().text().await.unwrap();
     assert!(metrics.contains("overdue_watching 0"));
     assert!(run_ok(&world, &["go-live"]).await.contains("live already"));
 

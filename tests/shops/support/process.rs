@@ -28,7 +28,7 @@ pub(crate) fn assert_contains_all(text: &str, fragments: &[&str]) {
 
 /// Returns the response body, whatever the status.
 pub(crate) async fn http_get(url: &str) -> String {
-    reqwest::get(url).await.unwrap().text().await.unwrap()
+    tests::http::get(url).await.unwrap().text().await.unwrap()
 }
 
 /// Waits until `select count(*) from {rows}` returns `count` in Overdue's database.

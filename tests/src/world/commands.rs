@@ -9,12 +9,19 @@ use tokio::process::Command;
 
 use super::World;
 use crate::process::{ISOLATION, Process, binary};
+use crate::repository;
 
 impl World {
     /// Returns an `overdue` command that is configured for this world.
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
-        self.other_command(binary(), arguments)
+        let mut command = self.other_command(binary(), arguments);
+
+        // Loading the system's CA certificates would take longer than most commands. No test server uses this CA.
+        command
+            .env("SSL_CERT_FILE", repository("crates/network/samples/authority.pem"))
+            .env_remove("SSL_CERT_DIR");
+        command
     }
 
     /// Returns a command for any program, with this world's `OVERDUE_*` variables instead of the inherited ones.
