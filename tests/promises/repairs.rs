@@ -176,6 +176,25 @@ async fn deadlines_move_both_ways_and_no_alarm_is_raised() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_second_close_by_plain_sql_can_be_repaired() {
+    let world = World::new().await;
+    world.add_stock("tea", 10).await;
+    let order = world.overdue_order("tea").await;
+    let close_and_repair = async || {
+        let close = "update orders set status = 'closed', closed_at = payment_deadline";
+        world.execute(close).await;
+        run_runbook_section(&world, "An order was closed by plain SQL", order.id.as_str()).await;
+    };
+
+    close_and_repair().await;
+    run_runbook_section(&world, "Reopen a closed order", order.id.as_str()).await;
+    close_and_repair().await;
+
+    assert_eq!(world.stock_levels("tea").await, Stock::available(10));
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn changes_made_with_plain_sql_can_be_repaired() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;
