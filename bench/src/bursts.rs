@@ -163,8 +163,7 @@ impl Burst {
         let mut running = stage.start(&arguments, self.workers, "consuming").await?;
         stage.warm_up(&mut running).await?;
         if !lead.end_setup(&stage, deadline).await? {
-            stage.stop(running).await?;
-            stage.world.close().await;
+            stage.discard(running).await?;
             return Ok(None);
         }
 

@@ -77,8 +77,7 @@ async fn run(servers: &Servers, orders: u32, limit: f64, lead: &Lead) -> Result<
     let running = stage.start_with(&[], 1, "consuming", &environment).await?;
     stage.wait_until_timeouts_published().await;
     if !lead.end_setup(&stage, start).await? {
-        stage.stop(running).await?;
-        stage.world.close().await;
+        stage.discard(running).await?;
         return Ok(None);
     }
 

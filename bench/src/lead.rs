@@ -5,7 +5,6 @@ use std::cell::Cell;
 use anyhow::{Result, bail};
 use time::OffsetDateTime;
 
-use crate::results::Run;
 use crate::stage::Stage;
 
 /// `Lead` follows the duration of the last setup, so that a fast machine does not wait, and a slow one misses only the
@@ -44,7 +43,7 @@ impl Lead {
 }
 
 /// Repeats `run` while it returns `None`, which means that its setup has missed the deadline.
-pub(crate) async fn until_in_time(run: impl AsyncFn() -> Result<Option<Run>>) -> Result<Run> {
+pub(crate) async fn until_in_time<T>(run: impl AsyncFn() -> Result<Option<T>>) -> Result<T> {
     for _ in 0..ATTEMPTS_MAX {
         if let Some(result) = run().await? {
             return Ok(result);

@@ -9,6 +9,7 @@ use order::{Shards, TimeoutKind};
 use time::OffsetDateTime;
 
 use crate::calibration::Calibration;
+use crate::lead::{Lead, until_in_time};
 use crate::limits::{self, Expiry};
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
@@ -22,9 +23,12 @@ pub(crate) async fn measure(
     runs: usize,
     shards: u16,
 ) -> Result<Measurement> {
+    let lead = Lead::new(lead_s(orders) + 6.0);
+    let bare_lead = Lead::new(lead_s(orders));
     let run = async || {
-        let mut run = run_overdue(servers, orders, shards).await?;
-        run.limit = Some(bare_consume_rate(servers, orders, shards).await?);
+        let mut run = until_in_time(async || run_overdue(servers, orders, shards, &lead).await).await?;
+        let limit = until_in_time(async || bare_consume_rate(servers, orders, shards, &bare_lead).await).await?;
+        run.limit = Some(limit);
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
@@ -54,9 +58,10 @@ fn lead_s(orders: u32) -> f64 {
 /// A lane whose TTL exceeds the lead time.
 const LANE: &str = "30s";
 
-async fn run_overdue(servers: &Servers, orders: u32, shards: u16) -> Result<Run> {
+/// Returns `None` if the setup has missed the deadline.
+async fn run_overdue(servers: &Servers, orders: u32, shards: u16, lead: &Lead) -> Result<Option<Run>> {
     let stage = Stage::sharded(servers, shards).await;
-    let deadline = stage.seconds_from_now(lead_s(orders) + 6.0).await?;
+    let deadline = stage.seconds_from_now(lead.seconds()).await?;
     let due = Orders::due_at(deadline, orders).unarmed();
     stage.seed(due).await?;
     stage.vacuum_and_checkpoint().await?;
@@ -64,7 +69,10 @@ async fn run_overdue(servers: &Servers, orders: u32, shards: u16) -> Result<Run>
 
     let mut running = stage.start(&["--only", "worker"], 1, "consuming").await?;
     stage.warm_up(&mut running).await?;
-    stage.ensure_before(deadline).await?;
+    if !lead.end_setup(&stage, deadline).await? {
+        stage.discard(running).await?;
+        return Ok(None);
+    }
 
     let finished_at = stage.wait_for_settled(&running, orders.into()).await?;
     let cpu = stage.cpu_used(&running)?;
@@ -77,15 +85,19 @@ async fn run_overdue(servers: &Servers, orders: u32, shards: u16) -> Result<Run>
     };
 
     stage.close(Some(running)).await?;
-    Ok(run)
+    Ok(Some(run))
 }
 
-async fn bare_consume_rate(servers: &Servers, orders: u32, shards: u16) -> Result<f64> {
+/// Returns `None` if the setup has missed the deadline.
+async fn bare_consume_rate(servers: &Servers, orders: u32, shards: u16, lead: &Lead) -> Result<Option<f64>> {
     let stage = Stage::sharded(servers, shards).await;
-    let deadline = stage.seconds_from_now(lead_s(orders)).await?;
+    let deadline = stage.seconds_from_now(lead.seconds()).await?;
     let due = Orders::due_at(deadline, orders).unarmed();
     limits::publish(&stage, due, LANE, Expiry::OrderDeadline, limits::CONNECTIONS).await?;
-    stage.ensure_before(deadline).await?;
+    if !lead.end_setup(&stage, deadline).await? {
+        stage.world.close().await;
+        return Ok(None);
+    }
 
     let last_arrival_us = Arc::new(AtomicI64::new(0));
     let arrival_us = Arc::clone(&last_arrival_us);
@@ -97,5 +109,5 @@ async fn bare_consume_rate(servers: &Servers, orders: u32, shards: u16) -> Resul
 
     let elapsed_us = last_arrival_us.load(Ordering::Relaxed) - (deadline.unix_timestamp_nanos() / 1000) as i64;
     stage.world.close().await;
-    Ok(f64::from(orders) / (elapsed_us as f64 / 1e6))
+    Ok(Some(f64::from(orders) / (elapsed_us as f64 / 1e6)))
 }

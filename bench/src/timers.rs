@@ -46,8 +46,7 @@ async fn burst_after(servers: &Servers, timers: u32, lead: &Lead) -> Result<Opti
 
     let running = stage.start(&["--only", "worker"], 1, "consuming").await?;
     if !lead.end_setup(&stage, deadline).await? {
-        stage.stop(running).await?;
-        stage.world.close().await;
+        stage.discard(running).await?;
         return Ok(None);
     }
 

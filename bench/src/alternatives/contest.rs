@@ -16,6 +16,7 @@ use crate::alternatives::arming::{Armed, Client};
 use crate::alternatives::redis_server::RedisServer;
 use crate::alternatives::scheduler::{Kind, LISTENING_ON, READY};
 use crate::flows::{CPU, create_orders_sql, paced};
+use crate::lead::{Lead, until_in_time};
 use crate::results::{Lateness, Run};
 use crate::servers::{Cpu, Servers};
 use crate::stage::{Orders, Running, Stage};
@@ -87,6 +88,29 @@ impl<'a> Contest<'a> {
             redis,
             running: None,
         })
+    }
+
+    /// Returns a running scheduler with `count` armed orders, and their common deadline.
+    async fn with_burst(
+        kind: Option<Kind>,
+        servers: &Servers,
+        redis: &'a RedisServer,
+        count: u32,
+    ) -> Result<(Self, OffsetDateTime)> {
+        let lead = Lead::new(3.0 + f64::from(count) / 8_000.0);
+
+        until_in_time(async || {
+            let mut contest = Self::new(kind, servers, redis).await?;
+            let deadline = contest.stage.seconds_from_now(lead.seconds()).await?;
+            contest.prepare_burst(count, deadline).await?;
+
+            if lead.end_setup(&contest.stage, deadline).await? {
+                return Ok(Some((contest, deadline)));
+            }
+            contest.close().await;
+            Ok(None)
+        })
+        .await
     }
 
     async fn start(&mut self) -> Result<()> {
@@ -174,9 +198,8 @@ impl<'a> Contest<'a> {
         Ok((remaining, self.stage.query_time(last).await?))
     }
 
-    /// Starts the scheduler and arms `count` orders with the same deadline, which it returns.
-    async fn prepare_burst(&mut self, count: u32) -> Result<OffsetDateTime> {
-        let deadline = self.stage.seconds_from_now(3.0 + f64::from(count) / 10_000.0).await?;
+    /// Starts the scheduler and arms `count` orders with the same deadline.
+    async fn prepare_burst(&mut self, count: u32, deadline: OffsetDateTime) -> Result<()> {
         let orders = Orders::due_at(deadline, count).unarmed();
         self.stage.seed(orders).await?;
         self.start().await?;
@@ -189,9 +212,7 @@ impl<'a> Contest<'a> {
         }
         self.stage.wait_until_timeouts_published().await;
 
-        self.stage.vacuum_and_checkpoint().await?;
-        self.stage.ensure_before(deadline).await?;
-        Ok(deadline)
+        self.stage.vacuum_and_checkpoint().await
     }
 
     /// Creates orders at a steady rate. Overdue is armed in the order's transaction, and the others after its commit.
@@ -278,8 +299,7 @@ async fn arming(kind: Option<Kind>, servers: &Servers, redis: &RedisServer) -> R
 
 /// Returns the closes per second in a burst with concurrent payments. Fails if orders or stock end up wrong.
 async fn burst(kind: Option<Kind>, servers: &Servers, redis: &RedisServer, count: u32) -> Result<f64> {
-    let mut contest = Contest::new(kind, servers, redis).await?;
-    let deadline = contest.prepare_burst(count).await?;
+    let (contest, deadline) = Contest::with_burst(kind, servers, redis, count).await?;
     contest.stage.sleep_until(deadline).await?;
 
     let pay = async {
@@ -351,8 +371,7 @@ async fn killed(
     count: u32,
     extra: &mut BTreeMap<&'static str, f64>,
 ) -> Result<()> {
-    let mut contest = Contest::new(kind, servers, redis).await?;
-    let deadline = contest.prepare_burst(count).await?;
+    let (mut contest, deadline) = Contest::with_burst(kind, servers, redis, count).await?;
     contest.stage.sleep_until(deadline).await?;
 
     while contest.stage.world.query_i64(PENDING).await > i64::from(count - count / 4) {

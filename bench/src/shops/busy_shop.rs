@@ -73,7 +73,8 @@ pub(super) async fn measure(servers: &Servers, shop: &BenchShop, seconds: u32) -
         .chain(servers.processes()?)
         .collect::<Vec<_>>();
     let background = Background::of(&processes).context("giving the shop's server CPU priority")?;
-    wait_until_armed(&stage, PENDING, run_start).await?;
+    wait_until_armed(&stage, PENDING).await;
+    stage.ensure_before(run_start).await?;
 
     sleep_until(run_start).await;
     let switching = async {

@@ -23,6 +23,7 @@ use self::customers::Customers;
 use self::setup::{BASELINE, LEAD_S, close_burst, deadline, start, wait_for_first_search};
 use self::shop_sql::{LITEMALL, MALL, PENDING, ShopSql};
 use crate::calibration::Calibration;
+use crate::lead::{Lead, until_in_time};
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
@@ -151,11 +152,15 @@ async fn each_shop(
 }
 
 async fn burst(servers: &Servers, shop: &BenchShop) -> Result<Run> {
-    let stage = Stage::new(servers).await;
-    let deadline = deadline(&stage, LEAD_S).await?;
-    shop.reset_orders(&sql_time(deadline)).await?;
+    let lead = Lead::new(LEAD_S);
+    let mut run = until_in_time(async || {
+        let stage = Stage::new(servers).await;
+        let deadline = deadline(&stage, lead.seconds()).await?;
+        shop.reset_orders(&sql_time(deadline)).await?;
 
-    let mut run = close_burst(stage, &shop.environment(), deadline).await?;
+        close_burst(stage, &shop.environment(), &lead, deadline).await
+    })
+    .await?;
     shop.check_closed().await?;
 
     run.limit = Some(limit(shop).await?);

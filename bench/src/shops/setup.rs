@@ -4,6 +4,7 @@ use anyhow::Result;
 use time::OffsetDateTime;
 
 use super::shop_sql::PENDING;
+use crate::lead::Lead;
 use crate::results::Run;
 use crate::stage::{Running, Stage};
 
@@ -26,13 +27,12 @@ pub(super) async fn wait_for_first_search(stage: &Stage) {
     stage.wait_for_count("Overdue searches for orders", searched, 1).await;
 }
 
-/// Waits until Overdue has found the orders and published their timeouts. Fails if `deadline` has passed by then.
-pub(super) async fn wait_until_armed(stage: &Stage, orders: u32, deadline: OffsetDateTime) -> Result<()> {
+/// Waits until Overdue has found the orders and published their timeouts.
+pub(super) async fn wait_until_armed(stage: &Stage, orders: u32) {
     stage
         .wait_for_count("the orders are found", "select count(*) from orders", orders.into())
         .await;
     stage.wait_until_outbox_empty().await;
-    stage.ensure_before(deadline).await
 }
 
 /// Returns a deadline at least `seconds` from now. It is a whole second, because the shops store no fractions.
@@ -40,14 +40,21 @@ pub(super) async fn deadline(stage: &Stage, seconds: f64) -> Result<OffsetDateTi
     Ok(stage.seconds_from_now(seconds + 1.0).await?.replace_nanosecond(0)?)
 }
 
-/// Measures how fast Overdue closes the pending orders, which are all due at this deadline.
+/// Measures how fast Overdue closes the pending orders, which are all due at this deadline. Returns `None` if
+/// the setup has missed it.
 pub(super) async fn close_burst(
     stage: Stage,
     environment: &[(&'static str, String)],
+    lead: &Lead,
     deadline: OffsetDateTime,
-) -> Result<Run> {
+) -> Result<Option<Run>> {
     let running = start(&stage, environment).await?;
-    wait_until_armed(&stage, PENDING, deadline).await?;
+    wait_until_armed(&stage, PENDING).await;
+    if !lead.end_setup(&stage, deadline).await? {
+        stage.discard(running).await?;
+        return Ok(None);
+    }
+
     let finished_at = stage.wait_for_settled(&running, PENDING.into()).await?;
 
     let rate = f64::from(PENDING) / (finished_at - deadline).as_seconds_f64();
@@ -59,5 +66,5 @@ pub(super) async fn close_burst(
     run.lateness = Some(stage.lateness("").await?);
 
     stage.close(Some(running)).await?;
-    Ok(run)
+    Ok(Some(run))
 }

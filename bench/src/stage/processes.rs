@@ -203,6 +203,13 @@ impl Stage {
         Ok(())
     }
 
+    /// Stops the processes and deletes the stage of a run that has no result.
+    pub(crate) async fn discard(self, running: Running) -> Result<()> {
+        self.stop(running).await?;
+        self.world.close().await;
+        Ok(())
+    }
+
     /// Stops the processes, audits the data and deletes the stage. A failed audit invalidates the run.
     pub(crate) async fn close(self, running: Option<Running>) -> Result<()> {
         if let Some(running) = running {

@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use anyhow::Result;
 use tests::{World, repository};
+use time::OffsetDateTime;
 
 use super::setup::{BASELINE, LEAD_S, close_burst, deadline, start, wait_for_first_search};
 use super::shop_sql::PENDING;
 use crate::calibration::Calibration;
+use crate::lead::{Lead, until_in_time};
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::Stage;
@@ -70,14 +72,18 @@ async fn bursts(
 }
 
 async fn burst(servers: &Servers, shop: &World) -> Result<Run> {
-    let stage = Stage::new(servers).await;
-    let deadline = deadline(&stage, LEAD_S).await?;
+    let lead = Lead::new(LEAD_S);
+    let mut run = until_in_time(async || {
+        let stage = Stage::new(servers).await;
+        let deadline = deadline(&stage, lead.seconds()).await?;
+        tables::reset_orders(&shop.pool, deadline).await?;
 
-    tables::reset_orders(&shop.pool, deadline).await?;
-    let mut run = close_burst(stage, &environment(shop), deadline).await?;
+        close_burst(stage, &environment(shop), &lead, deadline).await
+    })
+    .await?;
     tables::check_closed(&shop.pool).await?;
 
-    tables::reset_orders(&shop.pool, deadline).await?;
+    tables::reset_orders(&shop.pool, OffsetDateTime::now_utc()).await?;
     run.limit = Some(tables::close_in_loop(&shop.pool).await?);
     tables::check_closed(&shop.pool).await?;
     Ok(run)
