@@ -11,8 +11,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use sysinfo::{Pid, Process, ProcessRefreshKind, ProcessStatus, ProcessesToUpdate, Signal, System, UpdateKind};
 
-/// Time limit for the start of a server, including its recovery after a crash.
-pub(crate) const START_MAX: Duration = Duration::from_mins(2);
+/// Time limit for the start of a server, including its recovery after a crash. On a busy machine, RabbitMQ can take
+/// over two minutes.
+pub(crate) const START_MAX: Duration = Duration::from_mins(5);
 
 /// Time limit for the shutdown of a server.
 const STOP_MAX: Duration = Duration::from_mins(1);
