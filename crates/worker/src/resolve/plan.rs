@@ -8,22 +8,26 @@
 
 mod open_trades;
 mod order_planner;
+mod steps;
 mod trade_query;
 mod trade_rules;
 
-use order::{Attempts, OrderId, ParkReason, Receipt, Verdict};
-use store::{CloseRequest, Hold, ItemReply, LoadedOrder, Payment, TradeClose, TradeNote, UnmatchedPayment};
+use order::{Attempts, OrderId, ParkReason};
+use store::{Hold, ItemReply, LoadedOrder};
 use time::OffsetDateTime;
 
-use self::order_planner::OrderPlanner;
+use self::order_planner::{OrderPlanner, unknown_order_outcome};
+pub(crate) use self::steps::Plan;
+use self::steps::parked;
 pub(crate) use self::trade_query::trade_query;
+#[cfg(test)]
 pub(crate) use self::trade_rules::AfterClose;
 use self::trade_rules::TradeRules;
 use super::order_source::OrderSource;
-use super::unknown_orders::{Missing, UnknownOrders};
+use super::unknown_orders::UnknownOrders;
 use crate::gateway::gateway_settings::GatewaySettings;
-use crate::gateway::trade_response::{TradeQuery, TradeResponse, TradeResponses};
-use crate::outcome::{Outcome, Recheck};
+use crate::gateway::trade_response::{TradeResponse, TradeResponses};
+use crate::outcome::Outcome;
 
 /// `DueOrder` is an order of a batch, as the order store returned it.
 pub(crate) struct DueOrder<'a> {
@@ -31,31 +35,6 @@ pub(crate) struct DueOrder<'a> {
     pub(crate) reply: &'a ItemReply<LoadedOrder>,
     /// Attempts before this batch.
     pub(crate) attempts: &'a Attempts,
-}
-
-/// `Plan` lists the next steps for the orders of a batch.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Plan {
-    /// Orders to close.
-    pub(crate) close: Vec<CloseRequest>,
-    /// Notes and later queries that depend on the result of the close.
-    pub(crate) after_close: Vec<AfterClose>,
-    /// Orders in `close` that have waited for a payment under way. Their delay does not count as lateness.
-    pub(crate) late_by_design: Vec<OrderId>,
-    /// Payments to record.
-    pub(crate) pay: Vec<Payment>,
-    /// States of unpaid trades to record.
-    pub(crate) notes: Vec<TradeNote>,
-    /// Payments that cannot be credited to their order, for example because the amount is wrong.
-    pub(crate) unmatched: Vec<UnmatchedPayment>,
-    /// Trades to query, by order.
-    pub(crate) queries: Vec<(OrderId, Vec<TradeQuery>)>,
-    /// Outcomes of the orders that need no more work in this batch.
-    pub(crate) outcomes: Vec<(OrderId, Outcome)>,
-    /// Orders whose gateways are to be queried later.
-    pub(crate) rechecks: Vec<Recheck>,
-    /// Orders to load again, because the order store returned nothing about them.
-    pub(crate) reload: Vec<OrderId>,
 }
 
 /// `PlanRules` are the settings by which a resolver makes its plans.
@@ -137,13 +116,16 @@ impl PlanRules {
         }
 
         let Some(loaded) = loaded else {
-            let outcome = self.unknown_order_outcome(order.id, order.attempts, &responses, now);
+            let outcome = unknown_order_outcome(self.unknown, order.id, order.attempts, &responses, now);
             plan.set_outcome(order.id, outcome);
             return;
         };
 
         let mut planner = OrderPlanner {
-            rules: self,
+            source: self.source,
+            gateways: &self.gateways,
+            trades: &self.trades,
+            unknown: self.unknown,
             id: order.id,
             attempts: order.attempts,
             order: loaded,
@@ -164,42 +146,6 @@ impl PlanRules {
             None => false,
         }
     }
-
-    /// Returns the outcome for a missing order: it is retried a few times, or parked immediately if it was paid.
-    fn unknown_order_outcome(
-        &self,
-        id: &OrderId,
-        attempts: &Attempts,
-        responses: &[&TradeResponse],
-        now: OffsetDateTime,
-    ) -> Outcome {
-        for response in responses {
-            if let Verdict::Paid(Receipt { transaction_id, .. }) = &response.verdict {
-                let detail = format!("order {id} does not exist, but was paid as {transaction_id}");
-                return parked(ParkReason::UnknownOrder, detail);
-            }
-        }
-
-        self.unknown.outcome(attempts, now, Missing::Order)
-    }
-}
-
-impl Plan {
-    /// Returns the attempts to close trades that the queries begin.
-    pub(crate) fn trade_closes(&self) -> Vec<TradeClose> {
-        self.queries
-            .iter()
-            .filter_map(|(_, queries)| queries.first()?.trade_close(false))
-            .collect()
-    }
-
-    fn set_outcome(&mut self, id: &OrderId, outcome: Outcome) {
-        self.outcomes.push((id.clone(), outcome));
-    }
-}
-
-fn parked(reason: ParkReason, detail: String) -> Outcome {
-    Outcome::Parked { reason, detail }
 }
 
 #[cfg(test)]

@@ -10,11 +10,15 @@ use store::{CloseRequest, LoadedOrder};
 use support::plural::counted;
 use time::OffsetDateTime;
 
+use super::open_trades;
+use super::steps::{Plan, parked};
 use super::trade_query::{trade_query, with_urgency};
-use super::{Plan, PlanRules, open_trades, parked};
+use super::trade_rules::TradeRules;
+use crate::gateway::gateway_settings::GatewaySettings;
 use crate::gateway::trade_response::{TradeQuery, TradeResponse, older_payment, payment_of};
 use crate::outcome::{Outcome, Recheck, RetryTime};
 use crate::resolve::order_source::OrderSource;
+use crate::resolve::unknown_orders::{Missing, UnknownOrders};
 
 /// Number of attempts after which an order is parked if its gateway rejects the close. With the default back-off, they
 /// take half a minute, in which a temporary cause can pass.
@@ -22,7 +26,10 @@ const REJECTED_ATTEMPTS_MAX: u32 = 5;
 
 /// `OrderPlanner` adds the steps for one loaded order to a plan.
 pub(super) struct OrderPlanner<'a> {
-    pub(super) rules: &'a PlanRules,
+    pub(super) source: OrderSource,
+    pub(super) gateways: &'a GatewaySettings,
+    pub(super) trades: &'a TradeRules,
+    pub(super) unknown: UnknownOrders,
     pub(super) id: &'a OrderId,
     pub(super) attempts: &'a Attempts,
     pub(super) order: &'a LoadedOrder,
@@ -65,16 +72,14 @@ impl OrderPlanner<'_> {
                 self.set_outcome(parked(reason, detail));
             }
             Decision::Unknown => {
-                let outcome = self
-                    .rules
-                    .unknown_order_outcome(self.id, self.attempts, self.responses, self.now);
+                let outcome = unknown_order_outcome(self.unknown, self.id, self.attempts, self.responses, self.now);
                 self.set_outcome(outcome);
             }
         }
     }
 
     fn close(&mut self, deadline: Deadline) {
-        let trades = &self.rules.trades;
+        let trades = self.trades;
         if let Some(after_close) = trades.after_close(self.id, deadline, self.responses, self.now) {
             self.plan.after_close.push(after_close);
         }
@@ -110,7 +115,7 @@ impl OrderPlanner<'_> {
 
     /// Queries these trades, or hands the order over to a resolver that queries gateways.
     fn query_trades(&mut self, trades: &[&PaymentFacts]) {
-        let source = self.rules.source;
+        let source = self.source;
 
         if source == OrderSource::Read && self.order.has_payment_under_way() {
             // Such a payment can take weeks, and a client that polls its order must not cause a query each time.
@@ -136,7 +141,7 @@ impl OrderPlanner<'_> {
         let trades: Vec<&PaymentFacts> = self.order.facts.payable().collect();
 
         // A client that polls its order must not cause a query each time.
-        if self.all_responses.is_empty() && !trades.is_empty() && self.rules.source != OrderSource::Read {
+        if self.all_responses.is_empty() && !trades.is_empty() && self.source != OrderSource::Read {
             self.query_trades(&trades);
             return;
         }
@@ -153,7 +158,7 @@ impl OrderPlanner<'_> {
 
         // The sweep skips orders that are on hold, so these need another message.
         if self.order.hold.is_some() {
-            let when = RetryTime::at(self.now + self.rules.gateways.back_off.max);
+            let when = RetryTime::at(self.now + self.gateways.back_off.max);
             self.add_recheck(Attempts::default(), when);
         }
 
@@ -162,7 +167,7 @@ impl OrderPlanner<'_> {
 
     /// Schedules another query for an order whose payment is unclear, or parks the order after the last attempt.
     fn retry(&mut self, retry: Retry) {
-        let settings = &self.rules.gateways;
+        let settings = self.gateways;
         self.add_trade_notes();
 
         // Waiting for a customer costs no attempts, up to a time limit.
@@ -212,7 +217,7 @@ impl OrderPlanner<'_> {
     /// Returns the description of a rejected close if the order is to be parked for it. The sweep counts no attempts,
     /// so it reports the order immediately, and then creates a message that makes them.
     fn lasting_rejection(&self, attempts: &Attempts) -> Option<String> {
-        if attempts.made < REJECTED_ATTEMPTS_MAX && self.rules.source != OrderSource::SweepGateway {
+        if attempts.made < REJECTED_ATTEMPTS_MAX && self.source != OrderSource::SweepGateway {
             return None;
         }
 
@@ -225,14 +230,14 @@ impl OrderPlanner<'_> {
     fn defer(&mut self, reason: &str) {
         self.add_trade_notes();
 
-        let when = RetryTime::at(self.now + self.rules.gateways.unavailable_delay);
+        let when = RetryTime::at(self.now + self.gateways.unavailable_delay);
         self.add_recheck(self.attempts.clone(), when);
         self.set_outcome(Outcome::Deferred(reason.to_owned()));
     }
 
     /// Keeps track of the trades of an order that has already ended, because a customer may still pay one.
     fn follow_up_ended_order(&mut self) {
-        let (notes, recheck) = self.rules.trades.after_end(self.responses, &self.order.facts, self.now);
+        let (notes, recheck) = self.trades.after_end(self.responses, &self.order.facts, self.now);
 
         self.plan.notes.extend(notes);
         self.plan.rechecks.extend(recheck);
@@ -241,7 +246,7 @@ impl OrderPlanner<'_> {
 
     /// Leaves the trades of an unclassified order to the sweep, which queries them rarely.
     fn leave_trades_open(&mut self) {
-        let notes = open_trades::notes(&self.rules.trades, self.order, self.responses, self.now);
+        let notes = open_trades::notes(self.trades, self.order, self.responses, self.now);
         self.plan.notes.extend(notes);
         self.set_outcome(self.failed_notification().unwrap_or(Outcome::Unchanged));
     }
@@ -253,7 +258,7 @@ impl OrderPlanner<'_> {
     ///   have been closed at the old deadline, and the customer then needs a new one.
     fn needs_query_before_deadline(&self) -> bool {
         matches!(
-            self.rules.source,
+            self.source,
             OrderSource::SweepGateway | OrderSource::Notification | OrderSource::FoundPayment
         ) && self.all_responses.is_empty()
             && self.order.facts.payable().next().is_some()
@@ -283,7 +288,7 @@ impl OrderPlanner<'_> {
 
     /// Returns the outcome that fails a notification whose query has no result, so that the gateway sends it again.
     fn failed_notification(&self) -> Option<Outcome> {
-        if self.rules.source != OrderSource::Notification {
+        if self.source != OrderSource::Notification {
             return None;
         }
 
@@ -327,4 +332,22 @@ fn only_waits_for_payments(responses: &[&TradeResponse]) -> bool {
 
 fn is_due_before_creation(order: &LoadedOrder) -> bool {
     order.facts.status == OrderStatus::Pending && order.creation.is_some_and(|creation| creation.contradicts_deadline)
+}
+
+/// Returns the outcome for a missing order: it is retried a few times, or parked immediately if it was paid.
+pub(super) fn unknown_order_outcome(
+    retries: UnknownOrders,
+    id: &OrderId,
+    attempts: &Attempts,
+    responses: &[&TradeResponse],
+    now: OffsetDateTime,
+) -> Outcome {
+    for response in responses {
+        if let Verdict::Paid(Receipt { transaction_id, .. }) = &response.verdict {
+            let detail = format!("order {id} does not exist, but was paid as {transaction_id}");
+            return parked(ParkReason::UnknownOrder, detail);
+        }
+    }
+
+    retries.outcome(attempts, now, Missing::Order)
 }

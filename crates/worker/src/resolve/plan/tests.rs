@@ -6,14 +6,15 @@ mod unclassified_orders;
 
 use std::time::Duration;
 
-use order::{Deadline, OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment, RetryReason};
+use order::{Deadline, OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment, RetryReason, Verdict};
 use store::{Revision, TradeFinding};
 use time::OffsetDateTime;
 
 use super::*;
 use crate::fakes::{deadline, id, now, overdue, overdue_at_gateway, payment_facts, receipt};
 use crate::gateway::gateway_settings::GatewaySettings;
-use crate::outcome::RetryTime;
+use crate::gateway::trade_response::TradeQuery;
+use crate::outcome::{Recheck, RetryTime};
 
 const MINUTE: Duration = Duration::from_mins(1);
 
