@@ -38,11 +38,13 @@ mod stage;
 mod timers;
 mod webhooks;
 
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, anyhow};
 use clap::{Parser, Subcommand, ValueEnum};
+use futures_util::FutureExt as _;
 use serde_json::Value;
 
 use crate::alternatives::Scheduler;
@@ -113,7 +115,10 @@ async fn main() -> Result<()> {
 
         let name = part.name();
         eprintln!("{:>4} s  {name}", started.elapsed().as_secs());
-        let measured = match parts::measure(part, &sizes, &servers, &calibration).await {
+
+        // The test helpers panic on a timeout, which must not cost the remaining parts.
+        let outcome = AssertUnwindSafe(parts::measure(part, &sizes, &servers, &calibration)).catch_unwind();
+        let measured = match outcome.await.unwrap_or_else(|_| Err(anyhow!("see the panic above"))) {
             Ok(measured) => measured,
             Err(error) => {
                 eprintln!("        {name} failed: {error:#}");
