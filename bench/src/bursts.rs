@@ -148,6 +148,8 @@ impl Burst {
     /// Runs a burst that is due after `lead`. Returns `None` if the setup takes longer than that.
     async fn run_after(&self, servers: &Servers, lead: &Lead) -> Result<Option<Run>> {
         let stage = self.create_stage(servers).await?;
+        stage.register_first_start().await?;
+
         let deadline = stage.seconds_from_now(lead.seconds()).await?;
         stage.seed(self.orders_due_at(deadline).unarmed()).await?;
 

@@ -8,7 +8,9 @@ mod seed;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
+use database::Purpose;
 use sqlx::AssertSqlSafe;
+use store::{OrderLocation, register_order_location};
 use tests::{World, wait_for_zero};
 use time::OffsetDateTime;
 
@@ -36,6 +38,15 @@ impl Stage {
         let mut stage = Self::new(servers).await;
         stage.world.reshard(shards).await;
         stage
+    }
+
+    /// Makes the database that of a running deployment. A first start would examine every pending order.
+    pub(crate) async fn register_first_start(&self) -> Result<()> {
+        let client = self.world.client(1, Purpose::Settle);
+        let conflict = register_order_location(&client, OrderLocation::Database).await?;
+
+        ensure!(conflict.is_none(), "the stage is not empty: {conflict:?}");
+        Ok(())
     }
 
     /// Returns the current time by the database's clock.
