@@ -34,15 +34,17 @@ fn the_reference_is_a_repeated_measurement_of_committed_code() {
 
 #[test]
 fn every_figure_in_a_table_of_results_is_in_the_reference() {
-    for (page, heading, reference) in [
-        ("README.md", "Performance", "results.md"),
-        ("docs/performance.md", "Results", "results.md"),
-        ("docs/performance.md", "Early queries", "recovery/results.md"),
-        ("docs/performance.md", "Reconciliation", "reconcile/results.md"),
-        ("docs/performance.md", "Console", "console/results.md"),
-        ("docs/alternatives.md", "Results", "results.md"),
+    let measured = captures(NUMBER, &read("bench/reference/results.md"));
+
+    for (page, heading) in [
+        ("README.md", "Performance"),
+        ("docs/performance.md", "Results"),
+        ("docs/performance.md", "Early queries"),
+        ("docs/performance.md", "Reconciliation"),
+        ("docs/performance.md", "Console"),
+        ("docs/alternatives.md", "Results"),
+        ("docs/shop-file.md", "Load on the database"),
     ] {
-        let measured = captures(NUMBER, &read(&format!("bench/reference/{reference}")));
         let quoted = captures(NUMBER, &result_cells(&section(page, heading)));
         assert!(!quoted.is_empty(), "{page} has no results");
 
