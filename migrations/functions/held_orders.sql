@@ -15,18 +15,24 @@ begin
     if exists (select from idempotency_keys) then
         return null;
     end if;
-    with found as materialized (
-        select o.id::text collate "C" as id, o.created_at, o.payment_deadline,
-               exists (select from outbox x where x.order_id = o.id collate "C" and x.event is null) as is_armed,
-               exists (select from order_log l where l.order_id = o.id collate "C") as is_logged
-        from orders o where o.status = 'pending'
+
+    -- The outbox has no index on order_id, so orders and timeouts are matched by grouping. A subquery or a join could scan it once per order.
+    with orders_and_timeouts as (
+        select id::text collate "C" as id, created_at, payment_deadline, false as is_timeout from orders where status = 'pending'
+        union all
+        select order_id, null, null, true from outbox where event is null
+    ),
+    found as materialized (
+        select o.id, min(o.created_at) as created_at, min(o.payment_deadline) as payment_deadline, bool_or(o.is_timeout) as is_armed,
+               exists (select from order_log l where l.order_id = o.id) as is_logged
+        from orders_and_timeouts o group by o.id having not bool_and(o.is_timeout)
     ),
     needed as (
         select f.id, f.is_armed or f.is_logged as is_known, i.sku_id,
                sum(i.quantity) over (partition by i.sku_id
                                      order by f.is_armed or f.is_logged desc, f.created_at desc, f.id rows unbounded preceding) as up_to
         from found f join order_items i on i.order_id = f.id
-        where i.quantity > 0
+        where i.quantity > 0 and exists (select from found where not is_armed and not is_logged)
     ),
     marked as (
         insert into unreserved_orders (order_id, is_due)

@@ -1,7 +1,8 @@
 //! `held_orders.sql`: orders that are already overdue when Overdue first starts are put on hold until an operator
 //! closes them. Orders with a timeout or a log entry were created for Overdue, and are exempt.
 
-use tests::World;
+use database::Purpose;
+use tests::{World, read_by};
 
 use crate::rows::{arrange, assert_rows, insert_orders};
 
@@ -73,17 +74,39 @@ async fn first_start_leaves_exactly_one_timeout_for_an_order_created_for_overdue
 #[tokio::test]
 async fn the_first_start_assigns_reserved_stock_to_known_orders_and_then_to_the_newest() {
     let world = World::without_broker().await;
+    insert_orders(&world, "paid-with-a-timeout", "paid", "-1 hour").await;
+    arrange(&world, TIMEOUT).await;
     insert_orders(&world, "oldest-but-known", "pending", "-1 hour").await;
     arrange(&world, LOG).await;
     insert_orders(&world, "older", "pending", "-1 hour").await;
     insert_orders(&world, "newest", "pending", "-1 hour").await;
-    // Four units are reserved, which covers two of the three orders.
+    // Four units are reserved, which covers two of the three pending orders.
     let rows = "insert into inventory values ('tea', 0, 4); insert into order_items select id, 'tea', 2 from orders";
     arrange(&world, rows).await;
 
     world.execute("select overdue_first_start()").await;
 
     assert_rows(&world, "select order_id from unreserved_orders", &["older"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_first_start_does_not_scan_the_outbox_for_each_order() {
+    const ORDERS: i64 = 5_000;
+
+    let world = World::without_broker().await;
+    let orders = format!(
+        "insert into orders (id, amount_minor, currency, payment_deadline)
+         select 'o-' || n, 1999, 'CNY', now() + interval '1 hour' from generate_series(1, {ORDERS}) n"
+    );
+    arrange(&world, &format!("{orders}; {TIMEOUT}; analyze orders, outbox")).await;
+
+    // With so little memory, the timeouts do not fit into one hash table.
+    let start = "set work_mem = '64kB'; select overdue_first_start()";
+    let client = world.client(1, Purpose::Shop);
+    let reads = read_by(&client, "outbox", world.execute(start)).await;
+
+    assert!((ORDERS..2 * ORDERS).contains(&reads.total()), "{reads:?}");
     world.close().await;
 }
 

@@ -8,7 +8,7 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 14;
+const REVISION: i64 = 15;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
@@ -105,6 +105,7 @@ mod tests {
         "44a692d1318fd35a",
         "a440be7be3e41564",
         "c0766570bbeffc79",
+        "dc8d6401884312cf",
     ];
 
     #[test]
