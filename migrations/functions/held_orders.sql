@@ -16,14 +16,17 @@ begin
         return null;
     end if;
 
-    -- The outbox has no index on order_id, so orders and timeouts are matched by grouping. A subquery or a join could scan it once per order.
+    -- The outbox has no index on order_id, so orders and timeouts are matched by grouping.
+    -- A subquery or a join could scan it once per order.
     with orders_and_timeouts as (
-        select id::text collate "C" as id, created_at, payment_deadline, false as is_timeout from orders where status = 'pending'
+        select id::text collate "C" as id, created_at, payment_deadline, false as is_timeout
+        from orders where status = 'pending'
         union all
         select order_id, null, null, true from outbox where event is null
     ),
     found as materialized (
-        select o.id, min(o.created_at) as created_at, min(o.payment_deadline) as payment_deadline, bool_or(o.is_timeout) as is_armed,
+        select o.id, min(o.created_at) as created_at, min(o.payment_deadline) as payment_deadline,
+               bool_or(o.is_timeout) as is_armed,
                exists (select from order_log l where l.order_id = o.id) as is_logged
         from orders_and_timeouts o group by o.id having not bool_and(o.is_timeout)
     ),

@@ -105,7 +105,7 @@ mod tests {
         "44a692d1318fd35a",
         "a440be7be3e41564",
         "c0766570bbeffc79",
-        "dc8d6401884312cf",
+        "e3818d4b736f764e",
     ];
 
     #[test]
