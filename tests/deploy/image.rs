@@ -9,6 +9,7 @@ use serde_json::Value;
 use tests::manual::{code_blocks, section};
 use tests::{World, repository, run_script};
 use tokio::process::Command;
+use tokio::sync::OnceCell;
 use url::Url;
 
 use crate::dns;
@@ -71,10 +72,17 @@ pub(crate) async fn create_secrets(folder: &Path) -> PathBuf {
     folder.join("secrets.d")
 }
 
-/// Builds the image, unpacks it, and runs the services of the compose file from it, one after the other.
+/// Builds and unpacks the image, once. Returns the folder of its files and the file with its metadata.
+pub(crate) async fn build() -> (&'static str, &'static str) {
+    static PATHS: OnceCell<String> = OnceCell::const_new();
+
+    let paths = PATHS.get_or_init(|| run_script("image", &[])).await;
+    paths.trim().split_once('\n').expect("two paths")
+}
+
+/// Runs the services of the compose file from the image, one after the other.
 pub(crate) async fn built_and_run() -> String {
-    let paths = run_script("image", &[]).await;
-    let (root, metadata_file) = paths.trim().split_once('\n').expect("two paths");
+    let (root, metadata_file) = build().await;
     let root = Path::new(root);
     assert_image_config(metadata_file);
 

@@ -50,6 +50,8 @@ const SOURCE_CHECKS: [Check; 14] = [
     ("release workflow", || Box::pin(release::workflow())),
 ];
 
+const IMAGE_CHECK: &str = "image";
+
 const RELEASE_CHECKS: [Check; 12] = [
     ("program", || Box::pin(package::program())),
     ("Debian package", || Box::pin(package::debian())),
@@ -61,8 +63,8 @@ const RELEASE_CHECKS: [Check; 12] = [
     ("setup, before a release", || Box::pin(setup::release_gate())),
     ("systemd sandbox", || Box::pin(systemd::sandbox())),
     ("archive, licences, bill of materials", || Box::pin(package::archive())),
-    ("image", || Box::pin(image::built_and_run())),
     ("library for shops", || Box::pin(release::library())),
+    (IMAGE_CHECK, || Box::pin(image::built_and_run())),
 ];
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,6 +72,11 @@ async fn deployment_files_and_release_artifacts_work() {
     let only = std::env::var("OVERDUE_DEPLOY_ONLY").unwrap_or_default();
     let all = std::env::var("OVERDUE_TEST_DEPLOY").is_ok() || !only.is_empty();
     let released: &[Check] = if all { &RELEASE_CHECKS } else { &[] };
+
+    // The image is compiled from scratch, which takes as long as all other checks together.
+    if all && IMAGE_CHECK.contains(&only) {
+        tokio::spawn(image::build());
+    }
 
     let mut table = String::new();
     let mut failed = Vec::new();
