@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use reqwest::{Method, StatusCode};
 use serde_json::json;
-use tests::{World, eventually, management};
+use tests::{Proxy, World, eventually, management};
 
 use crate::closing::publish_due;
 use crate::commands::assert_success;
@@ -28,8 +28,12 @@ async fn set_limit(world: &World, name: &str, number: i64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_works_with_four_connections() {
-    let world = World::without_topology(&[]).await;
-    set_limit(&world, "max-connections", 4).await;
+    // A proxy sets the limit, because RabbitMQ 3.10 counts openings and closings in no fixed order. Under load, it may
+    // count a short connection forever.
+    let mut world = World::without_topology(&[]).await;
+    let proxy = Proxy::intercept(&mut world.amqp_url).await;
+    proxy.limit_connections(4);
+
     assert_success(&world.run_cli(&["topology", "declare"]).await);
     world.add_stock("tea", 5).await;
 
@@ -41,9 +45,10 @@ async fn a_process_works_with_four_connections() {
 
     wait_for_empty_outbox(&world).await;
     eventually("the readiness check gets a connection", async || {
-        tests::http::get(format!("{base}/readyz"))
-            .await
-            .is_ok_and(|response| response.status() == StatusCode::OK)
+        let response = tests::http::get(format!("{base}/readyz")).await.unwrap();
+        let status = response.status();
+        println!("{status}: {}", response.text().await.unwrap());
+        status == StatusCode::OK
     })
     .await;
 

@@ -24,6 +24,8 @@ struct Shared {
     delay_ms: AtomicU64,
     /// Whether new connections are closed immediately.
     is_refusing: Mutex<bool>,
+    /// Number of open connections at which new ones are closed immediately.
+    connections_max: Mutex<Option<usize>>,
     /// Controls the mode of each connection.
     connections: Mutex<Vec<watch::Sender<Mode>>>,
 }
@@ -110,6 +112,11 @@ impl Proxy {
         self.shared.set_refusing(false);
     }
 
+    /// Refuses new connections while this many are open.
+    pub fn limit_connections(&self, count: usize) {
+        *self.shared.connections_max.lock() = Some(count);
+    }
+
     /// Adds this latency in each direction.
     pub fn delay(&self, delay: Duration) {
         self.shared
@@ -153,8 +160,14 @@ impl Shared {
             return None;
         }
 
+        let mut connections = self.connections.lock();
+        connections.retain(|mode| !mode.is_closed());
+        if self.connections_max.lock().is_some_and(|max| connections.len() >= max) {
+            return None;
+        }
+
         let (mode, receiver) = watch::channel(Mode::Pass);
-        self.connections.lock().push(mode);
+        connections.push(mode);
         Some(receiver)
     }
 }
