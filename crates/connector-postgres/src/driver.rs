@@ -7,6 +7,7 @@ use async_trait::async_trait;
 use connector::{Connector, ConnectorError, ErrorKind};
 use connector_sql::{Cause, Connection, Driver, SqlConnector, SqlError};
 use shop_file::{CloseMethod, ShopFile, TableName, TimeZone};
+use support::boxed;
 use support::finding::Finding;
 use support::reloadable::{Reloadable, Verdict};
 use tokio::sync::OnceCell;
@@ -30,6 +31,7 @@ pub fn connector(file: ShopFile, url: PostgresUrl, read_again: Option<ReadUrl>) 
 }
 
 /// Returns a first shop file for a database. `url_text` is written into it.
+#[boxed]
 pub async fn draft_file(url: PostgresUrl, url_text: Option<&str>) -> Result<String, ConnectorError> {
     connector_sql::draft_file(PostgresDriver::new(url, None, None), url_text, None).await
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use deadpool_postgres::{ClientWrapper, Transaction};
 use postgres_from_row::FromRow;
+use support::boxed;
 use tokio::time::timeout;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{FromSqlOwned, ToSql};
@@ -91,6 +92,7 @@ impl Client {
     /// # Errors
     /// [`DatabaseError::Unreachable`] and [`DatabaseError::Rejected`] if no connection can be made.
     /// [`DatabaseError::HiddenRows`] if row security hides rows from the user.
+    #[boxed]
     pub async fn probe(&self) -> Result<(), DatabaseError> {
         let mut connection = self.pool.get().await?;
         match row_security::hidden_from_user(&mut **connection).await {
@@ -101,6 +103,7 @@ impl Client {
 
     /// Checks that connections are available and keep their session on the server, which prepared statements, locks and
     /// settings need. PgBouncer assigns each transaction to any free session, unless it is configured otherwise.
+    #[boxed]
     pub async fn probe_sessions(&self) -> Result<(), DatabaseError> {
         let first = self.pool.take().await?;
         let second = self.pool.take().await?;
@@ -125,7 +128,8 @@ impl Client {
     }
 
     /// Runs a statement and returns its rows.
-    pub async fn query(&self, statement: &str, arguments: Arguments<'_>) -> Result<Vec<Row>, CallError> {
+    #[boxed]
+    pub async fn query<'a>(&'a self, statement: &str, arguments: Arguments<'a>) -> Result<Vec<Row>, CallError> {
         self.with_connection(async |client| client.query(&self.prepare(client, statement).await?, arguments).await)
             .await
     }
@@ -137,7 +141,8 @@ impl Client {
     }
 
     /// As [`Client::query`], for a statement that returns exactly one row.
-    pub async fn query_one(&self, statement: &str, arguments: Arguments<'_>) -> Result<Row, CallError> {
+    #[boxed]
+    pub async fn query_one<'a>(&'a self, statement: &str, arguments: Arguments<'a>) -> Result<Row, CallError> {
         self.with_connection(async |client| {
             let prepared = self.prepare(client, statement).await?;
             client.query_one(&prepared, arguments).await
@@ -155,7 +160,8 @@ impl Client {
     }
 
     /// Runs a statement and returns the number of rows that it has changed.
-    pub async fn execute(&self, statement: &str, arguments: Arguments<'_>) -> Result<u64, CallError> {
+    #[boxed]
+    pub async fn execute<'a>(&'a self, statement: &str, arguments: Arguments<'a>) -> Result<u64, CallError> {
         self.with_connection(async |client| client.execute(&self.prepare(client, statement).await?, arguments).await)
             .await
     }

@@ -1,6 +1,7 @@
 //! Logins to the database of another application, with the same URLs, TLS and failover as for Overdue's own.
 
 use sqlx::PgConnection;
+use support::boxed;
 
 use crate::connector::Connector;
 use crate::session::Target;
@@ -62,6 +63,7 @@ impl ExternalDatabase {
     }
 
     /// Connects to the first suitable server.
+    #[boxed]
     pub async fn connect(&self) -> Result<PgConnection, DatabaseError> {
         Ok(self.connector.connect(&self.manager).await?.into_inner())
     }

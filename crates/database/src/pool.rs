@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use deadpool::Runtime;
 use deadpool::managed::{self, Manager, Object, PoolError, QueueMode};
 use deadpool_postgres::ClientWrapper;
-use futures_util::FutureExt;
 use parking_lot::Mutex;
 use sqlx::{Connection as _, PgConnection};
+use support::boxed;
 use tokio::runtime::Handle;
 use trace::causes;
 
@@ -97,6 +97,7 @@ impl SqlxPool {
     }
 
     /// Returns a connection as soon as one is free.
+    #[boxed]
     pub async fn get(&self) -> Result<SqlxConnection, DatabaseError> {
         self.0.get().await.map(|connection| SqlxConnection(Some(connection)))
     }
@@ -175,6 +176,7 @@ impl TokioPool {
         BoundedPool::new(manager, &connector, url, settings).map(Self)
     }
 
+    #[boxed]
     pub(crate) async fn get(&self) -> Result<Object<TokioManager>, DatabaseError> {
         self.0.get().await
     }
@@ -185,9 +187,10 @@ impl TokioPool {
     }
 
     /// Closes unused connections, and opens a new one as a test.
+    #[boxed]
     pub(crate) async fn reconnect(&self) -> Result<(), DatabaseError> {
         self.0.pool.retain(|_, _| false);
-        self.0.pool.manager().create().boxed().await.map(drop)
+        self.0.pool.manager().create().await.map(drop)
     }
 
     pub(crate) fn state(&self) -> PoolState {
@@ -237,11 +240,8 @@ impl<M: Manager<Error = DatabaseError>> BoundedPool<M> {
     async fn get(&self) -> Result<Object<M>, DatabaseError> {
         self.close_idle();
 
-        // Boxing the future keeps the code for opening connections out of all callers, which saves seconds of compile
-        // time.
         self.pool
             .get()
-            .boxed()
             .await
             .map_err(|error| to_database_error(&self.address, &error))
     }

@@ -7,12 +7,14 @@ use order::{Deadline, OrderId};
 use shop::OrderError;
 use sqlx::{Connection as _, PgConnection, PgTransaction};
 use store::Actor;
+use support::boxed;
 
 use crate::deadlines::Deadlines;
 use crate::error::ChangeError;
 
 impl Deadlines {
     /// Moves the deadline to a later time, and returns it as it was stored.
+    #[boxed]
     pub async fn extend(
         &self,
         connection: &mut PgConnection,
@@ -28,6 +30,7 @@ impl Deadlines {
     }
 
     /// Makes the order due now. It then closes like any due order, after a query to its gateway.
+    #[boxed]
     pub async fn make_due(&self, connection: &mut PgConnection, id: &OrderId, by: &Actor) -> Result<(), ChangeError> {
         let mut transaction = connection.begin().await?;
         shop::make_due_in(&mut transaction, id, &by.reason, by.operator.as_ref()).await?;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use helpdesk::TradeWarning;
 use order::OrderId;
 use store::{Actor, ItemReply, PostgresStore};
+use support::boxed;
 
 use crate::deadlines::Deadlines;
 use crate::error::ChangeError;
@@ -15,6 +16,7 @@ const QUERY_WAIT: Duration = Duration::from_secs(2);
 
 impl Deadlines {
     /// Returns the warnings for an extended order.
+    #[boxed]
     pub async fn finish_extension(&self, id: &OrderId) -> Result<Vec<TradeWarning>, ChangeError> {
         let mut warnings = Vec::new();
 
@@ -38,6 +40,7 @@ impl Deadlines {
 
     /// Settles an order that was made due, and returns the warnings. After `wait`, the close continues in the
     /// background. The caller must load the order to see the result.
+    #[boxed]
     pub async fn finish_close(
         &self,
         id: &OrderId,

@@ -6,6 +6,7 @@ use helpdesk::{ActionError, Delay, ShopAccess, Situation};
 use order::{Deadline, OrderId};
 use shop::OrderError;
 use store::{Mode, ShopStatus};
+use support::boxed;
 use worker::CheckError;
 
 use crate::deadlines::Deadlines;
@@ -26,6 +27,7 @@ impl Deadlines {
     }
 
     /// Checks the deployment, and syncs an order of a shop file. Fails if such an order is on hold or not pending.
+    #[boxed]
     pub async fn prepare(&self, id: &OrderId) -> Result<(), ChangeError> {
         self.check_deployment()?;
         if !self.has_shop_file() {

@@ -1,8 +1,8 @@
 //! Runs the checks of `overdue doctor` in order, and collects their results.
 
 use broker::{Broker, Management, RejectedEvents, Topology};
-use futures_util::FutureExt as _;
 use store::{Processes, StoreError};
+use support::boxed;
 use support::finding::{Code, Diagnosis, Finding};
 use support::text::escape;
 
@@ -24,18 +24,18 @@ pub struct Examination<'a> {
 
 impl<'a> Examination<'a> {
     /// Examines the database, the payment gateways and the shop. An unreachable server is a finding, not an error.
+    #[boxed]
     pub async fn start(deployment: &'a Deployment<'a>) -> Result<Self, DoctorError> {
         let mut report = Diagnosis::default();
 
-        // The futures are boxed because every caller would otherwise contain them, and compile seconds longer.
-        let clock = postgresql::examine(deployment, &mut report).boxed().await?;
+        let clock = postgresql::examine(deployment, &mut report).await?;
         if report.findings.is_empty() {
             report
                 .verified
                 .push("PostgreSQL: schema, clock, processes and backlogs".to_owned());
         }
 
-        let (_, evidence) = Accounts::probe(deployment.gateways).boxed().await;
+        let (_, evidence) = Accounts::probe(deployment.gateways).await;
         report.merge(evidence);
 
         let mut examination = Self {
@@ -121,17 +121,14 @@ impl<'a> Examination<'a> {
             ..
         } = self.deployment;
 
-        match payments::examine(client, gateways, orders.tables).boxed().await {
+        match payments::examine(client, gateways, orders.tables).await {
             Ok(evidence) => self.report.merge(evidence),
             Err(error) => self.record_error("paid orders", &error),
         }
     }
 
     async fn examine_statements(&mut self) {
-        if let Err(error) = statements::examine(&self.deployment.client, &mut self.report)
-            .boxed()
-            .await
-        {
+        if let Err(error) = statements::examine(&self.deployment.client, &mut self.report).await {
             self.record_error("statements", &error);
         }
     }
@@ -153,7 +150,7 @@ impl<'a> Examination<'a> {
             self.record(findings, "the shop's database accepts the statements of the shop file");
 
             if self.clock.is_some() {
-                match remote_shop::examine_orders(&deployment.client, tables).boxed().await {
+                match remote_shop::examine_orders(&deployment.client, tables).await {
                     Ok(findings) => self.report.findings.extend(findings),
                     Err(error) => self.record_error("statuses of new orders", &error),
                 }

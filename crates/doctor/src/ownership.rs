@@ -5,6 +5,7 @@
 use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
 use store::{DeploymentIdentity, Neighbour, Processes, SchemaId};
+use support::boxed;
 
 use crate::error::DoctorError;
 
@@ -23,6 +24,7 @@ pub enum Ownership {
 
 /// Returns the owner that the mark names. The mark cannot be read directly: `broker::compare_owner` only tests whether
 /// it matches given identities.
+#[boxed]
 pub async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, DoctorError> {
     let deployment = DeploymentIdentity::of(client).await?;
     let Some(ours) = &deployment.own else {
@@ -51,6 +53,7 @@ pub async fn ownership(client: &Client, broker: &Broker) -> Result<Ownership, Do
 
 /// Marks the virtual host as belonging to the database. Fails if it is marked for another one, if its owner is unknown,
 /// or if it has no owner and `others_consume` is true.
+#[boxed]
 pub async fn mark(client: &Client, broker: &Broker, topology: &Topology) -> Result<(), DoctorError> {
     match ownership(client, broker).await? {
         Ownership::Ours => Ok(()),

@@ -1,5 +1,8 @@
 //! `overdue`: closes unpaid orders when their payment deadline passes.
 
+// The future of a command nests more deeply than the default allows.
+#![recursion_limit = "256"]
+
 mod cli;
 mod commands;
 mod csv_writer;

@@ -6,6 +6,7 @@ mod service;
 use http::Method;
 use signed::Environment;
 use signed::conformance::{Check, Verdict, every_path_check, signature_checks};
+use support::boxed;
 
 use self::service::Service;
 use crate::SignedHttpSettings;
@@ -84,6 +85,7 @@ impl Rule {
 }
 
 /// Runs all checks one after the other.
+#[boxed]
 pub async fn verify(settings: &SignedHttpSettings, environment: &Environment, trades: &ProbeTrades<'_>) -> Vec<Check> {
     let missing_no = format!("overdue-probe-{}", environment.nonce.next());
     let service = Service::new(settings, environment, missing_no);

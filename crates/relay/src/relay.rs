@@ -6,6 +6,7 @@ use database::SqlxPool;
 use futures_util::future::{OptionFuture, join5};
 use order::Lanes;
 use periodic::Runner;
+use support::boxed;
 
 use crate::event_sender::EventSender;
 use crate::forwarder::{Forwarder, Sender};
@@ -70,6 +71,7 @@ impl Relay {
 
     /// Runs the relay until shutdown, then finishes the batches in flight. While the database or the broker is down,
     /// it retries with backoff.
+    #[boxed]
     pub async fn run(self, runner: Runner) {
         let (parking, parker) = Parker::new(self.pool.clone(), self.settings.response_timeout);
         let rejected = RejectedEvents::default();

@@ -10,6 +10,7 @@ use store::{
     Blocker, BlockerKind, EarlySchedule, Mode, Orders as _, PendingOrder, PostgresStore, RemoteOrderTable, StoreError,
     WatchLog, WatchPeriod, sync_apart, watch_period,
 };
+use support::boxed;
 use time::OffsetDateTime;
 
 use crate::{OrderReader, WatchingStore};
@@ -57,6 +58,7 @@ impl Follower {
     }
 
     /// Works until shutdown. After the switch to closing, it ends once the orders have their timeouts.
+    #[boxed]
     pub async fn run(self, period: WatchPeriod, runner: &Runner) {
         let follower = &self;
         if period.mode() == Mode::Closing {

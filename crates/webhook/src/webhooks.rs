@@ -8,6 +8,7 @@ use broker::{Broker, Publisher};
 use order::Lanes;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{StepLog, StoppedEndpoints, StoreError};
+use support::boxed;
 use support::circuit::Circuit;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -98,6 +99,7 @@ impl Webhooks {
     }
 
     /// Delivers events until shutdown, and then completes the deliveries that have started.
+    #[boxed]
     pub async fn run(self, runner: Runner) {
         let mut tasks = JoinSet::new();
         let mut senders = Vec::new();

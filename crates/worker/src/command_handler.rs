@@ -4,6 +4,7 @@ use std::time::Duration;
 use broker::{Broker, Command, CommandAction, CommandMessage, CommandQueue, OutgoingMessage, Publisher};
 use order::{ParkReason, RetryReason};
 use store::{ItemReply, TimerCommand};
+use support::boxed;
 use support::plural::counted;
 use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
@@ -53,6 +54,7 @@ impl CommandHandler {
     }
 
     /// Executes commands until shutdown. While the database is down they stay in the queue.
+    #[boxed]
     pub async fn run(mut self) {
         let mut delays = Policy::RECONNECT.delays();
         while !self.retry_until.shutdown().is_cancelled() {

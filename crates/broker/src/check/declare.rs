@@ -3,6 +3,7 @@
 use lapin::options::{ExchangeDeclareOptions, QueueBindOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::FieldTable;
 use lapin::{Channel, ExchangeKind};
+use support::boxed;
 use support::retry::Policy;
 
 use super::inspection::{Inspection, find_queue, inspect};
@@ -20,6 +21,7 @@ const ATTEMPTS_MAX: u32 = 9;
 /// [`BrokerError::Topology`] if an object exists with other arguments. The objects before it are created.
 /// [`BrokerError::QueueLimit`] if the broker allows too few queues. The queues that this call has created are deleted
 /// again. [`BrokerError::QueueNotStarted`] if the broker keeps failing to start a queue.
+#[boxed]
 pub async fn declare(topology: &Topology, broker: &Broker) -> Result<(), BrokerError> {
     let missing = inspect(broker, "topology", async |inspection| {
         missing_queues(topology, &inspection).await

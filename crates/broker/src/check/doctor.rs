@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use lapin::Channel;
 use lapin::options::{BasicGetOptions, BasicNackOptions};
+use support::boxed;
 use support::finding::{Code, Finding};
 use support::plural::{counted, counted_as};
 use time::OffsetDateTime;
@@ -24,6 +25,7 @@ const PERMISSION_ADVICE: &str = "give the user that permission; rabbitmq/README.
 
 /// Returns all problems of the broker. `clock` is the database's current time. Nothing is changed, and messages in the
 /// due queues stay there.
+#[boxed]
 pub async fn diagnose(
     topology: &Topology,
     broker: &Broker,

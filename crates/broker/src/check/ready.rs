@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use lapin::Connection;
+use support::boxed;
 use tokio::time::timeout;
 
 use super::inspection::{DeniedObjects, Inspection, inspect};
@@ -60,6 +61,7 @@ impl BrokerProbe {
     /// # Errors
     /// [`BrokerError::Topology`] with the first object that is missing, or [`BrokerError::Blocked`] if the broker
     /// blocks publishers.
+    #[boxed]
     pub async fn check(&mut self) -> Result<(), BrokerError> {
         if let Some(connection) = self.blocked.take() {
             if connection.status().connected() && connection.status().blocked() {

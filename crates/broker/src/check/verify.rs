@@ -7,6 +7,7 @@
 //!    `broker_state.rs` compares these.
 
 use lapin::Channel;
+use support::boxed;
 use support::finding::{Code, Finding};
 use support::plural::{counted_as, plural};
 
@@ -43,6 +44,7 @@ const STOP_FIRST: &str = "# stop all processes of Overdue first, and verify agai
     they had not acknowledged return to the queue, and messages that they publish while it is replaced are lost";
 
 /// Compares the live broker with the topology. If the management API cannot be queried, that is one of the findings.
+#[boxed]
 pub async fn verify(
     topology: &Topology,
     broker: &Broker,

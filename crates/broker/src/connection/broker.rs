@@ -6,10 +6,10 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures_util::FutureExt;
 use lapin::uri::AMQPUri;
 use lapin::{Channel, Connection, ConnectionProperties};
 use secrecy::SecretString;
+use support::boxed;
 use support::reloadable::{Reloadable, Verdict};
 use support::text;
 use tokio::time::timeout;
@@ -230,6 +230,7 @@ impl Broker {
         Err(failure.unwrap_or_else(|| BrokerError::BadUrl("the host is missing".to_owned())))
     }
 
+    #[boxed]
     async fn connect_to(&self, uri: AMQPUri, tls: &Tls, purpose: &str) -> Result<Connection, BrokerError> {
         let properties =
             ConnectionProperties::default().with_connection_name(format!("{} {purpose}", self.settings.name).into());
@@ -240,9 +241,7 @@ impl Broker {
             Ok(guarded_stream::connect(&uri, &tls, guard).await?)
         };
 
-        // Boxed, because each caller's future would otherwise contain this large one, and take seconds longer to
-        // compile.
-        self.with_timeout(Connection::connector(uri, guarded_runtime(), dial, properties).boxed())
+        self.with_timeout(Connection::connector(uri, guarded_runtime(), dial, properties))
             .await
     }
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use support::boxed;
 use tokio::time::timeout;
 
 use super::confirms::{Batch, enable_confirms, publish_on};
@@ -51,6 +52,7 @@ impl Publisher {
 
     /// Does the same as [`Publisher::publish`], but waits at most `limit` for the confirms. Opening the channel has the
     /// usual time limit.
+    #[boxed]
     pub async fn publish_within(
         &mut self,
         limit: Duration,

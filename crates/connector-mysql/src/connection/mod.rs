@@ -11,6 +11,7 @@ use async_trait::async_trait;
 use connector::{Connector, ConnectorError};
 use connector_sql::{Cause, Connection, Driver, SqlConnector, SqlError};
 use shop_file::{ShopFile, TimeZone};
+use support::boxed;
 use support::finding::{Code, Finding};
 use support::reloadable::{Reloadable, Verdict};
 
@@ -34,6 +35,7 @@ pub fn connector(mut file: ShopFile, url: MySqlUrl, read_again: Option<ReadUrl>)
 }
 
 /// Returns a first shop file for a database. `url_text` is written into it.
+#[boxed]
 pub async fn draft_file(url: MySqlUrl, url_text: Option<&str>) -> Result<String, ConnectorError> {
     let time_zone = url.time_zone.clone();
     connector_sql::draft_file(MySqlDriver::new(url, None, None), url_text, time_zone.as_ref()).await

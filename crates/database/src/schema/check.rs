@@ -3,6 +3,7 @@
 use sqlx::migrate::Migration;
 use sqlx::postgres::PgRow;
 use sqlx::{AssertSqlSafe, PgConnection, Row as _};
+use support::boxed;
 
 use super::migrations::{MIGRATOR, SHARED_TABLE, TABLE, has_table, required_version};
 use super::{SchemaError, functions};
@@ -10,6 +11,7 @@ use crate::encoding::unsupported_encoding;
 use crate::tables::{SHOP_TABLES, TABLES};
 
 /// Returns the version of the schema if this program can work with it. Every role checks this before it starts.
+#[boxed]
 pub async fn check(connection: &mut PgConnection) -> Result<i64, SchemaError> {
     if !has_table(connection, TABLE).await? {
         return Err(missing_table_error(connection).await?);

@@ -7,6 +7,7 @@ use database::{Client, SqlxPool};
 use mall_sim::{Line, Mall, NewOrder, SeedData};
 use shop::Counts;
 use store::Audit;
+use support::boxed;
 
 use super::customer::Customer;
 use super::shop_file;
@@ -90,11 +91,13 @@ impl MallShop {
     }
 
     /// Serves the customers, and waits until their orders are settled.
+    #[boxed(?Send)]
     pub async fn serve(&self, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
         visits::serve(self, traffic).await
     }
 
     /// Compares the shop's tables with the visits and the trades. Overdue's roles must have stopped.
+    #[boxed(?Send)]
     pub async fn report(&self, client: &Client, visits: VisitCounts, audit: Audit) -> Result<Report, DemoError> {
         let outcome = Outcome {
             visits,

@@ -16,6 +16,7 @@ use connector_mysql::MySqlUrl;
 use database::{Client, SqlxPool};
 use mall_sim::{Mall, SeedData};
 use store::ShopSearch;
+use support::boxed;
 use time::OffsetDateTime;
 
 pub use self::mall_shop::MallShop;
@@ -39,6 +40,7 @@ pub struct MallDatabase {
 
 impl MallDatabase {
     /// Connects to the database, which must be empty.
+    #[boxed(?Send)]
     pub async fn connect(url: &MySqlUrl) -> Result<Self, DemoError> {
         let address = url.address();
         let mall = Mall::connect(url.options())
@@ -55,6 +57,7 @@ impl MallDatabase {
     }
 
     /// Creates the shop's tables and stock, and starts its gateway. `overdue` connects to Overdue's database.
+    #[boxed(?Send)]
     pub async fn open_shop(&self, overdue: SqlxPool, arrivals: Arrivals, skus: u32) -> Result<MallShop, DemoError> {
         // Stock and coupons suffice for all orders. Order IDs start from the current time, so that no demo repeats
         // those of an earlier one.

@@ -8,6 +8,7 @@ use database::{Client, SqlxPool};
 use order::OrderId;
 use shop::{Counts, Item, NewOrder, Stock};
 use store::Audit;
+use support::boxed;
 use tokio::sync::watch;
 
 use super::customer::{Customer, Delay, trades};
@@ -70,11 +71,13 @@ impl OverdueShop {
     pub const CONNECTIONS: usize = 10;
 
     /// Starts the simulated gateways for this shop.
+    #[boxed(?Send)]
     pub async fn start_gateway() -> Result<DemoGateway, DemoError> {
         DemoGateway::start(PROFILE).await
     }
 
     /// Creates a shop with more than enough stock of every SKU for all orders.
+    #[boxed(?Send)]
     pub async fn open(pool: SqlxPool, gateway: DemoGateway, arrivals: Arrivals, skus: u32) -> Result<Self, DemoError> {
         let id = uuid::Uuid::now_v7().simple().to_string();
         // The first 12 digits of a UUIDv7 are its timestamp.
@@ -100,11 +103,13 @@ impl OverdueShop {
     }
 
     /// Serves the customers, and waits until their orders are settled.
+    #[boxed(?Send)]
     pub async fn serve(&self, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
         visits::serve(self, traffic).await
     }
 
     /// Compares orders and stock with the visits and the trades. Overdue's roles must have stopped.
+    #[boxed(?Send)]
     pub async fn report(
         &self,
         client: &Client,
@@ -141,6 +146,7 @@ impl OverdueShop {
     }
 
     /// Returns the total stock of this run's SKUs.
+    #[boxed(?Send)]
     pub async fn stock(&self) -> Result<Stock, DemoError> {
         Ok(shop::stock(&mut *self.pool.get().await?, &self.prefix).await?)
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use order::{Trade, TradeState};
 use payment::{GatewayError, LastRequest, PaymentGateway, Phase, TradeReport};
+use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 use uuid::Uuid;
 use worker::Gateways;
@@ -19,6 +20,7 @@ pub struct Accounts(BTreeMap<String, Vec<Arc<dyn PaymentGateway>>>);
 
 impl Accounts {
     /// Queries each account for a trade that does not exist. A signed "not found" proves the keys of both sides.
+    #[boxed]
     pub async fn probe(gateways: &Gateways) -> (Self, Evidence) {
         let mut clients = gateways.account_clients();
         clients.sort_by(|(one, _), (other, _)| one.cmp(other));

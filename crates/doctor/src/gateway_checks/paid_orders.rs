@@ -5,6 +5,7 @@ use std::collections::HashMap;
 
 use connector::{Connector, ConnectorError, GatewayName, Lookup, Profile, ShopOrder, Trade};
 use order::{Money, OrderId};
+use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 use support::plural::plural;
 use watch::{PaymentLookup, PaymentTally};
@@ -19,6 +20,7 @@ pub(super) const ERRORS_MAX: usize = 3;
 
 /// Checks a sample of paid orders against their payments. `command` is the CLI command that the advice suggests running
 /// again.
+#[boxed]
 pub async fn verify_paid_orders(
     shop: &dyn Connector,
     accounts: &Accounts,

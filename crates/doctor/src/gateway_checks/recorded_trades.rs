@@ -6,12 +6,14 @@
 use order::TradeState;
 use payment::{GatewayError, PaymentGateway};
 use store::{StoreError, Trades};
+use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 use worker::Gateways;
 
 const SAMPLE_SIZE: i64 = 5;
 
 /// Queries a sample of open trades at each gateway that issues trade numbers, using its current account.
+#[boxed]
 pub async fn verify_recorded_trades(trades: &Trades, gateways: &Gateways) -> Result<Evidence, StoreError> {
     let mut evidence = Evidence::default();
 

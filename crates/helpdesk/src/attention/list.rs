@@ -3,6 +3,7 @@
 use std::fmt;
 
 use store::{Mode, OpenProblems, OrderLocation, ProblemRange};
+use support::boxed;
 
 use super::cursor::AttentionCursor;
 use super::item::{AttentionItem, AttentionSubject, COUNT_MAX, Deployment};
@@ -45,6 +46,7 @@ impl fmt::Display for AttentionCount {
 
 impl Helpdesk {
     /// Returns a page of the problems that need an operator.
+    #[boxed]
     pub async fn attention(
         &self,
         after: Option<&AttentionCursor>,
@@ -75,6 +77,7 @@ impl Helpdesk {
     }
 
     /// Returns the problems with the money of an order, the oldest first.
+    #[boxed]
     pub async fn attention_of(&self, order: &str) -> Result<Vec<AttentionItem>, HelpdeskError> {
         let deployment = self.attention_deployment().await?;
         let problems = OpenProblems::new(&self.client);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use order::{Money, OrderId};
+use support::boxed;
 use time::OffsetDateTime;
 
 use super::current_order::{CurrentOrder, Standing};
@@ -67,6 +68,7 @@ pub struct StaleData {
 
 impl Helpdesk {
     /// Returns the state of the order with this ID, also if there is none. Reads a remote order at the shop.
+    #[boxed]
     pub async fn order_state(&self, id: &OrderId) -> Result<OrderState, HelpdeskError> {
         let facts = OrderFacts::load(self, id).await?;
         let mut state = OrderState::of(&facts);

@@ -8,6 +8,7 @@ mod sentences;
 
 use connector::{KeyMatches, OrderKey, ShopOrder, ShopStatus, SkipReason};
 use store::{ListedOrder, MatchedField, OrderHistory, Pauses, RecordMatches};
+use support::boxed;
 
 pub use self::result::{SearchGap, SearchHit, SearchResult};
 pub use self::search_text::{BadSearchText, SearchText};
@@ -23,6 +24,7 @@ const RECORDS_MAX: usize = 10 * HITS_MAX;
 
 impl Helpdesk {
     /// Returns the orders and payments that have this ID, order number, trade number, transaction ID or refund number.
+    #[boxed]
     pub async fn search(&self, text: &SearchText) -> Result<SearchResult, HelpdeskError> {
         let (records, at_shop) = tokio::join!(
             store::search_records(&self.client, text.spellings(), RECORDS_MAX),

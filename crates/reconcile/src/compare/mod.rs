@@ -15,6 +15,8 @@ mod statements;
 mod tests;
 mod uncompared;
 
+use support::boxed;
+
 use self::checks::Checks;
 use self::coverage::Coverage;
 use self::group::Group;
@@ -30,6 +32,7 @@ const BATCH_GROUPS: usize = 500;
 
 impl Reconciliation<'_> {
     /// Compares the statements with the orders, and changes nothing.
+    #[boxed]
     pub async fn run(&self) -> Result<Report, ReconcileError> {
         let mut join = Join::default();
         let mut report = Report::default();

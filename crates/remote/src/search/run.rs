@@ -1,6 +1,7 @@
 //! Starts the loops of the search.
 
 use periodic::Runner;
+use support::boxed;
 
 use super::OrderSearch;
 use super::new_orders::NewOrders;
@@ -10,6 +11,7 @@ use super::table_reading::TableReading;
 
 impl OrderSearch {
     /// Searches while this process leads the sweep, until shutdown.
+    #[boxed]
     pub async fn run(self, runner: &Runner) {
         // During a dry run, orders are not read again here, because `watch/src/follower.rs` reloads them.
         let recheck = async {

@@ -14,6 +14,7 @@ use order::{OrderId, OrderStatus, PaymentState, Verdict};
 use store::{
     CheckedPayment, ItemReply, LoadedOrder, OrderChecks, OrderPreview, QueryClaim, ServerTime, ShopStatus, StoreError,
 };
+use support::boxed;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tracing::Instrument as _;
@@ -81,6 +82,7 @@ impl OrderChecker {
     ///
     /// # Errors
     /// If the order cannot be read, or the database fails. The order may then have no timeout.
+    #[boxed]
     pub async fn check(&self, id: &OrderId, wait: Duration) -> Result<CheckReport, CheckError> {
         let mut reading = self.read_and_schedule(id).await?;
 
@@ -124,6 +126,7 @@ impl OrderChecker {
 
     /// Runs only the first step of a check, and returns the order's status. `None` means that the order is pending but
     /// must not change, as when it is on hold.
+    #[boxed]
     pub async fn sync(&self, id: &OrderId) -> Result<Option<ShopStatus>, CheckError> {
         let reading = self.read_and_schedule(id).await?;
         let status = reading.order.shop_status();
@@ -132,6 +135,7 @@ impl OrderChecker {
     }
 
     /// Queries the started trades for at most `wait`, and updates their state and expiry in `order`. Nothing is stored.
+    #[boxed]
     pub async fn refresh_trades(&self, id: &OrderId, order: &mut LoadedOrder, wait: Duration) {
         let search = TradeSearch {
             gateways: &self.gateways,

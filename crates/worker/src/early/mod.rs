@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::StoreError;
+use support::boxed;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -22,6 +23,7 @@ const POLL_EVERY: Duration = Duration::from_secs(1);
 
 /// Makes the early queries, and records the payments that they find, until shutdown. Any number of processes can do so
 /// at the same time.
+#[boxed]
 pub async fn query_early(store: SharedStore, gateways: Gateways, runner: Runner, shutdown: CancellationToken) {
     let queries = EarlyQueries {
         due: Arc::new(DueQueries::new(store, gateways.clone(), shutdown)),

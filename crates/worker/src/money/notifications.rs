@@ -14,6 +14,7 @@ use store::{
     Actor, ItemReply, LoadedOrder, Mismatch, OrderStep, Payment, PaymentOutcome, Refunds, Reply, TradeFinding,
     TradeNote, Trades, UnmatchedPayment,
 };
+use support::boxed;
 use time::OffsetDateTime;
 
 use super::changed_trades::ChangedTrades;
@@ -65,6 +66,7 @@ impl Notifications {
     /// Verifies the signature of a notification, decrypts it, and records the payment or refund that it reports.
     /// Notifications may arrive repeatedly and in any order, because the order's status decides under a lock. After an
     /// error, the gateway must send the notification again, even if some of its trades were recorded.
+    #[boxed]
     pub async fn handle(
         &self,
         gateway: &str,

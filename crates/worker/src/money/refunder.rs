@@ -6,6 +6,7 @@ use futures_util::future::{OptionFuture, join_all, join3};
 use payment::{GatewayError, Refund, RefundRequest, RefundState};
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{DueRefund, OperatorReason, OrderStep, RecordStatus, RefundProgress, RefundStep, Refunds, StoreError};
+use support::boxed;
 use support::plural::counted;
 use support::retry::Policy;
 
@@ -64,6 +65,7 @@ impl Refunder {
     }
 
     /// Follows refunds and payments until shutdown. If no gateway is configured, it only waits for the shutdown.
+    #[boxed]
     pub async fn run(self, runner: Runner) {
         if self.gateways.is_empty() {
             return runner.shutdown().cancelled().await;

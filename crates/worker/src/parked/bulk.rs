@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use broker::{OutgoingMessage, PublishError, Publisher};
 use order::UnknownKind;
 use store::{IdRange, ParkedFilter, ParkedRow, ParkedTable, ParkedTransition, StoreError};
+use support::boxed;
 use tokio_util::sync::CancellationToken;
 
 /// The parked messages that an action handles.
@@ -103,6 +104,7 @@ impl BulkProgress {
 ///
 /// A row is marked as requeued after the broker has confirmed its message. If the process dies in between, the message
 /// may be published twice.
+#[boxed]
 pub async fn requeue(
     table: &ParkedTable,
     publisher: &mut Publisher,
@@ -187,6 +189,7 @@ async fn publish_chunk(publisher: &mut Publisher, rows: Vec<ParkedRow>, totals: 
 
 /// Changes the state of parked messages, for example to drop them, and returns their number. After an error,
 /// `progress` has the number of messages that were handled.
+#[boxed]
 pub async fn move_parked(
     table: &ParkedTable,
     selection: &ParkedSelection,

@@ -6,6 +6,7 @@ use broker::{Broker, ParkedMessage, ParkedQueue, Publisher};
 use order::TimeoutId;
 use periodic::Runner;
 use store::{ParkRecord, ParkedTable, StoreError};
+use support::boxed;
 use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -50,6 +51,7 @@ impl ParkedRecorder {
     }
 
     /// Records messages until shutdown. While the database is down they stay in the queue.
+    #[boxed]
     pub async fn run(self, runner: Runner) {
         let expired = ExpiredMessages(self.table.clone());
         let settled = SettledMessages::new(self.table.clone());
@@ -70,6 +72,7 @@ impl ParkedRecorder {
 
     /// Records the messages that are in the queue now, for ten seconds at most. The command line calls it, because a
     /// worker may not be running. Messages that were not recorded stay in the queue.
+    #[boxed]
     pub async fn record_waiting(mut self) -> Result<(), String> {
         let broker = self.broker.clone();
         let open = async || ParkedQueue::open(&broker).await.map_err(|error| error.to_string());

@@ -3,6 +3,7 @@ use std::sync::Arc;
 use broker::{Broker, Publisher};
 use order::{Lanes, Shard, TimeoutKind};
 use store::Actor;
+use support::boxed;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 
@@ -78,6 +79,7 @@ impl Worker {
     /// Runs all pipelines until `shutdown`. Each then finishes its current batch; a batch that waits for a gateway
     /// returns to the queue. Failures of servers are retried and never end the worker. Fails if a pipeline panicked.
     /// The other pipelines are stopped then, and the broker delivers all unacknowledged messages again.
+    #[boxed]
     pub async fn run(self, shutdown: CancellationToken) -> Result<(), JoinError> {
         let retry_until = RetryUntil::until_shutdown(shutdown, self.gateways.metrics.waits.clone());
 

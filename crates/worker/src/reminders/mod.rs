@@ -7,6 +7,7 @@ mod sender;
 use order::ReminderTimes;
 use periodic::Runner;
 use store::Reminders;
+use support::boxed;
 
 use self::search::{Ahead, Behind};
 use self::sender::ReminderSender;
@@ -14,6 +15,7 @@ use crate::gateway::gateways::Gateways;
 use crate::resolve::shared_store::SharedStore;
 
 /// Publishes `order.expiring` until shutdown. `times` is the default for orders that specify no reminder times.
+#[boxed]
 pub async fn send_reminders(
     reminders: Reminders,
     times: ReminderTimes,

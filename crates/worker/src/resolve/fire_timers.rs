@@ -9,6 +9,7 @@ use async_trait::async_trait;
 use futures_util::FutureExt;
 use order::{Attempts, ParkReason, TimeoutId, TimerDecision, TimerFacts, TimerId, decide_timer};
 use store::{FireRequest, FiredTimer, ItemReply, Reply, ServerTime};
+use support::boxed;
 use time::OffsetDateTime;
 use trace::TraceParent;
 use tracing::Span;
@@ -59,6 +60,7 @@ impl Handler for SharedTimers {
 impl SharedTimers {
     /// Fires this timer if it is due. Waits for `wait` at most; the work then continues in the background. The caller
     /// must look up the result: a timer that was not fired here is fired by its message.
+    #[boxed]
     pub async fn fire_now(&self, id: &TimerId, wait: Duration) {
         let Ok(permit) = Arc::clone(&self.requests).try_acquire_owned() else {
             return;

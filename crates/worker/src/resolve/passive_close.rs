@@ -9,6 +9,7 @@ use moka::sync::Cache;
 use order::{Attempts, OrderId};
 use parking_lot::Mutex;
 use store::Actor;
+use support::boxed;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::Span;
@@ -82,6 +83,7 @@ impl PassiveClose {
     /// Settles the order if its deadline has passed. Waits for `wait` at most; the work then continues in the
     /// background. Simultaneous requests for an order share the work. `by` is the author in the order log if an
     /// operator requests the close. The caller must load the order to see the result.
+    #[boxed]
     pub async fn settle_if_due(&self, id: &OrderId, by: Option<Actor>, wait: Duration) {
         self.start_and_wait(id, by.map_or(Cause::Read, Cause::Operator), wait)
             .await;

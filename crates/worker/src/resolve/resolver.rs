@@ -26,6 +26,7 @@ use futures_util::future::BoxFuture;
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
 use parking_lot::Mutex;
 use store::{ClosedOrder, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
+use support::boxed;
 use support::plural::counted;
 use time::OffsetDateTime;
 
@@ -116,6 +117,7 @@ impl Resolver {
     }
 
     /// Settles a batch and returns the outcome of every order. `due` maps each order to its previous attempts.
+    #[boxed]
     pub(crate) async fn settle(
         &self,
         due: &BTreeMap<OrderId, Attempts>,

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use database::Client;
 use periodic::{Lead, LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::{Backlog, BacklogState, StoreError, SweepLock};
+use support::boxed;
 use trace::Throttle;
 
 use self::incomplete_round::IncompleteRound;
@@ -78,6 +79,7 @@ impl Sweep {
     }
 
     /// Runs until shutdown. While another process leads, this one tries to take over.
+    #[boxed]
     pub async fn run(self) {
         let runner = self.runner.clone();
         let stopped = runner

@@ -10,6 +10,7 @@ use std::time::Duration;
 use database::Client;
 use shop::Counts;
 use store::Comparison;
+use support::boxed;
 use support::plural::counted;
 use tokio::sync::Mutex;
 
@@ -108,6 +109,7 @@ impl ShopWithJob {
     }
 
     /// Serves the customers while the job runs, and waits until their orders are settled.
+    #[boxed(?Send)]
     pub async fn serve(&self, traffic: &Traffic) -> Result<VisitCounts, DemoError> {
         tokio::select! {
             visits = visits::serve(self, traffic) => visits,
@@ -116,6 +118,7 @@ impl ShopWithJob {
     }
 
     /// Verifies the result of the dry run against the shop's tables. `comparison` must list all orders.
+    #[boxed(?Send)]
     pub async fn verify(&self, comparison: Comparison) -> Result<Report, DemoError> {
         let facts = self.facts(comparison).await?;
         let problems = facts.problems();
@@ -132,6 +135,7 @@ impl ShopWithJob {
     }
 
     /// Returns the sales so far. Overdue only watches, so each payment with a lost notification stays unrecorded.
+    #[boxed(?Send)]
     pub async fn sales(&self) -> Result<Sales, DemoError> {
         let recorded = self.shop.counts().await?.paid;
 

@@ -10,6 +10,7 @@ use http::Method;
 use serde_json::json;
 use signed::conformance::{Caller, Check, Defect, Verdict, every_path_check, signature_checks};
 use signed::{Environment, ReplayGuard};
+use support::boxed;
 
 use self::checks::Entry;
 use self::probes::{Probes, verified_body};
@@ -18,6 +19,7 @@ use crate::service::shop_service::ShopServiceSettings;
 
 /// Runs all checks one after the other. Those that need orders are skipped if the service does not offer the feature
 /// `probe`.
+#[boxed]
 pub async fn verify(settings: &ShopServiceSettings, environment: &Environment) -> Vec<Check> {
     let caller = Caller {
         base_url: settings.base_url.clone(),
