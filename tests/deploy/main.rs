@@ -1,7 +1,8 @@
 //! Builds and validates `deploy/` and the release artifacts, and runs them as far as possible without a container
 //! engine or a cluster. Prints a table with a summary of each check.
 //!
-//! `make test-deploy` runs all checks; `make test-all` and CI run those that need neither root nor a release build.
+//! `make test-deploy` runs all checks; `make test-all` runs those that need neither root nor a release build.
+//! `OVERDUE_DEPLOY_ONLY` selects checks by parts of their names, separated by commas.
 
 mod containers;
 mod database;
@@ -19,6 +20,7 @@ use std::panic::AssertUnwindSafe;
 use std::pin::Pin;
 
 use futures_util::FutureExt as _;
+use tests::{is_full_run, selected_scenarios};
 
 /// A name and a function, which returns a summary for the table or panics.
 type Check = (&'static str, fn() -> Pin<Box<dyn Future<Output = String>>>);
@@ -69,26 +71,20 @@ const RELEASE_CHECKS: [Check; 12] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deployment_files_and_release_artifacts_work() {
-    let only = std::env::var("OVERDUE_DEPLOY_ONLY").unwrap_or_default();
-    let all = std::env::var("OVERDUE_TEST_DEPLOY").is_ok() || !only.is_empty();
-    let released: &[Check] = if all { &RELEASE_CHECKS } else { &[] };
+    let checks = selected_checks();
 
     // The image is compiled from scratch, which takes as long as all other checks together.
-    if all && IMAGE_CHECK.contains(&only) {
+    if checks.iter().any(|(name, _)| *name == IMAGE_CHECK) {
         tokio::spawn(image::build());
     }
 
     let mut table = String::new();
     let mut failed = Vec::new();
-    for (name, check) in SOURCE_CHECKS
-        .iter()
-        .chain(released)
-        .filter(|(name, _)| name.contains(&only))
-    {
+    for (name, check) in checks {
         println!("{name} ...");
         // A failed check does not stop the others.
         let summary = AssertUnwindSafe(check()).catch_unwind().await.unwrap_or_else(|_| {
-            failed.push(*name);
+            failed.push(name);
             "FAILED: see above".to_owned()
         });
         let _ = writeln!(table, "{name:38} {summary}");
@@ -96,4 +92,16 @@ async fn deployment_files_and_release_artifacts_work() {
 
     println!("\n{table}");
     assert!(failed.is_empty(), "failed checks: {failed:?}\n{table}");
+}
+
+fn selected_checks() -> Vec<Check> {
+    let mut checks = [&SOURCE_CHECKS[..], &RELEASE_CHECKS].concat();
+    let names: Vec<&str> = checks.iter().map(|(name, _)| *name).collect();
+
+    match selected_scenarios("OVERDUE_DEPLOY_ONLY", &names) {
+        Some(selected) => checks.retain(|(name, _)| selected.contains(name)),
+        None if is_full_run("OVERDUE_TEST_DEPLOY") => {}
+        None => checks.truncate(SOURCE_CHECKS.len()),
+    }
+    checks
 }

@@ -1,12 +1,12 @@
 //! The Java example shop: conformance to `overdue shop verify`, recovery from outages, and throughput.
 
+use std::num::NonZeroU64;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use tests::{MySqlKind, MySqlServer, Process, SHOP_KEY, World, eventually, free_port, wait_for_zero};
 use tokio::process::Command;
 
-use crate::env_number;
 use crate::tools::{class_path, shop_classes};
 
 /// The shop's service and its database.
@@ -207,8 +207,8 @@ async fn no_order_is_lost_during_shop_outages() {
     let overdue = world.start_command(command);
     overdue.wait_for_log("consuming").await;
 
-    let outage = Duration::from_secs(env_number("OVERDUE_EXAMPLES_OUTAGE_S", 4));
-    let orders_per_fault = env_number("OVERDUE_EXAMPLES_ORDERS", 4_000) / 5;
+    let outage = Duration::from_secs(tests::option("OVERDUE_EXAMPLES_OUTAGE_S").unwrap_or(4));
+    let orders_per_fault = tests::option("OVERDUE_EXAMPLES_ORDERS").map_or(4_000, NonZeroU64::get) / 5;
     let faults = ["nothing", "killed service", "killed database", "slow", "late"];
     for fault in faults {
         let order_ids = ids(fault, orders_per_fault);
@@ -305,7 +305,7 @@ async fn locked_order_does_not_block_other_orders() {
 async fn backlog_closes_when_shop_calls_take_20_ms() {
     let world = World::with_timeouts(&["2s"]).await;
     let shop = Shop::open(&world, &[("SHOP_DELAY_MS", "20")]).await;
-    let count = env_number("OVERDUE_EXAMPLES_ORDERS", 2_000);
+    let count = tests::option("OVERDUE_EXAMPLES_ORDERS").map_or(2_000, NonZeroU64::get);
     let order_ids = ids("rate", count);
     for part in order_ids.chunks(500) {
         shop.create_orders(part, 0, None).await;

@@ -1,8 +1,8 @@
 //! Failover to a PostgreSQL standby, to other RabbitMQ nodes, or to a backup. Prints a table with the recovery time and
 //! the losses of each scenario.
 //!
-//! `make test-failover` runs all scenarios, and `make test-all` those of the standby. Both kill the private servers
-//! of `make up`.
+//! The test kills the private servers of `make up`. `OVERDUE_FAILOVER_ONLY` selects scenarios by parts of their names,
+//! separated by commas.
 
 mod backup;
 mod broker;
@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use std::pin::Pin;
 use std::time::Duration;
 
-use tests::restore_servers_on_panic;
+use tests::{restore_servers_on_panic, selected_scenarios};
 
 /// The result of a scenario.
 pub(crate) struct Outcome {
@@ -28,49 +28,40 @@ pub(crate) struct Outcome {
 
 struct Scenario {
     name: &'static str,
-    runs_by_default: bool,
     run: fn() -> Pin<Box<dyn Future<Output = Outcome>>>,
 }
 
 const SCENARIOS: [Scenario; 6] = [
     Scenario {
         name: "PostgreSQL: primary killed, synchronous standby promoted",
-        runs_by_default: true,
         run: || Box::pin(standby::synchronous()),
     },
     Scenario {
         name: "PostgreSQL: primary killed, standby three seconds behind",
-        runs_by_default: true,
         run: || Box::pin(standby::behind()),
     },
     Scenario {
         name: "PostgreSQL: restored from a backup of three seconds ago",
-        runs_by_default: false,
         run: || Box::pin(backup::database_restored()),
     },
     Scenario {
         name: "RabbitMQ: lost with all that waited in it",
-        runs_by_default: false,
         run: || Box::pin(backup::broker_lost()),
     },
     Scenario {
         name: "RabbitMQ: one node of three killed",
-        runs_by_default: false,
         run: || Box::pin(broker::node_killed()),
     },
     Scenario {
         name: "RabbitMQ: two nodes of three killed, then started",
-        runs_by_default: false,
         run: || Box::pin(broker::quorum_lost()),
     },
 ];
 
 impl Scenario {
     fn is_selected(&self) -> bool {
-        match std::env::var("OVERDUE_FAILOVER_ONLY") {
-            Ok(filter) if !filter.is_empty() => self.name.contains(&filter),
-            _ => self.runs_by_default || std::env::var("OVERDUE_TEST_FAILOVER").is_ok(),
-        }
+        let names = SCENARIOS.map(|scenario| scenario.name);
+        selected_scenarios("OVERDUE_FAILOVER_ONLY", &names).is_none_or(|selected| selected.contains(&self.name))
     }
 }
 
@@ -81,7 +72,7 @@ async fn orders_keep_closing_after_failover() {
         "failure", "next close", "orders", "gone"
     );
 
-    for Scenario { name, run, .. } in SCENARIOS.into_iter().filter(Scenario::is_selected) {
+    for Scenario { name, run } in SCENARIOS.into_iter().filter(Scenario::is_selected) {
         println!("{name} ...");
         let Outcome {
             recovery_time,

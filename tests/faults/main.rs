@@ -2,8 +2,10 @@
 //! exhausts one component. Afterwards no order or timer may be lost, the audit must pass, the stock must be exact, and
 //! every event must be published and delivered. The `beside:` scenarios add a noisy neighbour instead of a failure.
 //!
-//! In `make test-all`, the part `slow` kills everything once, and the part `faults` runs each scenario once.
-//! `make faults` repeats each scenario. All of them kill the private servers of `make up`.
+//! The test kills the private servers of `make up`.
+//!
+//! - `OVERDUE_FAULT_ONLY`: parts of the names of the scenarios to run, separated by commas.
+//! - `OVERDUE_FAULT_ROUNDS`: how often each fault is injected. The default is once.
 
 mod neighbours;
 mod scenarios;
@@ -12,11 +14,12 @@ mod stage;
 mod webhooks;
 
 use std::fmt::Write as _;
+use std::num::NonZeroU32;
 use std::time::Instant;
 
-use tests::restore_servers_on_panic;
+use tests::{option, restore_servers_on_panic, selected_scenarios};
 
-use crate::scenarios::{SCENARIOS, SHORT_ROUND, Scenario};
+use crate::scenarios::{SCENARIOS, Scenario};
 use crate::shop::Report;
 use crate::stage::ScenarioResult;
 
@@ -28,29 +31,20 @@ struct Row {
     duration_s: u64,
 }
 
-/// How often each fault is injected: `OVERDUE_FAULT_ROUNDS`. Without it, only the short round runs.
-fn rounds() -> Option<u32> {
-    std::env::var("OVERDUE_FAULT_ROUNDS")
-        .ok()
-        .and_then(|text| text.parse().ok())
-}
-
-/// Scenarios whose name contains `OVERDUE_FAULT_ONLY`; without it, all of a long run, or the short round.
 fn is_selected(name: &str) -> bool {
-    match std::env::var("OVERDUE_FAULT_ONLY") {
-        Ok(part) => name.contains(&part),
-        Err(_) if rounds().is_some() => name != SHORT_ROUND,
-        Err(_) => name == SHORT_ROUND,
-    }
+    let names: Vec<&str> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
+    selected_scenarios("OVERDUE_FAULT_ONLY", &names).is_none_or(|selected| selected.contains(&name))
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_order_or_event_is_lost_under_injected_faults() {
+    let rounds = option("OVERDUE_FAULT_ROUNDS").map_or(1, NonZeroU32::get);
+
     let mut rows = Vec::new();
     for Scenario { name, run } in SCENARIOS.iter().filter(|scenario| is_selected(scenario.name)) {
         let start = Instant::now();
         println!("{name} ...");
-        let ScenarioResult { injections, report } = restore_servers_on_panic(run(rounds().unwrap_or(1))).await;
+        let ScenarioResult { injections, report } = restore_servers_on_panic(run(rounds)).await;
         println!(
             "{name}: {injections} times, {} orders, {}",
             report.orders,
@@ -67,7 +61,6 @@ async fn no_order_or_event_is_lost_under_injected_faults() {
     let table = table(&rows);
     println!("\n{table}");
 
-    assert!(!rows.is_empty(), "no scenario was selected");
     let failed: Vec<&str> = rows
         .iter()
         .filter(|row| row.report.verdict() != "clean")

@@ -28,9 +28,6 @@ macro_rules! scenarios {
     };
 }
 
-/// The scenario of `make test-all PARTS=slow`.
-pub(crate) const SHORT_ROUND: &str = "everything killed once (-9)";
-
 scenarios! {
     "everything killed once (-9)" => everything_killed_once,
     "worker killed (-9)" => worker_killed,

@@ -3,7 +3,7 @@
 //! gateway's statements are reconciled.
 //!
 //! - `OVERDUE_LEDGER_MINUTES`: how long each shop sells.
-//! - `OVERDUE_LEDGER_ONLY`: the name of the only shop to run, or `overdue` for the orders in Overdue's tables.
+//! - `OVERDUE_LEDGER_ONLY`: the shops to run, separated by commas. `overdue` stands for the orders in Overdue's tables.
 //! - `OVERDUE_TEST_SEED`: the seed for customers and outages.
 
 mod customers;
@@ -24,7 +24,7 @@ mod transaction;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use tests::{eventually, restore_servers_on_panic};
+use tests::{eventually, option, restore_servers_on_panic, selected_scenarios};
 use tokio_util::sync::CancellationToken;
 
 use crate::customers::sell;
@@ -62,12 +62,9 @@ const COLUMNS: [&str; 14] = [
     "latest close (s)",
 ];
 
-fn parse_env<T: std::str::FromStr>(name: &str) -> Option<T> {
-    std::env::var(name).ok().and_then(|text| text.parse().ok())
-}
-
 fn is_selected(shop: &str) -> bool {
-    parse_env::<String>("OVERDUE_LEDGER_ONLY").is_none_or(|name| name == shop)
+    let shops = ["overdue", Mall::NAME, Yudao::NAME, Litemall::NAME, Mall4j::NAME];
+    selected_scenarios("OVERDUE_LEDGER_ONLY", &shops).is_none_or(|selected| selected.contains(&shop))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -97,7 +94,7 @@ async fn run_shop<S: ShopCode>(seed: u64) -> Vec<String> {
         return Vec::new();
     }
 
-    let duration = Duration::from_secs_f64(parse_env("OVERDUE_LEDGER_MINUTES").unwrap_or(0.5) * 60.0);
+    let duration = Duration::from_secs_f64(option("OVERDUE_LEDGER_MINUTES").unwrap_or(0.5) * 60.0);
     let (stage, mut server) = Stage::open::<S>().await;
     let overdue = stage.start_overdue();
     // Orders that are overdue before the first search would wait for a decision of the operator.

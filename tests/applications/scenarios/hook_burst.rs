@@ -18,7 +18,7 @@ const CALLS_IN_FLIGHT: usize = 8;
 const LEAD_MS: usize = 20;
 
 pub(crate) async fn a_burst_closes_by_hook(world: &World, application: &'static Application) {
-    let count = std::env::var("OVERDUE_TEST_BURST").map_or(3, |text| text.parse().expect("a number of orders"));
+    let count = tests::option("OVERDUE_TEST_BURST").map_or(3, std::num::NonZeroUsize::get);
     let gateway = simulator().await;
     let shop = Shop::open_with(world, application, Setup::Hooks).await;
 

@@ -1,5 +1,7 @@
 //! Composes the schedules of a run: their number, their gateways, and the manual refunds among them.
 
+use std::num::NonZeroUsize;
+
 use super::manual_refunds;
 use super::random::Random;
 use super::schedule::{self, Schedule};
@@ -12,10 +14,7 @@ pub(super) enum GatewayMix {
 }
 
 pub(super) fn draw_schedules(random: &mut Random, mix: GatewayMix, default_count: usize) -> Vec<Schedule> {
-    let count = match std::env::var("OVERDUE_TEST_SCHEDULES") {
-        Ok(count) => count.parse().expect("a whole number"),
-        Err(_) => default_count,
-    };
+    let count = tests::option("OVERDUE_TEST_SCHEDULES").map_or(default_count, NonZeroUsize::get);
 
     let mut schedules: Vec<Schedule> = (0..count).map(|number| schedule::draw(random, number)).collect();
     if mix == GatewayMix::MostlyStripe {
