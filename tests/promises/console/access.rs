@@ -41,11 +41,9 @@ async fn viewer_cannot_change_anything_and_attempts_are_recorded() {
 
     // The viewer can read every page, but no page accepts another method than GET.
     for page in PAGES {
+        let page = &page.replace("A-1", order.id.as_str());
         let status = status_of(console.request(Method::GET, page, VIEWER)).await;
-        assert!(
-            status.is_success() || status == StatusCode::NOT_FOUND,
-            "{page}: {status}"
-        );
+        assert!(status.is_success(), "{page}: {status}");
 
         for method in [Method::POST, Method::PUT, Method::DELETE, Method::PATCH] {
             let request = console.request(method.clone(), page, VIEWER);

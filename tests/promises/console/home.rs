@@ -60,6 +60,9 @@ async fn every_page_has_the_search_and_uses_the_viewers_zone_or_else_the_machine
     let world = World::without_topology(&[]).await;
     let timer = "insert into timers (kind, subject, due_at) values ('review', 'a', '2090-07-01 12:00Z')";
     world.execute(timer).await;
+    let order =
+        "insert into orders (id, amount_minor, currency, payment_deadline) values ('A-1', 1, 'CNY', '2090-07-01')";
+    world.execute(order).await;
     let console = TestConsole::start_with(&world, &["run", "--only", "console"], &[("TZ", "Asia/Tokyo")]).await;
 
     for path in PAGES {

@@ -86,9 +86,8 @@ async fn order_ids_with_special_characters_have_a_page() {
     let console = TestConsole::start(&world).await;
 
     for id in [".", "..", "a.b", "a:b", "close", "list", "-", "~x"] {
-        let Ok(order) = OrderId::new(id) else { continue };
         let new = NewOrder {
-            id: order,
+            id: OrderId::new(id).unwrap(),
             ..world.new_order(&[("tea", 1)], Duration::from_secs(3600))
         };
         world.create(&new).await.unwrap();
@@ -197,6 +196,11 @@ async fn untrusted_text_is_escaped() {
         let page = console.page(path).await;
         assert!(!page.contains("<img src=x"), "{path}: {page}");
         assert!(!page.contains('\u{202e}'), "{path}: {page}");
+    }
+
+    for path in [&message_path, "/console/actions"] {
+        let page = console.page(path).await;
+        assert!(page.contains("img src=x onerror"), "{path} omits the text: {page}");
     }
 
     console.stop().await;

@@ -86,16 +86,13 @@ impl TestConsole {
         self.client.get(format!("{}{path}", self.base))
     }
 
-    /// Returns the HTML of a page in English. Panics on any error status but 404.
+    /// Returns the HTML of a page in English. Panics on an error status.
     pub(crate) async fn page(&self, path: &str) -> String {
         let response = self.get(path).send().await.unwrap();
         let status = response.status();
         let text = response.text().await.unwrap();
 
-        assert!(
-            status.is_success() || status == StatusCode::NOT_FOUND,
-            "{path}: {status} {text}"
-        );
+        assert!(status.is_success(), "{path}: {status} {text}");
         text
     }
 

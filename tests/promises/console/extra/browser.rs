@@ -10,7 +10,7 @@ use tests::{World, env, repository, simulator};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::size::{insert_large_data_set, is_full_run};
+use super::size::insert_large_data_set;
 use crate::console::stage::{OPERATOR, TestConsole, User, VIEWER, park_messages};
 
 /// Runs these scenarios of `browser.mjs`, which reads its parameters from environment variables.
@@ -225,13 +225,8 @@ async fn assert_buttons_work(user: User, host: &str, environment: &[(&str, &str)
     world.close().await;
 }
 
-/// Heavy: `make test-console` runs it.
 #[tokio::test(flavor = "multi_thread")]
 async fn sixty_tabs_cost_the_database_no_more_than_one() {
-    if !is_full_run() {
-        return;
-    }
-
     let world = World::new().await;
     insert_large_data_set(&world).await;
     let console = TestConsole::start_console_only(&world).await;

@@ -1,11 +1,11 @@
-//! Regenerates the screenshots in `docs/console.md` and both READMEs. `make test-console` runs these tests.
+//! Takes the screenshots of `docs/console.md` and both READMEs. They replace the committed ones only if
+//! `OVERDUE_WRITE_DEFINITIONS` is 1, as in `make test-console`.
 
 use serde_json::{Value, json};
 use tests::{World, eventually, repository};
 
 use super::browser::{browse, start_with_sample_data};
 use super::sample_shop::SampleShop;
-use super::size::is_full_run;
 use crate::console::stage::{OPERATOR, TestConsole};
 
 /// Results of the last 30 days.
@@ -25,10 +25,6 @@ const PAST_RESULTS: &str = "
 
 #[tokio::test(flavor = "multi_thread")]
 async fn screenshots_of_the_pages_for_support_are_generated() {
-    if !is_full_run() {
-        return;
-    }
-
     let shop = SampleShop::open().await;
     shop.world.execute(PAST_RESULTS).await;
     shop.prepare_calls(1, 2, 3).await;
@@ -51,10 +47,6 @@ async fn screenshots_of_the_pages_for_support_are_generated() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_screenshot_of_the_system_page_is_generated() {
-    if !is_full_run() {
-        return;
-    }
-
     let world = World::new().await;
     let (console, _simulator) = start_with_sample_data(&world).await;
     let paid = "select coalesce(sum(paid), 0)::bigint from process_minutes";
@@ -67,9 +59,19 @@ async fn a_screenshot_of_the_system_page_is_generated() {
 }
 
 async fn capture(console: &TestConsole, shots: &Value) {
+    let folder = tempfile::tempdir().unwrap();
     let variables = [
         ("CONSOLE_SHOTS", shots.to_string()),
-        ("CONSOLE_PICTURES", repository("docs/console").display().to_string()),
+        ("CONSOLE_PICTURES", folder.path().display().to_string()),
     ];
     browse(console, OPERATOR, &["pictures"], &variables).await;
+
+    for name in shots.as_object().unwrap().keys() {
+        let picture = std::fs::read(folder.path().join(format!("{name}.png"))).expect(name);
+        assert!(picture.starts_with(b"\x89PNG"), "{name}");
+
+        if tests::option("OVERDUE_WRITE_DEFINITIONS") == Some(1) {
+            std::fs::write(repository(&format!("docs/console/{name}.png")), picture).unwrap();
+        }
+    }
 }

@@ -9,11 +9,6 @@ use tests::{World, read_by};
 use crate::console::order_list::assert_pages_read_little;
 use crate::console::stage::TestConsole;
 
-/// Returns true under `make test-console`, which uses the full data sizes and runs the heavy tests.
-pub(super) fn is_full_run() -> bool {
-    std::env::var("OVERDUE_TEST_CONSOLE").is_ok_and(|part| part == "all")
-}
-
 const LARGE_TABLES: [&str; 8] = [
     "orders",
     "parked",
@@ -26,8 +21,9 @@ const LARGE_TABLES: [&str; 8] = [
 ];
 
 pub(super) async fn insert_large_data_set(world: &World) {
-    let orders = if is_full_run() { 1_000_000 } else { 60_000 };
-    let other_rows = if is_full_run() { 100_000 } else { 30_000 };
+    let is_full_size = tests::is_full_run("OVERDUE_TEST_CONSOLE");
+    let orders = if is_full_size { 1_000_000 } else { 60_000 };
+    let other_rows = if is_full_size { 100_000 } else { 30_000 };
 
     let insert = format!(
         "insert into orders (id, amount_minor, currency, payment_deadline, status, closed_at)
