@@ -170,6 +170,7 @@ async fn every_setting_is_in_the_manual_with_its_default() {
 
     // The manual shows each default as `--help` prints it.
     let defaults = Regex::new(r"\[env: (OVERDUE_[A-Z0-9_]+)(?:=[^\]]*)?\]\s+\[default: ([^\]]+)\]").unwrap();
+    assert!(defaults.is_match(&help), "the help has another layout");
     for found in defaults.captures_iter(&help) {
         let name = &found[1];
         let default = &found[2];
@@ -324,7 +325,10 @@ fn every_invariant_names_tests_that_exist() {
     let invariants = after_heading.split("\n## ").next().unwrap();
     let test_reference = Regex::new(r"`((?:[a-z_]+/)*)([a-z_]+)::([a-z0-9_*]+)`").unwrap();
 
-    for invariant in Regex::new(r"(?m)^\d+\. ").unwrap().split(invariants).skip(1) {
+    let number = Regex::new(r"(?m)^\d+\. ").unwrap();
+    assert!(number.is_match(invariants), "the invariants are not a numbered list");
+
+    for invariant in number.split(invariants).skip(1) {
         assert!(
             test_reference.is_match(invariant) || invariant.contains("By construction"),
             "no test proves: {invariant}"

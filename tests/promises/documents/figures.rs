@@ -1,10 +1,15 @@
 //! The measured figures of the manual come from the bench's reference results.
 
+use std::collections::HashMap;
+
 use serde_json::Value;
 use tests::manual::section;
 use tests::read;
 
-use super::{captures, captures_in_order};
+use super::captures_in_order;
+
+/// Figures as they are printed, by name.
+type Figures = HashMap<String, String>;
 
 const NUMBER: &str = r"\b(\d+(?:[.,]\d+)*)";
 
@@ -34,22 +39,20 @@ fn the_reference_is_a_repeated_measurement_of_committed_code() {
 
 #[test]
 fn every_figure_in_a_table_of_results_is_in_the_reference() {
-    let measured = captures(NUMBER, &read("bench/reference/results.md"));
+    let reference = reference_figures();
 
-    for (page, heading) in [
-        ("README.md", "Performance"),
-        ("docs/performance.md", "Results"),
-        ("docs/performance.md", "Early queries"),
-        ("docs/performance.md", "Reconciliation"),
-        ("docs/performance.md", "Console"),
-        ("docs/alternatives.md", "Results"),
-        ("docs/shop-file.md", "Load on the database"),
-    ] {
-        let quoted = captures(NUMBER, &result_cells(&section(page, heading)));
-        assert!(!quoted.is_empty(), "{page} has no results");
+    for block in include_str!("figure_sources.txt").split("\n\n").skip(1) {
+        let (title, sources) = block.split_once('\n').unwrap();
+        let (page, heading) = title.split_once(": ").unwrap();
 
-        let unknown: Vec<_> = quoted.difference(&measured).collect();
-        assert!(unknown.is_empty(), "{page} quotes {unknown:?}");
+        let measured: Vec<Vec<String>> = sources.lines().map(|line| look_up(line, &reference)).collect();
+        let quoted: Vec<Vec<String>> = table_rows(&section(page, heading))
+            .iter()
+            // The first cell describes the measurement.
+            .map(|row| captures_in_order(NUMBER, &row[1..].join(" ")))
+            .collect();
+
+        assert_eq!(quoted, measured, "{title}");
     }
 }
 
@@ -108,10 +111,73 @@ fn divisions_in_table(paragraph: &str) -> Vec<String> {
     divisions
 }
 
-/// Returns the text of all table cells except those of the first column, which describes the measurement.
-fn result_cells(text: &str) -> String {
-    text.lines()
-        .filter_map(|line| line.strip_prefix('|')?.split_once('|'))
-        .map(|(_, results)| results)
+/// Returns the figures that a line of `figure_sources.txt` names.
+fn look_up(line: &str, reference: &HashMap<String, Figures>) -> Vec<String> {
+    let mut names = line.split(" | ");
+    let mut measurement = &reference[names.next().unwrap()];
+
+    let mut figures = Vec::new();
+    for name in names {
+        if let Some(next) = reference.get(name) {
+            measurement = next;
+        } else if name.parse::<u32>().is_ok() {
+            figures.push(name.to_owned());
+        } else {
+            figures.push(measurement.get(name).expect(name).clone());
+        }
+    }
+    figures
+}
+
+/// Returns the printed figures of each measurement, and the results of the goals.
+fn reference_figures() -> HashMap<String, Figures> {
+    let runs: Value = serde_json::from_str(&read("bench/reference/results.json")).unwrap();
+    let rows = table_rows(&section("bench/reference/results.md", "Benchmark results"));
+
+    let mut reference = HashMap::new();
+    for measurement in runs["measurements"].as_array().unwrap() {
+        let row = rows.iter().find(|row| measurement["what"] == row[0]).unwrap();
+        reference.insert(measurement["name"].as_str().unwrap().to_owned(), figures_in(row));
+    }
+
+    let goals = table_rows(&section("bench/reference/results.md", "Goals"));
+    let results = goals.iter().map(|row| (row[0].clone(), last_word(&row[2])));
+    reference.insert("goals".to_owned(), results.collect());
+    reference
+}
+
+fn figures_in(row: &[String]) -> Figures {
+    let [_, _, rate, limit, ratio, latency, _, details] = row else {
+        panic!("other columns: {row:?}")
+    };
+
+    let columns = [("rate", rate.as_str()), ("limit", limit), ("ratio", ratio)];
+    let percentiles = ["p50", "p99"].into_iter().zip(latency.split(" / "));
+    // A range may follow the median.
+    let medians = columns.into_iter().chain(percentiles).filter_map(|(name, cell)| {
+        let median = cell.split_whitespace().next()?;
+        Some((name.to_owned(), median.to_owned()))
+    });
+
+    let details = details.split("; ").filter_map(|detail| detail.rsplit_once(": "));
+    let details = details.map(|(label, value)| (label.to_owned(), last_word(value)));
+    details.filter(|(label, _)| label != "limit").chain(medians).collect()
+}
+
+/// Returns a figure, or the result of a division such as `3 / 2 = 1.50`.
+fn last_word(text: &str) -> String {
+    text.rsplit(' ').next().unwrap().to_owned()
+}
+
+/// Returns the cells of all tables in a text, without their headers.
+fn table_rows(text: &str) -> Vec<Vec<String>> {
+    text.split("\n\n")
+        .flat_map(|paragraph| paragraph.lines().filter(|line| line.starts_with('|')).skip(2))
+        .map(|line| {
+            line.trim_matches('|')
+                .split('|')
+                .map(|cell| cell.trim().to_owned())
+                .collect()
+        })
         .collect()
 }
