@@ -27,6 +27,7 @@ pub(crate) async fn files() -> String {
     run_checked(tool("check-jsonschema").args(["--builtin-schema", "vendor.compose-spec", COMPOSE])).await;
 
     let services = services().await;
+    assert!(!services.is_empty(), "no service uses Overdue's image");
     for (name, Service { command, .. }) in &services {
         run_checked(overdue().args(command).arg("--help")).await;
         assert!(!command.is_empty(), "{name}");

@@ -79,6 +79,10 @@ pub(crate) async fn chart(values: &'static str) -> String {
         }
     }
 
+    assert!(pods > 0, "the chart has no pods");
+
+    let has_monitoring = objects.iter().any(|object| object["kind"] == "PrometheusRule");
+    assert_eq!(has_monitoring, values == "production");
     for object in objects.iter().filter(|object| object["kind"] == "PrometheusRule") {
         let first_rule = &object["spec"]["groups"][0]["rules"][0];
         let alert = first_rule["alert"].as_str().expect("an alert");
@@ -86,6 +90,11 @@ pub(crate) async fn chart(values: &'static str) -> String {
     }
 
     let custom_resources = validate_custom_resources(&objects).await;
+    assert!(
+        custom_resources > 0 || !has_monitoring,
+        "no custom resource was validated"
+    );
+
     format!(
         "linted; {} objects valid for Kubernetes 1.30 and 1.37, {custom_resources} of them custom resources; \
              {pods} pods restricted, and started without servers",

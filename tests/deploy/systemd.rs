@@ -45,6 +45,8 @@ pub(crate) async fn units() -> String {
         .await
         .expect("the process runs");
     let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+
     // Ignore warnings about the host's units.
     let warnings: Vec<&str> = stderr.lines().filter(|line| line.contains("overdue")).collect();
     assert_eq!(warnings, Vec::<&str>::new());

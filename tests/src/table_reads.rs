@@ -56,13 +56,14 @@ pub async fn reads(client: &Client, table: &str) -> TableReads {
         .expect("the current session reports its reads");
 
     let counts = "select
-        (select coalesce(sum(seq_tup_read), 0)::bigint from pg_stat_user_tables where relname similar to $1)
-            as scanned_rows,
+        (select sum(seq_tup_read)::bigint from pg_stat_user_tables where relname similar to $1) as scanned_rows,
         (select coalesce(sum(idx_tup_read), 0)::bigint from pg_stat_user_indexes where relname similar to $1)
             as index_entries";
     let row = client.query_one(counts, &[&table]).await.expect("the statistics");
+    let scanned_rows: Option<i64> = row.get("scanned_rows");
+
     TableReads {
-        scanned_rows: row.get("scanned_rows"),
+        scanned_rows: scanned_rows.unwrap_or_else(|| panic!("there is no table {table}")),
         index_entries: row.get("index_entries"),
     }
 }

@@ -20,7 +20,8 @@ async fn assert_balanced(world: &World) {
     let audit = world.audit_report().await;
     let money_rules = ["payments_balance", "paid_once", "one_payment_kept", "no_refund_of_paid"];
 
-    for check in audit.checks.iter().filter(|check| money_rules.contains(&check.name)) {
+    for rule in money_rules {
+        let check = audit.checks.iter().find(|check| check.name == rule).expect(rule);
         assert_eq!(check.violations, 0, "{check:?}");
     }
 }

@@ -70,7 +70,11 @@ async fn processes_stay_ready_when_a_newer_broker_takes_over() {
         ["AMQP_URL", "MANAGEMENT_URL"]
             .map(|name| (format!("OVERDUE_{name}"), env(&format!("OVERDUE_TEST_NEWER_{name}")))),
     );
-    let version = async || management(Method::GET, &["overview"], None).await["rabbitmq_version"].clone();
+    let version = async || -> Vec<u32> {
+        let overview = management(Method::GET, &["overview"], None).await;
+        let numbers = overview["rabbitmq_version"].as_str().expect("a version").split('.');
+        numbers.map_while(|number| number.parse().ok()).collect()
+    };
     let address_of = |url: &str| {
         let url: Url = url.parse().expect("a URL");
         format!("127.0.0.1:{}", url.port().expect("a port"))
@@ -97,13 +101,16 @@ async fn processes_stay_ready_when_a_newer_broker_takes_over() {
         let order = world.create_order("tea", Duration::from_secs(2)).await;
         world.wait_for_status(&order.id, "closed").await;
         eventually("all are ready", &all_ready).await;
-        println!("{when}: RabbitMQ {}, orders close", version().await);
+        println!("{when}: RabbitMQ {:?}, orders close", version().await);
     };
 
     assert_order_closes("before").await;
     let definitions = vhost_definitions(&management(Method::GET, &["definitions"], None).await, &world.vhost);
 
+    let old_version = version().await;
     use_servers(Some(newer));
+    assert!(version().await > old_version, "the second broker is not newer");
+
     management(Method::POST, &["definitions"], Some(definitions)).await;
     to_broker.cut();
     to_broker.set_target(&address_of(&env("OVERDUE_AMQP_URL")));

@@ -138,7 +138,7 @@ fn all_documents_are_valid() {
 fn checked_in_document_is_up_to_date() {
     let generated = Document::openapi().to_pretty_json().unwrap() + "\n";
 
-    if std::env::var_os(WRITE_VARIABLE).is_some() {
+    if std::env::var(WRITE_VARIABLE).as_deref() == Ok("1") {
         std::fs::write(
             concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/api.openapi.json"),
             generated,

@@ -68,8 +68,9 @@ pub(crate) async fn upgrade() -> String {
     }
 
     mall::wait_for_orders_to_close(&machine).await;
+    machine.run("overdue audit").await;
     machine
-        .assert_prints("overdue audit && overdue order show 1", "closed")
+        .assert_prints("overdue order show 1 --json", r#""status": "closed""#)
         .await;
     assert_eq!(machine.run(PRINT_CONFIGURATION).await, files);
 

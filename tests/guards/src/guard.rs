@@ -6,7 +6,7 @@ use std::ops::Range;
 pub type GuardId = u32;
 
 /// Files whose statements close, pay, refund and fire. Each of their guards must be noticed.
-const CRITICAL: &[&str] = &[
+pub const CRITICAL: &[&str] = &[
     "postgres/settle/",
     "/release_stock.sql",
     "store/src/money/",

@@ -24,7 +24,8 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
 use parking_lot::Mutex;
 
-use crate::guard::{Guard, sample};
+use crate::find::INSTRUMENTED_FOLDERS;
+use crate::guard::{CRITICAL, Guard, sample};
 use crate::knowledge::Knowledge;
 use crate::report::Report;
 use crate::search::Search;
@@ -89,6 +90,8 @@ fn main() -> ExitCode {
 fn run(arguments: &Arguments) -> Result<ExitCode> {
     let folder = std::env::current_dir()?.join("target/guards");
     let tree = Tree::copy(folder.join("tree")).context("cannot copy the files that git lists; work in a clone")?;
+    check_scope(&tree.guards)?;
+
     let file = folder.join("knowledge.json");
     let mut knowledge = Knowledge::load(&file, &tree.guards, tree.checksum);
     let mut guards = arguments.choose(&tree.guards, &knowledge)?;
@@ -132,4 +135,17 @@ fn run(arguments: &Arguments) -> Result<ExitCode> {
     } else {
         ExitCode::FAILURE
     })
+}
+
+/// Fails if files of the scope have moved, because their guards would silently leave the score.
+fn check_scope(guards: &[Guard]) -> Result<()> {
+    for path in CRITICAL.iter().chain(INSTRUMENTED_FOLDERS) {
+        let has_guards = guards.iter().any(|guard| guard.file.contains(path));
+        ensure!(
+            has_guards,
+            "`{path}` has no guards; correct this path in tests/guards/src"
+        );
+    }
+
+    Ok(())
 }

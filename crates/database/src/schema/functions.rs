@@ -122,7 +122,7 @@ mod tests {
         let listed: Vec<&str> = FILES.iter().map(|(name, _)| *name).collect();
         assert_eq!(super::super::names_in("migrations/functions"), listed);
 
-        let text: String = FILES.iter().map(|(_, sql)| *sql).collect();
+        let text: String = FILES.iter().map(|(_, sql)| sql.to_lowercase()).collect();
         let mut names = std::collections::HashSet::new();
 
         for definition in text.split("create or replace function ").skip(1) {

@@ -39,6 +39,7 @@ fn paid_with(field: &str, value: Value) -> Response {
 async fn close_checks_are_not_offered_if_closing_is_unsupported() {
     let checks = close_checks(&service(vec![close_response("unsupported")]), "1").await;
 
+    assert!(!checks.is_empty());
     assert!(
         checks
             .iter()
@@ -51,6 +52,7 @@ async fn close_checks_are_not_offered_if_closing_is_unsupported() {
 async fn close_checks_are_skipped_if_the_trade_is_too_new() {
     let checks = close_checks(&service(vec![close_response("too_early")]), "1").await;
 
+    assert!(!checks.is_empty());
     assert!(
         checks.iter().all(|check| matches!(check.verdict, Verdict::Skipped(_))),
         "{checks:?}"

@@ -9,7 +9,7 @@ use anyhow::{Context as _, Result};
 use crate::guard::{Collector, Guard};
 
 /// Folders of the Rust code that decides about orders, money and requests.
-const INSTRUMENTED_FOLDERS: &[&str] = &[
+pub const INSTRUMENTED_FOLDERS: &[&str] = &[
     "crates/api/src/",
     "crates/order/src/",
     "crates/payment/src/",
