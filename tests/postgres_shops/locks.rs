@@ -27,7 +27,7 @@ async fn a_payment_that_commits_while_the_close_waits_wins() {
 
     let connector = shop.connector();
     let due = [(id("1"), load(&*connector, "1").await.revision)];
-    let mut customer = shop.execute("begin; insert into receipts values (1)").await;
+    let mut customer = shop.begin("insert into receipts values (1)").await;
 
     // Retries after lock timeouts, like a worker.
     let closing = async {
@@ -53,7 +53,7 @@ async fn close_locks_no_other_stock_while_it_waits_for_a_customer() {
     let shop = Shop::open().await;
     shop.execute(r#"insert into "OrderLine" values (1, 2, 1)"#).await;
     let mut customer = shop
-        .execute(r#"begin; update inventory set stock = stock - 5 where "skuId" = 2"#)
+        .begin(r#"update inventory set stock = stock - 5 where "skuId" = 2"#)
         .await;
 
     // The customer locks SKU 2 and then SKU 1, which would deadlock if the waiting close had locked SKU 1.
@@ -82,9 +82,7 @@ async fn close_locks_no_other_stock_while_it_waits_for_a_customer() {
 async fn a_locked_row_delays_only_the_orders_that_need_it() {
     let shop = Shop::open().await;
     shop.execute(r#"insert into "OrderLine" values (2, 2, 1)"#).await;
-    let customer = shop
-        .execute(r#"begin; update inventory set stock = 0 where "skuId" = 2"#)
-        .await;
+    let customer = shop.begin(r#"update inventory set stock = 0 where "skuId" = 2"#).await;
 
     let outcomes = shop.close(&["1", "2", "3"]).await;
 

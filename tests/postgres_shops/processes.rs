@@ -87,9 +87,7 @@ async fn a_waiting_order_gets_its_reminder() {
 async fn closes_wait_for_a_migration_and_doctor_reports_a_dropped_column() {
     let shop = shop_with_short_timeout().await;
     let process = shop.start(Vec::new()).await;
-    let mut migration = shop
-        .execute("begin; alter table order_log alter note type varchar(200)")
-        .await;
+    let mut migration = shop.begin("alter table order_log alter note type varchar(200)").await;
 
     shop.place(1).await;
     process.wait_for_log("lock timeout").await;

@@ -79,7 +79,7 @@ async fn a_new_type_of_the_id_is_noticed_by_the_poll() {
 async fn locked_unrelated_table_blocks_neither_polls_nor_closes() {
     let shop = Shop::open().await;
     shop.execute("create table reviews (id serial); analyze").await;
-    let migration = shop.execute("begin; lock reviews").await;
+    let migration = shop.begin("lock reviews").await;
 
     shop.connector().new_orders(None).await.unwrap().poll().await.unwrap();
     shop.close(&["1"]).await;

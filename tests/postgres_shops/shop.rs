@@ -91,15 +91,25 @@ impl Shop {
         .await;
     }
 
-    /// Runs statements as the shop. A transaction that they start remains open on the returned connection.
-    pub(crate) async fn execute(&self, statements: &str) -> PgConnection {
+    /// Runs statements as the shop, in one transaction.
+    pub(crate) async fn execute(&self, statements: &str) {
+        self.query_strings(statements).await;
+    }
+
+    /// Runs statements as the shop, in a transaction that remains open on the returned connection.
+    pub(crate) async fn begin(&self, statements: &str) -> PgConnection {
         let mut connection = PgConnection::connect(&self.world.database_url).await.unwrap();
-        run(&mut connection, &format!("set search_path = \"Shop\"; {statements}")).await;
+        run(
+            &mut connection,
+            &format!("set search_path = \"Shop\"; begin; {statements}"),
+        )
+        .await;
         connection
     }
 
     pub(crate) async fn query_strings(&self, query: &str) -> Vec<String> {
-        run(&mut self.execute("").await, query).await
+        let in_shop = format!("set local search_path = \"Shop\"; {query}");
+        run(&mut *self.world.connection().await, &in_shop).await
     }
 
     /// Returns the status of each order and the stock of SKU 1, such as `EXPIRED UNPAID, stock 98`.

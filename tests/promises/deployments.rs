@@ -63,6 +63,8 @@ async fn a_virtual_host_belongs_to_one_database() {
     process.stop().await;
 
     // Dropping the owning database frees the virtual host.
+    let drop_staging = format!("drop database {} with (force)", staging.vhost);
+    production.execute(&drop_staging).await;
     staging.close().await;
     let process = production.start(&relay);
     process.wait_for_log("running").await;

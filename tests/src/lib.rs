@@ -9,6 +9,7 @@ mod amqp_client;
 mod cluster;
 mod customers;
 mod database_roles;
+mod databases;
 mod dev_folder;
 mod endpoints;
 mod eventually;

@@ -18,8 +18,8 @@ use sqlx::{AssertSqlSafe, Connection as _, PgConnection};
 use tokio::sync::OnceCell;
 use url::Url;
 
-use crate::servers::{install, with_path};
-use crate::{env, management, vhosts};
+use crate::servers::{administer, install, with_path};
+use crate::{databases, env, management, vhosts};
 
 /// Number of virtual hosts that a process takes over. Even idle ones keep the broker busy.
 const REUSED_MAX: usize = 12;
@@ -87,7 +87,11 @@ pub(crate) async fn prepare_servers() {
 
     let prepare = async || {
         let mut admin = admin_connection().await;
-        for name in databases(&mut admin).await.iter().filter(|name| is_left_over(name)) {
+        for name in database_names(&mut admin)
+            .await
+            .iter()
+            .filter(|name| is_left_over(name))
+        {
             // A test that has left its database may also have left limits or clients in its virtual host.
             let is_template = name.ends_with("_0");
             if slot().is_none() && !is_template {
@@ -98,8 +102,16 @@ pub(crate) async fn prepare_servers() {
 
         // One process at a time checks for the template. The lock is released when the connection closes.
         execute(&mut admin, "select pg_advisory_lock(4712)").await;
-        if !databases(&mut admin).await.contains(&template()) {
+        if !database_names(&mut admin).await.contains(&template()) {
             create_template(&mut admin).await;
+        }
+
+        // A slot runs one test per process, which leaves nothing to reuse.
+        if slot().is_none() {
+            let mut connection = connect_to(&template()).await;
+            let recorded = databases::record_clean_state(&mut connection).await;
+            recorded.expect("the template can be read; its user must be a superuser");
+            connection.close().await.expect("the template is free to be copied");
         }
     };
     PREPARED.get_or_init(prepare).await;
@@ -110,8 +122,7 @@ async fn create_template(admin: &mut PgConnection) {
     let draft = new_name();
     execute(admin, &format!("create database {draft}")).await;
 
-    let url = with_path(&env("OVERDUE_DATABASE_URL"), &draft);
-    let mut connection = PgConnection::connect(&url).await.expect("the template");
+    let mut connection = connect_to(&draft).await;
     database::migrate(&mut connection).await.expect("the migrations apply");
     compact_catalogue(&mut connection).await;
     connection.close().await.expect("the template is free to be copied");
@@ -187,24 +198,29 @@ async fn vhost_names() -> Vec<String> {
         .collect()
 }
 
-/// Creates a database with the schema in it.
-pub(crate) async fn create_database(name: &str) {
-    execute(
-        &mut admin_connection().await,
-        &format!("create database {name} template {}", template()),
-    )
-    .await;
+/// Provides an empty database with the schema under this name.
+pub(crate) async fn open_database(name: &str) {
+    if !databases::take(name).await {
+        let create = format!("create database {name} template {}", template());
+        administer(create).await.expect("the template can be copied");
+    }
 }
 
-pub(crate) async fn delete_database(name: &str) {
-    execute(
-        &mut admin_connection().await,
-        &format!("drop database if exists {name} with (force)"),
-    )
-    .await;
+/// Returns a database to the pool, or drops it if it cannot be reused.
+pub(crate) async fn close_database(name: &str) {
+    let spare_name = new_name();
+    if !databases::give_back(name, &spare_name).await {
+        delete_database(name).await;
+        delete_database(&spare_name).await;
+    }
 }
 
-async fn databases(admin: &mut PgConnection) -> Vec<String> {
+async fn delete_database(name: &str) {
+    let drop = format!("drop database if exists {name} with (force)");
+    administer(drop).await.expect("the database can be dropped");
+}
+
+async fn database_names(admin: &mut PgConnection) -> Vec<String> {
     let names = r"select datname from pg_database where datname ~ '^(t\d+_\d+|g\d+_\w+|guards_template)$'";
     sqlx::query_scalar(names).fetch_all(admin).await.expect("databases")
 }
@@ -213,6 +229,11 @@ async fn admin_connection() -> PgConnection {
     PgConnection::connect(&env("OVERDUE_DATABASE_URL"))
         .await
         .expect("the database server is reachable")
+}
+
+async fn connect_to(database: &str) -> PgConnection {
+    let url = with_path(&env("OVERDUE_DATABASE_URL"), database);
+    PgConnection::connect(&url).await.expect(database)
 }
 
 pub(crate) async fn execute(connection: &mut PgConnection, statements: &str) {

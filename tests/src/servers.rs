@@ -8,6 +8,9 @@ use parking_lot::Mutex;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Method, StatusCode};
 use serde_json::Value;
+use sqlx::postgres::PgPoolOptions;
+use sqlx::{AssertSqlSafe, PgPool};
+use tokio::runtime::Runtime;
 use url::Url;
 
 use crate::{http, run_script};
@@ -101,6 +104,26 @@ pub async fn management(method: Method, path: &[&str], body: Option<Value>) -> V
     }
 
     unreachable!("the last attempt returns or panics")
+}
+
+/// Runs statements in the database of `OVERDUE_DATABASE_URL`, on connections that all tests of the process share.
+pub(crate) async fn administer(statements: String) -> Result<(), sqlx::Error> {
+    // A connection ends with the runtime that opened it, and each test has its own.
+    static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| Runtime::new().expect("a runtime"));
+    static POOLS: LazyLock<Mutex<HashMap<String, PgPool>>> = LazyLock::new(Mutex::default);
+
+    let url = env("OVERDUE_DATABASE_URL");
+    let execute = async move {
+        let connect = |url: &String| {
+            let options = PgPoolOptions::new().acquire_timeout(MANAGEMENT_TIMEOUT);
+            options.connect_lazy(url).expect("a URL")
+        };
+        let pool = POOLS.lock().entry(url).or_insert_with_key(connect).clone();
+
+        sqlx::raw_sql(AssertSqlSafe(statements)).execute(&pool).await.map(drop)
+    };
+
+    RUNTIME.spawn(execute).await.expect("the task does not panic")
 }
 
 /// Replaces the path of a server's URL, which names the database or virtual host.

@@ -74,9 +74,7 @@ async fn a_delayed_load_keeps_the_status_and_deadline_of_a_reopened_order() {
     for table in ["shop_rechecks", "gateways"] {
         let (stage, store) = set_up().await;
         close(&store, &load_for_close(&store).await).await;
-        let mut other = stage
-            .execute(&format!("reset search_path; begin; lock table {table}"))
-            .await;
+        let mut other = stage.begin(&format!("reset search_path; lock table {table}")).await;
 
         let reopen = async {
             eventually("the load waits", async || stage.world.lock_waiter_count().await == 1).await;

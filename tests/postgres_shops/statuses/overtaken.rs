@@ -14,7 +14,7 @@ async fn an_order_that_ended_unseen_is_loaded_after_a_lock_and_a_kill() {
     stage.run().await.stop().await;
     stage.checkout(1, "CANCELLED").await;
 
-    let lock = stage.execute("begin; lock table attempts").await;
+    let lock = stage.begin("lock table attempts").await;
     let process = stage.run().await;
     stage.wait_for_row("order_book where searched_to = '1'").await;
     process.wait_for_log("cannot be read now").await;
@@ -102,7 +102,7 @@ async fn an_order_that_the_shop_ends_after_the_close_of_its_trade_is_reported() 
 
     // The shop's webhook holds order 3 until its trade is closed.
     let mut webhook = stage
-        .execute(r#"begin; select id from "Order" where id = 3 for key share"#)
+        .begin(r#"select id from "Order" where id = 3 for key share"#)
         .await;
     stage.update(3, "minutes = 0.001").await;
     eventually("the trade is closed", async || stage.trade_state(3) == State::Closed).await;

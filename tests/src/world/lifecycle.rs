@@ -10,7 +10,7 @@ use sqlx::postgres::{PgConnectOptions, PgPoolOptions};
 
 use super::World;
 use crate::provision::{
-    create_database, delete_database, delete_vhost, new_name, new_vhost, prepare_broker, prepare_servers,
+    close_database, delete_vhost, new_name, new_vhost, open_database, prepare_broker, prepare_servers,
 };
 use crate::servers::with_path;
 use crate::{env, vhosts};
@@ -80,7 +80,7 @@ impl World {
 
     async fn with_name(name: String, timeouts: &[&str]) -> Self {
         let amqp_url = with_path(&env("OVERDUE_AMQP_URL"), &name);
-        create_database(&name).await;
+        open_database(&name).await;
 
         let database_url = with_path(&env("OVERDUE_DATABASE_URL"), &name);
         let options = PgConnectOptions::from_str(&database_url).expect("a URL");
@@ -108,11 +108,11 @@ impl World {
         }
     }
 
-    /// Deletes the database, and the virtual host unless another test can reuse it. The worlds of failed tests are
-    /// deleted by the next run.
+    /// Leaves the database and the virtual host to later tests, or deletes them if they cannot be reused. The worlds of
+    /// failed tests are deleted by the next run.
     pub async fn close(self) {
         self.pool.close().await;
-        delete_database(&self.vhost).await;
+        close_database(&self.vhost).await;
 
         let is_reused = match &self.reusable_topology {
             Some(topology) => vhosts::give_back(&self.vhost, topology).await,
