@@ -39,7 +39,7 @@ fn differences(before: &Tables, after: &Tables, start: &str, end: &str) -> BTree
 
 /// Tests the current and the released files of a shop.
 async fn assert_all_files_close(name: &'static str, table: &str, key: &str) {
-    for release in [None, Some(33), Some(38)] {
+    for release in [None, Some(33), Some(38), Some(46)] {
         let world = World::new().await;
         let shop = Shop::open(&world, name).await;
         if let Some(schema) = release {

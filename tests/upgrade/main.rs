@@ -203,7 +203,11 @@ async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
         .await
         .publish_due(order.id.as_str().as_bytes())
         .await;
-    old.wait_for_log("only watches").await;
+    eventually("it reports the dry run, in its version's words", async || {
+        let log = old.log_text();
+        log.contains("is in a dry run") || log.contains("only watches")
+    })
+    .await;
     drop(old);
 
     assert_eq!(world.status(&order.id).await, "pending");
@@ -233,8 +237,10 @@ async fn with_two_versions_the_older_closes_nothing_during_a_watch() {
 
     // An old process without --watch must not end a dry run that an operator has started.
     assert!(world.run_cli(&["watch", "start"]).await.status.success());
-    if !output_of(&["go-live", "--help"]).await.status.success() {
-        world.execute("delete from processes").await;
+    world.execute("delete from processes").await;
+    if output_of(&["go-live", "--help"]).await.status.success() {
+        previous.start(&world).await.stop().await;
+    } else {
         assert!(!output_of(&["run"]).await.status.success());
     }
     assert_eq!(world.query_i64("select count(ended_at) from watch_mode").await, 0);
