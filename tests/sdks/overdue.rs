@@ -28,11 +28,12 @@ impl Overdue {
         let world = World::new().await;
         world.add_stock("tea", 10).await;
 
-        Self::run(world, gateway, settings).await
+        Self::run(world, gateway, settings, &[]).await
     }
 
-    async fn run(world: World, gateway: &'static str, settings: HashMap<String, String>) -> Self {
+    async fn run(world: World, gateway: &'static str, settings: HashMap<String, String>, arguments: &[&str]) -> Self {
         let mut command = world.command(&["run", "--listen", "127.0.0.1:0"]);
+        command.args(arguments);
         command.args(["--sweep-every", "100ms", "--sweep-grace", "100ms"]);
         command.args(["--gateway-not-found-gap", "100ms"]);
         command.args(["--gateway-back-off-initial", "100ms", "--gateway-back-off-max", "500ms"]);
@@ -54,7 +55,14 @@ impl Overdue {
     pub(crate) async fn kill_and_restart(self) -> Self {
         self.process.kill().await;
 
-        Self::run(self.world, self.gateway, self.settings).await
+        Self::run(self.world, self.gateway, self.settings, &[]).await
+    }
+
+    /// Stops the process, and restarts it on another port with these additional arguments.
+    pub(crate) async fn restart_with(self, arguments: &[&str]) -> Self {
+        self.process.stop().await;
+
+        Self::run(self.world, self.gateway, self.settings, arguments).await
     }
 
     /// Creates an order that is due in an hour, and records a payment attempt under its ID.

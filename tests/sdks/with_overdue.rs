@@ -39,9 +39,12 @@ async fn late_payments_are_refunded(account: Account) {
     let mut merchant = Merchant::start(&gateway);
     let overdue = Overdue::start(&gateway).await;
 
-    // The trade reaches the gateway after the order has closed, so the customer can still pay it.
     let order = overdue.create_order("order_late").await;
     overdue.expire_and_wait_for_status(&order, "closed").await;
+
+    // The trade reaches the gateway after the order has closed. A worker could close it before the customer pays, or
+    // find the payment before its notification.
+    let overdue = overdue.restart_with(&["--only", "api"]).await;
     merchant.create(order.as_str(), &overdue.notify_url).await;
     let transaction_id = gateway.pay_silently(order.as_str()).await;
 
@@ -53,6 +56,7 @@ async fn late_payments_are_refunded(account: Account) {
     );
     assert_acknowledged(&mut merchant, &overdue, "paymentNotification", &payment).await;
 
+    let overdue = overdue.restart_with(&[]).await;
     payment["refundNo"] = json!(overdue.wait_for_refund().await);
     assert_eq!(merchant.call("isRefunded", &payment).await, true);
 
