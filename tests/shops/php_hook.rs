@@ -78,8 +78,7 @@ async fn a_close_that_fails_or_races_with_a_payment_changes_nothing() {
         .lock_rows("shop", "select id from orders for update")
         .await;
     let pay = async {
-        let waiters = "select variable_value from information_schema.global_status
-                       where variable_name = 'Innodb_row_lock_current_waits'";
+        let waiters = "show global status like 'Innodb_row_lock_current_waits'";
         eventually("the hook waits", async || shop.value(waiters).await != "0").await;
 
         let update = sqlx::raw_sql("update orders set status = 'paid'; commit");
@@ -184,10 +183,11 @@ impl PhpShop {
         format!("{statuses}; stock {stock}")
     }
 
+    /// Returns the last column of the only row.
     async fn value(&self, query: &'static str) -> String {
         let mut connection = self.database.connect("shop").await;
         let row = sqlx::raw_sql(query).fetch_one(&mut connection).await.unwrap();
-        row.get_unchecked(0)
+        row.get_unchecked(row.len() - 1)
     }
 
     async fn execute(&self, statements: &str) {
