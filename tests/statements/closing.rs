@@ -53,6 +53,22 @@ async fn only_due_pending_orders_without_a_payable_trade_close() {
     world.close().await;
 }
 
+#[tokio::test]
+async fn no_order_closes_shortly_before_its_deadline() {
+    let world = World::without_broker().await;
+    let ids = (0..=20).map(|number| number.to_string()).collect::<Vec<_>>().join(" ");
+    insert_orders(&world, &ids, "pending", "1 hour").await;
+
+    // The deadlines are from now to 17 minutes ahead, so some are near whenever the statement runs.
+    let deadlines = "update orders set payment_deadline = clock_timestamp() + (2 ^ id::int - 1) * interval '1 ms'";
+    arrange(&world, deadlines).await;
+    let closed = close_due(&world, &ids).await;
+
+    assert!(closed.contains(&"0".to_owned()), "{closed:?}");
+    assert_rows(&world, "select id from orders where closed_at < payment_deadline", &[]).await;
+    world.close().await;
+}
+
 /// Returns a world in which Overdue first started an hour ago. `old` was due before that, and `recent` since.
 async fn world_after_first_start() -> World {
     let world = World::without_broker().await;
