@@ -4,8 +4,8 @@ use database::Purpose;
 use order::{OrderStatus, ReportedPayment};
 use reconcile::{ListedOrder, OrderState, assign_payment};
 use store::{
-    DayResult, Entries, Mismatch, ReceivedPayment, Refunds, StatementDays, StatementStatus, UnknownPayment,
-    UnknownPayments, UnmatchedPayment,
+    DayResult, DifferenceKey, DifferenceKind, Differences, Entries, Mismatch, ReceivedPayment, Refunds, StatementDays,
+    StatementStatus, StoredHandling, UnknownPayment, UnknownPayments, UnmatchedPayment,
 };
 use tests::World;
 use time::{Date, Duration, OffsetDateTime};
@@ -56,6 +56,57 @@ async fn resolve(world: &World, entry: &str) {
             .await
             .unwrap()
     );
+}
+
+/// Returns the handling of the order or payment with this reference. A payment's trade has the same number.
+async fn handling(world: &World, kind: DifferenceKind, reference: &str) -> Option<StoredHandling> {
+    let key = DifferenceKey {
+        kind,
+        reference,
+        gateway: "wechat",
+        trade_no: reference,
+    };
+
+    let differences = Differences::new(world.client(1, Purpose::Shop));
+    differences.handling(&[key]).await.unwrap().remove(0)
+}
+
+#[tokio::test]
+async fn a_notice_handles_a_paid_order_without_a_payment_but_a_held_refund_does_not() {
+    let world = World::without_broker().await;
+    let rows = "
+        insert into refunds (refund_no, kind, state, obstacle, order_id, gateway, trade_no, reason)
+        select kind, kind, 'needs_person', 'paid_after_close', id, 'wechat', id, 'x'
+        from (values ('a', 'notice'), ('b', 'refund')) as entries (id, kind)";
+    arrange(&world, rows).await;
+
+    assert_eq!(
+        handling(&world, DifferenceKind::Order, "a").await,
+        Some(StoredHandling::Open)
+    );
+    assert_eq!(handling(&world, DifferenceKind::Order, "b").await, None);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn without_a_log_an_accepted_payment_is_applied_only_if_its_order_names_it() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a b", "pending", "1 hour").await;
+    for order in ["a", "b"] {
+        open_entry(&world, order, OrderState::Unpaid).await.unwrap();
+    }
+    let rows = "
+        update orders set status = 'paid', paid_at = now(),
+                          transaction_id = case id when 'a' then 'a/0' else 'another' end;
+        update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'accepted';
+        delete from order_log";
+    arrange(&world, rows).await;
+
+    for (transaction, expected) in [("a/0", StoredHandling::Applied), ("b/0", StoredHandling::Resolved)] {
+        let found = handling(&world, DifferenceKind::Payment, transaction).await;
+        assert_eq!(found, Some(expected), "{transaction}");
+    }
+    world.close().await;
 }
 
 #[tokio::test]

@@ -122,6 +122,19 @@ async fn each_order_gets_back_the_time_that_it_lost() {
 }
 
 #[tokio::test]
+async fn an_order_that_was_put_on_hold_during_the_pause_gets_no_time_back() {
+    let world = paused_world().await;
+    let rows = "
+        update orders set created_at = now() - interval '1 day';
+        insert into order_book (is_elsewhere, registered_at, held_before)
+        select false, begun_at + interval '30 min', begun_at + interval '30 min' from pauses";
+    arrange(&world, rows).await;
+
+    assert_eq!(resume(&world, true).await.extended, Some(0));
+    world.close().await;
+}
+
+#[tokio::test]
 async fn an_extension_during_a_pause_adds_to_the_time_left_of_each_order_of_the_trade() {
     let world = paused_world().await;
     insert_orders(&world, "joint", "pending", "-50 minutes").await;
