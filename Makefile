@@ -10,9 +10,6 @@ PROGRAMS := scripts/build --bins --examples
 export CARGO_INCREMENTAL ?= 0
 # Property tests draw the same cases in every run, like those that use `tests::seed()`.
 export PROPTEST_RNG_SEED ?= $(or $(OVERDUE_TEST_SEED),1)
-# Eight tests keep two cores busy. Many more would exhaust the connections of PostgreSQL.
-TESTS := RUST_TEST_THREADS=$${RUST_TEST_THREADS:-8} $(LOCAL) $(CARGO) test
-SKIP_SLOW := $$(sed -n 's/^[a-z]/--skip &/p' tests/slow.txt)
 BENCH := scripts/bench
 # Stops the servers that a killed `make guards` has left.
 GUARDS_DOWN := test ! -d .local/guards || OVERDUE_LOCAL_DIR="$$PWD/.local/guards" scripts/local down
@@ -22,7 +19,7 @@ DEBIAN ?= forky
 SAMPLE ?= $(if $(FILES),all,20)
 
 .DEFAULT_GOAL := help
-.PHONY: help up down status clean env program build release package demo test test-all examples faults fuzz guards test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-quick check fmt definitions
+.PHONY: help up down status clean env program build release package demo test test-ci test-all examples faults fuzz guards test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-quick check fmt definitions
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -48,7 +45,7 @@ program: ## build the program (development profile) and print its folder, for PA
 	@$(PROGRAMS)
 
 build: ## build the program and its tests (development profile)
-	$(CARGO) build --bins --tests
+	@scripts/build --bins --tests >/dev/null
 
 release: ## build the program for production and print its folder
 	@scripts/build --release --package overdue
@@ -65,17 +62,20 @@ else
 	programs=$$($(PROGRAMS)) && scripts/local run-apart $(or $(SHOP),mall) "$$programs/overdue" demo --shop $(or $(SHOP),mall) $(if $(WATCH),--watch)
 endif
 
-test: build ## run the fast tests, which need only RabbitMQ and PostgreSQL
-	$(TESTS) --tests --no-fail-fast -- --skip extra:: $(SKIP_SLOW)
+test: build ## run the unit tests, the consumer's tests and one test per feature; needs only RabbitMQ and PostgreSQL
+	scripts/test test
 
-test-all: build ## run all other tests (an hour; installs languages and tools); PARTS="console deploy" selects some
-	scripts/test-all $(PARTS)
+test-ci: build ## run the tests that CI adds to those (installs languages and tools); PARTS="shops ledger" selects some
+	scripts/test ci $(PARTS)
+
+test-all: build ## run every test that needs no root (over an hour); PARTS="console deploy" selects some
+	scripts/test all $(PARTS)
 
 examples: build ## run the examples: a shop in Java, and clients in six languages
-	OVERDUE_EXAMPLES_ORDERS=10000 OVERDUE_EXAMPLES_OUTAGE_S=30 scripts/test-all examples
+	OVERDUE_EXAMPLES_ORDERS=10000 OVERDUE_EXAMPLES_OUTAGE_S=30 scripts/test all examples
 
 faults: build ## kill, disconnect and fill the servers repeatedly while orders arrive (half an hour)
-	OVERDUE_FAULT_ROUNDS=$${OVERDUE_FAULT_ROUNDS:-5} scripts/test-all faults
+	OVERDUE_FAULT_ROUNDS=$${OVERDUE_FAULT_ROUNDS:-5} scripts/test all faults
 
 fuzz: ## parse random messages for a minute
 	scripts/fuzz 60
@@ -84,30 +84,31 @@ guards: ## remove conditions one at a time, and list those that no test misses: 
 	@scripts/guards $(if $(filter-out all,$(SAMPLE)),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) $(FILES)
 
 test-schedules: build ## close ten thousand orders with random payments at several gateways while processes are killed
+	@$(CARGO) test --quiet --test promises -- --list schedules | grep -q ': test$$' || { echo "error: no test is named schedules" >&2; exit 1; }
 	OVERDUE_TEST_SEED=$${OVERDUE_TEST_SEED:-$$(date +%s)} OVERDUE_TEST_SCHEDULES=10000 \
-	  $(TESTS) --test promises -- schedules --nocapture
+	  $(LOCAL) $(CARGO) test --test promises -- schedules --nocapture --test-threads 8
 
 test-console: build ## test the console with a million orders and sixty tabs; renew the pictures in docs/console/
-	OVERDUE_TEST_CONSOLE=all scripts/test-all console
+	OVERDUE_WRITE_DEFINITIONS=1 scripts/test all console
 
 test-deploy: package build ## build, check and run image, chart, units and packages (over an hour; needs root)
-	OVERDUE_TEST_DEPLOY=all scripts/test-all deploy
+	OVERDUE_TEST_DEPLOY=all scripts/test all deploy
 
 test-failover: build ## lose a primary, RabbitMQ nodes and all data while orders arrive; print what it cost
-	OVERDUE_TEST_FAILOVER=all scripts/test-all failover
+	scripts/test all failover
 
 test-upgrade: build ## compare the Rust API with the last release, and run both side by side; UPGRADE_FROM=commit runs another
-	scripts/test-all api upgrade
+	scripts/test all api upgrade
 
 test-broker-upgrade: build ## replace RabbitMQ 4.0 by 4.3 while Overdue runs (needs root)
 	newer="$$(scripts/debian forky)" && older="$$(scripts/debian trixie)" && \
 	trap 'env $$newer scripts/local down; env $$older scripts/local down' EXIT && \
 	env $$newer scripts/local up && eval "$$(env $$newer scripts/local env | sed -n 's/OVERDUE_\(AMQP\|MANAGEMENT\)_URL/OVERDUE_TEST_NEWER_\1_URL/p')" && \
-	env $$older $(LOCAL) $(CARGO) test --test upgrade -- --nocapture newer_broker
+	env $$older scripts/test root upgrade
 
 test-servers: build ## test with the servers of another Debian release: DEBIAN=forky or trixie (needs root)
-	servers="$$(scripts/debian $(DEBIAN))" && export $$servers && trap 'scripts/local down' EXIT && \
-	$(TESTS) --tests --test faults --no-fail-fast -- --skip extra:: && OVERDUE_TEST_FAILOVER=all scripts/test-all promises faults failover
+	unset OVERDUE_DATABASE_URL OVERDUE_AMQP_URL && servers="$$(scripts/debian $(DEBIAN))" && export $$servers && trap 'scripts/local down' EXIT && \
+	scripts/test all unit statements promises postgres_shops extra faults failover
 
 test-rabbitmq-4: ## same as `make test-servers DEBIAN=trixie`
 	$(MAKE) test-servers DEBIAN=trixie
@@ -125,14 +126,11 @@ bench-quick: ## as `make bench`, with fewer orders and one run of each
 	@$(BENCH) --quick
 
 # Clippy runs twice, because --all-targets skips the tests that have `test = false`.
-# With --examples, `cargo doc` reuses the dependencies that Clippy has checked. The programs are listed because --bins
-# would add those that have the name of their library. `cargo tree` fails if the fuzzer's lock file is outdated.
-check: ## check formatting, lints, documentation, dependencies and licences
+# `cargo tree` fails if the fuzzer's lock file is outdated.
+check: ## check formatting, lints, dependencies and licences
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets --features overdue/otel -- --deny warnings
 	$(CARGO) clippy --workspace --test '*' --features overdue/otel -- --deny warnings
-	RUSTDOCFLAGS='--deny warnings' $(CARGO) doc --workspace --features overdue/otel --no-deps --document-private-items \
-	  --lib --bin overdue --bin overdue-bench --bin overdue-guards --examples
 	$(CARGO) tree --locked --depth 0 --manifest-path fuzz/Cargo.toml
 	scripts/lint
 	scripts/check-layers

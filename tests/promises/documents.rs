@@ -346,23 +346,6 @@ fn every_invariant_names_tests_that_exist() {
 }
 
 #[test]
-fn each_line_of_the_slow_list_selects_exactly_one_test() {
-    let listed = std::process::Command::new(std::env::current_exe().unwrap())
-        .arg("--list")
-        .output()
-        .unwrap();
-    let listed = String::from_utf8(listed.stdout).unwrap();
-
-    for name in read("tests/slow.txt")
-        .lines()
-        .filter(|line| !line.is_empty() && !line.starts_with('#'))
-    {
-        let selected: Vec<&str> = listed.lines().filter(|test| test.contains(name)).collect();
-        assert_eq!(selected, [format!("{name}: test")], "correct tests/slow.txt");
-    }
-}
-
-#[test]
 fn the_source_files_that_the_architecture_names_exist() {
     let sources = captures(r"`([a-z_-]+/src/[a-z_/]+(?:\.(?:rs|sql))?)`", &read("ARCHITECTURE.md"));
     assert!(sources.len() > 10, "{sources:?}");

@@ -22,7 +22,7 @@ pub struct Tree {
     functions: BTreeMap<String, u32>,
 }
 
-/// A test that `make test` runs, or that `tests/slow.txt` lists.
+/// A test of the programs that `make test` builds, outside their module `extra`.
 #[derive(Clone)]
 pub struct Test {
     /// Name of the test binary and of the test, as in `promises/closing::some_test`.

@@ -1,4 +1,4 @@
-//! Tests that are slow or need third-party programs. `make test-all` runs them, and `make test` skips them.
+//! Tests that are slow or need third-party programs. They are the part `extra` in `tests/tiers.txt`.
 //!
 //! Most modules extend the module of the same name in the parent folder, and use its helpers.
 

@@ -1,4 +1,4 @@
-//! Tests that need a browser or a lot of data: `make test-all` runs them, `make test` skips them.
+//! Tests that need a browser or a lot of data. They are the part `console` in `tests/tiers.txt`.
 
 mod browser;
 mod jobs;
