@@ -28,7 +28,22 @@ jobs:
       - name: Let Git read the checkout, which has another owner than the container's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make test
-      - run: make test-all PARTS="model api upgrade slow ledger"
+      - run: make test-all PARTS="statements promises postgres_shops model api upgrade ledger"
+      - run: make test-ci PARTS=faults
+
+  # Not part of `make check`, because new advisories appear without a commit, and their database needs the network.
+  advisories:
+    name: Check advisories
+    runs-on: ubuntu-24.04
+    container: rust:1.95-bookworm@sha256:6258907abe69656e41cd992e0b705cdcfabcbbe3db374f92ed2d47121282d4a1
+    timeout-minutes: 20
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - run: scripts/check-advisories
 
   build:
     name: Build for ${{ matrix.machine }}
@@ -96,7 +111,7 @@ jobs:
   # What can write to others compiles nothing: the image is made of what has been built.
   publish:
     name: Publish
-    needs: [test, install]
+    needs: [test, advisories, install]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: release

@@ -12,10 +12,10 @@ pub(crate) async fn workflow() -> String {
     run_checked(tool("zizmor").args(["--offline", "--no-progress", "--persona", "pedantic", WORKFLOW])).await;
 
     let jobs = &yaml(WORKFLOW).await["jobs"];
-    assert_eq!(jobs["publish"]["needs"], json!(["test", "install"]));
+    assert_eq!(jobs["publish"]["needs"], json!(["test", "advisories", "install"]));
     assert_eq!(jobs["library"]["needs"], "publish");
 
-    "valid; nothing found by zizmor; publishes after tests and installation".to_owned()
+    "valid; nothing found by zizmor; publishes after tests, advisories and installation".to_owned()
 }
 
 /// The library for Rust shops can be published together with its workspace dependencies.
