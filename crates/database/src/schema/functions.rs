@@ -8,13 +8,13 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 15;
+const REVISION: i64 = 16;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
     "accounts" "compatibility" "deadline_changes" "deleted_stock" "early_queries" "events" "held_orders"
-    "late_payments" "orders" "pauses" "payment_entries" "payment_outcomes" "payment_refunds" "payments" "pruning"
-    "reopened_stock" "replaced_orders" "sessions" "timers" "unclassified_orders" "watch"
+    "late_payments" "orders" "pauses" "payment_entries" "payment_facts" "payment_outcomes" "payment_refunds"
+    "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers" "unclassified_orders" "watch"
 };
 
 /// Returns true if this program's functions are newer than those of the database: they have a higher revision, or the
@@ -106,6 +106,7 @@ mod tests {
         "a440be7be3e41564",
         "c0766570bbeffc79",
         "e3818d4b736f764e",
+        "cead8ad203f16ab2",
     ];
 
     #[test]
