@@ -6,6 +6,7 @@ use order::Money;
 use payment::WeChatPay;
 use serde::{Deserialize, Serialize};
 use statement::{MoneyFields, Period};
+use time::OffsetDateTime;
 
 use crate::error::ReconcileError;
 
@@ -47,6 +48,8 @@ pub struct ListedOrder {
     pub amount: Money,
     /// Time from the creation to the deadline, or to the payment if that time is known. A cart may have none.
     pub payable: Option<Period>,
+    /// Time of creation, if it is known.
+    pub created_at: Option<OffsetDateTime>,
     /// Trades that the shop names, and those that Overdue remembers.
     pub trades: Vec<ListedTrade>,
     /// Trade number or transaction ID of the payment that the shop has recorded. [`OrderSource::page`] may omit it.

@@ -26,6 +26,7 @@ pub(super) fn of_shop(order: ShopOrder, unqueried_gateways: &[String]) -> Listed
         } else {
             state(order.status)
         },
+        created_at: order.created_at,
         payable: payable(order.created_at, Some(order.deadline.instant())),
         trades: listed_trades(order.trades(), unqueried_gateways),
         amount: order.amount,
@@ -52,6 +53,7 @@ pub(super) fn of_records(records: Vec<OrderRecord>) -> OrderPage {
             id: record.id,
             state: state(status),
             amount,
+            created_at: record.created_at,
             payable: payable(record.created_at.or(record.paid_at), record.paid_at.or(record.deadline)),
             trades: listed_trades(trades, &[]),
             paid_with: record.transaction_id,

@@ -64,8 +64,11 @@ fn first_items(items: &mut Items) -> io::Result<BTreeMap<ItemKind, Vec<Item>>> {
 }
 
 fn section(report: &Report, kind: ItemKind, items: &[Item]) -> Vec<String> {
-    let (title, noun, advice) = wording(kind);
+    let (title, noun, mut advice) = wording(kind);
     let sum = Sum::of(report, |total| total.kind == kind);
+    if Sum::of(report, |total| total.kind == kind && total.is_verified).count == 0 {
+        advice = "look these up at the gateway and in the shop; this report alone is no reason to act";
+    }
 
     let mut lines = vec![format!("{title}: {}, {}", counted(sum.count, noun), sum.amounts)];
     for item in items {

@@ -2,6 +2,7 @@
 
 use connector::GatewayName;
 use statement::Period;
+use store::Creation;
 use time::Duration;
 
 use crate::compare::coverage::{Coverage, Rows};
@@ -11,6 +12,9 @@ use crate::report::{Certainty, Item, ItemKind};
 
 /// Time that the shop's callback gets to record a payment.
 const CALLBACK_TIME: Duration = Duration::seconds(30);
+
+const OLDER_THAN_ORDER: &str = "a payment is older than the order, so it may belong to another system with the same \
+                                number; do not refund it for this order";
 
 /// Returns the certainty and remark of a payment's item. `kept` is the payment that its order keeps instead.
 pub(super) fn evidence(
@@ -23,6 +27,14 @@ pub(super) fn evidence(
     let payment = link.payment;
     if item.kind == ItemKind::UnknownPayment {
         return (Certainty::Statement, None);
+    }
+
+    if [link]
+        .into_iter()
+        .chain(kept)
+        .any(|link| is_older_than_order(link, coverage))
+    {
+        return (Certainty::NotVerified, Some(OLDER_THAN_ORDER.to_owned()));
     }
 
     // A payment is a second one only if the first has not gone back either.
@@ -55,6 +67,11 @@ pub(super) fn evidence(
             .flatten()
             .reduce(|all, next| format!("{all}; {next}")),
     )
+}
+
+fn is_older_than_order(link: &Link<'_>, coverage: &Coverage) -> bool {
+    let mut creations = link.orders.iter().filter_map(|order| order.created_at);
+    creations.any(|at| Creation::is_after(at, link.payment.row.at, coverage.now))
 }
 
 /// Returns true if the item concerns a part of the remaining money, so that a partial refund would settle it.

@@ -133,6 +133,26 @@ async fn payments_of_one_order_on_two_days_are_found() {
 }
 
 #[tokio::test]
+async fn a_payment_that_is_older_than_its_order_is_not_verified() {
+    let mut world = World::default();
+    for (id, state) in [("cancelled", Cancelled), ("unpaid", Unpaid)] {
+        world.order(id, state, NOON, &[id]);
+        world.pay(id, 100, NOON - 60);
+    }
+
+    world.order("twice", Paid, NOON, &["foreign", "own"]);
+    world.pay("foreign", 100, NOON - 60);
+    world.pay("own", 100, NOON + 1);
+
+    let expected = [
+        "cancelled PaidButCancelled 100 NotVerified",
+        "own PaidTwice 100 NotVerified",
+        "unpaid PaidButUnpaid 100 NotVerified",
+    ];
+    assert_eq!(world.items().await, expected);
+}
+
+#[tokio::test]
 async fn an_order_keeps_its_payment_after_a_partial_refund() {
     let mut world = World::default();
     world.order("1", Paid, NOON, &["first", "second"]).paid_with = Some("first".to_owned());

@@ -69,6 +69,7 @@ impl World {
             id: id.to_owned(),
             state,
             amount: yuan(100),
+            created_at: Some(time(minute)),
             payable: Some(Period {
                 since: time(minute),
                 until: time(minute + 30),

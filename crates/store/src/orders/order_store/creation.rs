@@ -25,6 +25,12 @@ impl Creation {
         }
     }
 
+    /// Returns true if an order that was created `at` this time is newer than a payment, by more than clocks differ.
+    #[must_use]
+    pub fn is_after(at: OffsetDateTime, paid_at: OffsetDateTime, now: OffsetDateTime) -> bool {
+        at <= now && at - paid_at > DRIFT_MAX
+    }
+
     /// Returns true if a payment was made before the order existed, and so belongs to an earlier order with the same
     /// number. A time of creation that is after `now` proves nothing.
     #[must_use]
@@ -35,10 +41,10 @@ impl Creation {
 
         // A row of `payments` outlives its order. If it is paid and older than this order, no drift is tolerated.
         let is_left_over = trade.state == PaymentState::Paid && trade.created_at < self.at;
-        let drift = if is_left_over { Duration::ZERO } else { DRIFT_MAX };
 
         match receipt.paid_at {
-            Some(paid_at) => self.at - paid_at > drift,
+            Some(paid_at) if is_left_over => paid_at < self.at,
+            Some(paid_at) => Self::is_after(self.at, paid_at, now),
             None => is_left_over,
         }
     }
