@@ -5,7 +5,7 @@ use order::OrderId;
 use store::{ShopRechecks, TradeCloses};
 use tests::World;
 
-use crate::rows::query_strings;
+use crate::rows::{HOUR, query_strings};
 
 /// Returns a database with an overdue order for each ID, which starts with its status.
 async fn world_with(ids: &str) -> World {
@@ -32,12 +32,12 @@ async fn pauses_double_until_the_rechecks_end() {
         .await;
     let rechecks = ShopRechecks::new(world.client(1, Purpose::Settle));
 
-    let due = rechecks.due(100).await.unwrap();
+    let due = rechecks.due(100, HOUR).await.unwrap();
     rechecks
         .add(&[&OrderId::new("cancelled-moved").unwrap()])
         .await
         .unwrap();
-    rechecks.reschedule(&due).await.unwrap();
+    rechecks.reschedule(&due, HOUR).await.unwrap();
 
     let hours =
         "select order_id || ' ' || round(extract(epoch from due_at - now()) / 3600) from shop_rechecks order by 1";
@@ -46,6 +46,36 @@ async fn pauses_double_until_the_rechecks_end() {
         ["cancelled-moved 0", "closed 2", "unread 2"]
     );
     assert_eq!(query_strings(&world, "select order_id from outbox").await, ["pending"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_trades_of_an_order_in_a_shop_table_are_read_for_an_hour_after_its_end() {
+    let world = world_with("pending-new, pending-old, pending-own").await;
+    let end = "
+        insert into gateways (name, account) values ('wechat', 'x');
+        insert into payments (order_id, gateway, trade_no, prepay) values ('pending-new', 'wechat', 'known', 'created');
+        update orders set status = 'cancelled' where id = 'pending-own';
+        delete from order_book;
+        insert into order_book (is_elsewhere, place) values (true, 'x');
+        update orders set status = 'cancelled';
+        update shop_rechecks set due_at = now(), since = now() - interval '3 hours' * (order_id ~ 'old')::int";
+    world.execute(end).await;
+    let rechecks = ShopRechecks::new(world.client(1, Purpose::Settle));
+
+    let mut due = rechecks.due(100, HOUR).await.unwrap();
+    due.sort_by(|one, other| one.id.cmp(&other.id));
+    let trades = Vec::from_iter(
+        due.iter()
+            .map(|recheck| (recheck.needs_load, recheck.trade_nos.clone())),
+    );
+    assert_eq!(trades, [(false, Some(vec!["known".to_owned()])), (false, None)]);
+
+    rechecks.reschedule(&due, HOUR).await.unwrap();
+    assert_eq!(
+        query_strings(&world, "select order_id from shop_rechecks").await,
+        ["pending-new"]
+    );
     world.close().await;
 }
 

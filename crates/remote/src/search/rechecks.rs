@@ -4,8 +4,9 @@
 //! - A new order is synced until that succeeds.
 //! - An unclassified order is synced until the shop classifies it.
 //! - A closed order is tested for a payment that the shop has written over the close.
+//! - An order that has ended is tested for a new trade, because a page that was still open may begin a payment.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -23,6 +24,9 @@ const ORDERS_MAX: usize = 512;
 
 /// Time between two queries for due orders.
 const POLL_EVERY: Duration = Duration::from_secs(5);
+
+/// Time after the end of an order during which its trades are read again.
+const TRADES_FOR: Duration = Duration::from_hours(1);
 
 /// Pause after a full page, as a multiple of its duration. It limits the load on both databases.
 const PAUSE_FACTOR: u32 = 4;
@@ -72,18 +76,19 @@ impl OrderSearch {
     /// Rechecks the orders that have been due for the longest time, and returns their number.
     async fn recheck_page(&self) -> Result<usize, StoreError> {
         let rechecks = &self.intake.rechecks;
-        rechecks
-            .add_closes(self.intake.connector.profile().has_trades, ORDERS_MAX)
-            .await?;
+        let has_trades = self.intake.connector.profile().has_trades;
+        let trades_for = if has_trades { TRADES_FOR } else { Duration::ZERO };
+        rechecks.add_closes(has_trades, ORDERS_MAX).await?;
 
-        let mut due = rechecks.due(ORDERS_MAX).await?;
+        let mut due = rechecks.due(ORDERS_MAX, trades_for).await?;
         if due.is_empty() {
             return Ok(0);
         }
 
         self.mark_paid_for_load(&mut due).await?;
+        self.mark_new_trades_for_load(&mut due).await?;
         self.sync_marked(&mut due).await?;
-        rechecks.reschedule(&due).await?;
+        rechecks.reschedule(&due, trades_for).await?;
         Ok(due.len())
     }
 
@@ -91,7 +96,7 @@ impl OrderSearch {
     async fn mark_paid_for_load(&self, due: &mut [ShopRecheck]) -> Result<(), StoreError> {
         let closed: Vec<OrderId> = due
             .iter()
-            .filter(|recheck| !recheck.needs_load)
+            .filter(|recheck| recheck.is_closed && !recheck.needs_load)
             .map(|recheck| recheck.id.clone())
             .collect();
         if closed.is_empty() {
@@ -107,6 +112,36 @@ impl OrderSearch {
 
         for recheck in due {
             recheck.needs_load |= paid.contains(&recheck.id);
+        }
+        Ok(())
+    }
+
+    /// Reads the trades of orders that have ended lately with one query, and marks the orders that have a new one.
+    async fn mark_new_trades_for_load(&self, due: &mut [ShopRecheck]) -> Result<(), StoreError> {
+        let mut recent: HashMap<OrderId, &mut ShopRecheck> = due
+            .iter_mut()
+            .filter(|recheck| recheck.trade_nos.is_some() && !recheck.needs_load)
+            .map(|recheck| (recheck.id.clone(), recheck))
+            .collect();
+        if recent.is_empty() {
+            return Ok(());
+        }
+
+        let connector = &self.intake.connector;
+        let trades = match connector.trades(&Vec::from_iter(recent.keys().cloned())).await {
+            Ok(trades) => trades,
+            // A single row may cause this, and the sync isolates it.
+            Err(error) if error.kind == ErrorKind::Rejected => {
+                recent.values_mut().for_each(|recheck| recheck.needs_load = true);
+                return Ok(());
+            }
+            Err(error) => return Err(store_error(error)),
+        };
+
+        for (id, trade) in trades.iter().filter(|(_, trade)| connector.profile().queries(trade)) {
+            if let Some(recheck) = recent.get_mut(id) {
+                recheck.needs_load |= !recheck.trade_nos.iter().flatten().any(|known| *known == trade.trade_no);
+            }
         }
         Ok(())
     }

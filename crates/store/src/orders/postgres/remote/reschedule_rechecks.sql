@@ -4,6 +4,7 @@
 -- $1: order IDs.
 -- $2: time at which each was due. A row with another time was scheduled anew meanwhile, and stays as it is.
 -- $3: true if the order needs another load, because it is unclassified or could not be loaded.
+-- $4: seconds after its end during which the trades of an order are read again.
 with checked as materialized (
     select r.order_id, checked.needs_load, o.status, o.payment_deadline, clock_timestamp() - r.since as age
     from unnest($1::text[], $2::timestamptz[], $3::boolean[]) as checked (id, due_at, needs_load)
@@ -16,8 +17,10 @@ with checked as materialized (
 planned as materialized (
     select checked.*, case
         -- Gateways repeat a notification for up to three days, and the shop may accept it for a closed order.
-        when not needs_load then case when status = 'closed' and age < interval '3 days'
-                                      then least(age, interval '3 days' - age) end
+        when not needs_load then case
+            when status = 'closed' and age < interval '3 days' then least(age, interval '3 days' - age)
+            when status <> 'pending' and age < $4 * interval '1 second' then least(age, $4 * interval '1 second' - age)
+        end
         when age > interval '30 days' then null
         -- An entry should end soon after the shop has recorded its payment.
         when exists (select from refunds e where e.order_id = checked.order_id and (e.state = 'needs_person') is true

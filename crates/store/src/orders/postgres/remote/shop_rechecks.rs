@@ -1,5 +1,7 @@
 //! The table `shop_rechecks`: orders of the shop's tables that do not wait, and that the search must read again.
 
+use std::time::Duration;
+
 use database::Client;
 use order::OrderId;
 use time::OffsetDateTime;
@@ -17,8 +19,12 @@ pub struct ShopRechecks {
 pub struct ShopRecheck {
     /// ID of the order.
     pub id: OrderId,
-    /// True if the order has yet to be loaded. Otherwise it is enough to test whether it has become paid.
+    /// True if the order has yet to be loaded. Otherwise it is enough to test whether it has changed.
     pub needs_load: bool,
+    /// True if Overdue has closed the order.
+    pub is_closed: bool,
+    /// Numbers of the order's stored trades, or `None` if it is too late for another one.
+    pub trade_nos: Option<Vec<String>>,
     /// Scheduled time, which shows whether the row has changed during the recheck.
     due_at: OffsetDateTime,
 }
@@ -62,16 +68,27 @@ impl ShopRechecks {
     }
 
     /// Returns the orders that have been due for the longest time. They stay due until [`Self::reschedule`].
-    pub async fn due(&self, orders_max: usize) -> Result<Vec<ShopRecheck>, StoreError> {
-        let find = "select order_id, needs_load, due_at from shop_rechecks
-                    where due_at <= statement_timestamp() order by due_at limit $1";
+    /// `trades_for` is the time after the end of an order during which the shop may add a trade.
+    pub async fn due(&self, orders_max: usize, trades_for: Duration) -> Result<Vec<ShopRecheck>, StoreError> {
+        // The recheck that ends this time is due a little later, and must read the trades too.
+        let find = "select order_id, needs_load, due_at,
+                           exists (select from orders where id = order_id and (status = 'closed') is true) as is_closed,
+                           case when due_at - since < $2 * interval '2 seconds' then array(
+                               select trade_no::text from payments p where p.order_id = r.order_id) end as trade_nos
+                    from shop_rechecks r where due_at <= statement_timestamp() order by due_at limit $1";
+        let rows = self
+            .client
+            .query(find, &[&bigint(orders_max), &trades_for.as_secs_f64()])
+            .await?;
 
         let mut due = Vec::new();
-        for row in self.client.query(find, &[&bigint(orders_max)]).await? {
+        for row in rows {
             if let Ok(id) = OrderId::new(row.try_get("order_id")?) {
                 due.push(ShopRecheck {
                     id,
                     needs_load: row.try_get("needs_load")?,
+                    is_closed: row.try_get("is_closed")?,
+                    trade_nos: row.try_get("trade_nos")?,
                     due_at: row.try_get("due_at")?,
                 });
             }
@@ -81,13 +98,16 @@ impl ShopRechecks {
     }
 
     /// Schedules the next recheck of each order, or ends its rechecks.
-    pub async fn reschedule(&self, checked: &[ShopRecheck]) -> Result<(), StoreError> {
+    pub async fn reschedule(&self, checked: &[ShopRecheck], trades_for: Duration) -> Result<(), StoreError> {
         let ids = array_of(checked, |recheck| recheck.id.as_str());
         let times = array_of(checked, |recheck| recheck.due_at);
         let loads = array_of(checked, |recheck| recheck.needs_load);
 
         self.client
-            .execute(include_str!("reschedule_rechecks.sql"), &[&ids, &times, &loads])
+            .execute(
+                include_str!("reschedule_rechecks.sql"),
+                &[&ids, &times, &loads, &trades_for.as_secs_f64()],
+            )
             .await?;
         Ok(())
     }
