@@ -9,7 +9,6 @@ mod actors;
 mod checks;
 mod manual_refunds;
 mod mix;
-pub(super) mod random;
 mod run;
 mod schedule;
 mod setup;
@@ -19,10 +18,9 @@ mod stripe;
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use tests::{World, simulator};
+use tests::{Random, World, simulator};
 
 use self::mix::{GatewayMix, draw_schedules};
-use self::random::Random;
 use self::run::Run;
 use self::simulators::{Simulators, WeChatVersions};
 use self::stripe::Checkout;

@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tests::{World, eventually};
-
-use super::schedules::random::Random;
+use tests::{Random, World, eventually};
 
 const CUSTOMERS: u64 = 400;
 const SKUS: i64 = 7;

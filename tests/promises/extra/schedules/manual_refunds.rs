@@ -4,8 +4,8 @@
 //! check and its request.
 
 use gateway_sim::{InjectedFault, Ledger};
+use tests::Random;
 
-use super::random::Random;
 use super::schedule::{Attempt, Schedule, ShopAction, draw_faults};
 
 /// One in this many schedules has a manual refund.

@@ -1,9 +1,9 @@
 //! Composes the schedules of a run: their number, their gateways, and the manual refunds among them.
 
 use std::num::NonZeroUsize;
+use tests::Random;
 
 use super::manual_refunds;
-use super::random::Random;
 use super::schedule::{self, Schedule};
 
 /// Gateways at which the customers of a run pay.

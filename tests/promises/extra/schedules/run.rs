@@ -3,10 +3,9 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use tests::{Process, World, eventually, wait_for_zero};
+use tests::{Process, Random, World, eventually, wait_for_zero};
 
 use super::mix::GatewayMix;
-use super::random::Random;
 use super::schedule::Schedule;
 use super::simulators::{Simulators, start_process};
 use super::staff::Staff;

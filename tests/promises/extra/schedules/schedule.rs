@@ -3,9 +3,9 @@
 
 use gateway_sim::Call::{self, Close, Query, Refund, RefundQuery};
 use gateway_sim::InjectedFault;
+use tests::Random;
 
 use super::manual_refunds::ManualRefund;
-use super::random::Random;
 use super::stripe::Checkout;
 
 /// The price of every order, in minor units.

@@ -7,9 +7,7 @@ use std::time::Duration;
 
 use gateway_sim::Call::{self, Close, Query};
 use gateway_sim::{InjectedFault, Ledger, State, StripeStage, TradeEntry, stripe_intent_id};
-use tests::World;
-
-use super::random::Random;
+use tests::{Random, World};
 
 /// Customer's behaviour at a PaymentIntent or a Checkout Session.
 pub(super) struct Checkout {
