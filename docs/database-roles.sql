@@ -34,7 +34,9 @@ grant execute on function overdue_next_early_query, overdue_recordable_at, overd
     overdue_payment_facts to overdue_worker, overdue_operator;
 grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry,
     overdue_pass_to_shop, overdue_reopen_entry, overdue_refund_entry, overdue_retry_refund, overdue_schedule_step,
-    overdue_schedule_recheck, overdue_entry_reason, overdue_is_paid_with, overdue_refund_failure
+    overdue_schedule_recheck, overdue_entry_reason, overdue_is_paid_with, overdue_refund_failure, overdue_open_entry,
+    overdue_resume_entry, overdue_review_group, overdue_payment_past, overdue_is_paid_back, overdue_pays_other_order,
+    overdue_was_unclassified
     to overdue_worker, overdue_operator;
 
 -- Relay: publishes the outbox. It reads only the status and deadline of orders, for metrics.
@@ -51,6 +53,8 @@ grant insert on outbox to overdue_worker;
 grant select, delete on unreserved_orders to overdue_worker;
 grant select, insert, update on payments to overdue_worker;
 grant select, insert, update on refunds, received_payments to overdue_worker;
+grant select, update, delete on group_reviews to overdue_worker;
+grant select, insert, update, delete on payment_decisions to overdue_worker;
 grant select, insert, update on gateways to overdue_worker;
 grant execute on function overdue_register_account, overdue_next_query to overdue_worker;
 grant select, insert on registered_services to overdue_worker, overdue_webhooks;
@@ -112,7 +116,7 @@ grant select on orders, order_items, inventory, order_log, idempotency_keys, out
     to overdue_operator;
 grant execute on function overdue_arm, overdue_cancel to overdue_operator;
 grant select, insert, update on parked to overdue_operator;
-grant select on received_payments to overdue_operator;
+grant select on received_payments, group_reviews, payment_decisions to overdue_operator;
 grant update (state, succeeded_at, updated_at, problem, attempts, next_attempt_at, retried_at, resolution,
     overridden_hold, override_note)
     on refunds to overdue_operator;
@@ -148,7 +152,8 @@ grant overdue_operator to overdue_console;
 grant update (payment_deadline, status, paid_at, transaction_id) on orders to overdue_console;
 grant update (available, reserved) on inventory to overdue_console;
 grant insert, update on payments to overdue_console;
-grant insert, update (recheck_at, amount_minor) on refunds to overdue_console;
+grant insert, update (recheck_at, amount_minor, obstacle, failure, went_back, accepted_at) on refunds to overdue_console;
+grant insert, update on payment_decisions to overdue_console;
 grant insert on order_log to overdue_console;
 grant update (due_at) on timers to overdue_console;
 grant insert, update on processes, process_minutes, minute_totals, probes, operator_actions, checks to overdue_console;

@@ -70,7 +70,8 @@ begin
 
     -- The orders join the backlog, together with those in a shop's table that have no copy yet.
     update order_book
-    set held_before = null, backlog_before = greatest(backlog_before, held_before, old_before),
+    set held_before = null, released_before = greatest(released_before, held_before, old_before),
+        backlog_before = greatest(backlog_before, held_before, old_before),
         backlog_orders = backlog_pending + cardinality(held) + coalesce(old_orders, 0),
         backlog_pending = backlog_pending + cardinality(held) + coalesce(old_orders, 0),
         backlog_progress_at = clock_timestamp(), backlog_counted_at = null

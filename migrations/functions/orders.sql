@@ -121,6 +121,12 @@ begin
     perform overdue_follow_order(id_of_order, new.status::text collate "default",
         new.transaction_id::text collate "default")
     where exists (select from refunds r where r.order_id = id_of_order);
+    perform overdue_review_group(id_of_order);
+    -- A shop file's table may still get an attempt to pay, which the search then reads.
+    insert into shop_rechecks (order_id, needs_load, due_at)
+    select id_of_order, false, clock_timestamp() + interval '10 seconds' from order_book
+    where is_only and place is not null and exists (select from gateways)
+    on conflict do nothing;
     update unreserved_orders set is_due = true where order_id = id_of_order and not is_due;
     return null;
 end

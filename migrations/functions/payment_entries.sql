@@ -25,6 +25,24 @@ begin
 end
 $$;
 
+-- Opens the entry of a difference that a review has found, or opens it again if a review has ended it. Returns false if
+-- it is open already, or an operator has settled it. A waiting order is not settled by resolving its entry.
+create or replace function overdue_open_entry(number text, kind text, cause text, order_id text, gateway text,
+    trade_no text, transaction_id text, amount_minor bigint, currency text, reason text)
+returns boolean language plpgsql as $$
+begin
+    insert into refunds as r (refund_no, kind, state, cause, order_id, gateway, trade_no, transaction_id, amount_minor,
+        currency, reason)
+    values (number, kind, 'needs_person', cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+        reason)
+    on conflict (refund_no) do update
+    set state = 'needs_person', resolution = null, succeeded_at = null, obstacle = null, problem = null,
+        amount_minor = excluded.amount_minor, updated_at = clock_timestamp()
+    where r.resolution = 'matched' or (r.resolution = 'resolved' and r.cause = 'resolved_but_waiting');
+    return found;
+end
+$$;
+
 -- Ends a row without a refund by Overdue. The caller has locked it, and checked its state.
 create or replace function overdue_end_entry(number text, how text, note text) returns void language sql as $$
     update refunds
@@ -67,6 +85,14 @@ returns void language sql as $$
     where refund_no = number collate "C" and (recheck_at is not null) is true
 $$;
 
+-- Reopens the locked entry of an accepted payment at one of its orders that still waits.
+create or replace function overdue_resume_entry(number text, waiting_order text) returns void language sql as $$
+    update refunds
+    set state = 'needs_person', resolution = null, succeeded_at = null, order_id = waiting_order,
+        obstacle = 'missed_by_shop', accepted_at = clock_timestamp(), updated_at = clock_timestamp()
+    where refund_no = number collate "C"
+$$;
+
 -- Updates the entries of a pending order that has been paid or cancelled. `paid_with` is the ID of the payment that the
 -- order names.
 create or replace function overdue_follow_order(wanted_order text, status text, paid_with text)
@@ -83,9 +109,9 @@ begin
             if entry.resolution = 'accepted' and status = 'cancelled' then
                 perform overdue_pass_to_shop(entry.refund_no, null);
             end if;
-        -- A wrong amount still needs a decision, because many shops do not compare it.
+        -- A wrong or reduced amount still needs a decision, because many shops do not compare it.
         elsif status = 'paid' and entry.cause <> 'wrong_amount'
-            and (entry.went_back and entry.amount_minor = 0) is not true
+            and (not entry.went_back or entry.accepted_at is not null)
             and entry.transaction_id = overdue_transaction_named(entry.order_id, paid_with collate "default") then
             perform overdue_end_entry(entry.refund_no, 'accepted', 'resolved: the order was marked as paid with it');
         else
@@ -97,4 +123,5 @@ $$;
 
 -- These functions have only the privileges of their caller.
 grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry,
-    overdue_pass_to_shop, overdue_reopen_entry, overdue_entry_reason to public;
+    overdue_pass_to_shop, overdue_reopen_entry, overdue_entry_reason, overdue_open_entry, overdue_resume_entry
+    to public;

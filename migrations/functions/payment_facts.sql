@@ -10,12 +10,13 @@ returns table (
     is_counted boolean, other_order text, is_refunded boolean, is_joint boolean, combined boolean, share_minor bigint,
     received_at timestamptz,
     is_remote boolean, status text, order_transaction_id text, created_at timestamptz, payment_deadline timestamptz,
-    kept text, kept_gateway text, kept_trade_no text, is_kept_combined boolean,
+    kept text, kept_gateway text, kept_trade_no text, may_return_kept boolean,
     order_state text, history text, report text, recorded text, timing text)
 language sql stable as $$
 -- The shop may have recorded a payment under another of its IDs.
 with payment as (
-    select payment.*, case when named = transaction_id then 'this' else reported_record end as shop_record,
+    select payment.*, case when named = transaction_id then 'this'
+                           when reported_record = 'unnamed' then 'unknown' else reported_record end as shop_record,
            coalesce(named, reported_detail) as shop_detail
     from unnest($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)
         as payment (id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, currency, refund_no, is_combined,
@@ -26,7 +27,7 @@ with payment as (
 
 -- Each payment with its order, and with the other uses of its transaction, which `overdue_transaction_use` describes.
 found as materialized (
-    select payment.*, uses.*, joint.is_joint, payment.is_combined or joint.is_joint as combined,
+    select payment.*, uses.*, past.*, joint.is_joint, payment.is_combined or joint.is_joint as combined,
            shop_status is not null as is_remote,
            o.status::text as status, o.paid_at as order_paid_at,
            overdue_transaction_named(o.id, o.transaction_id::text collate "default") as order_transaction_id,
@@ -45,7 +46,10 @@ found as materialized (
                then overdue_refuse_copy('orders', payment.id) else true end as is_unique
     from payment
     join orders o on o.id = payment.id
-    cross join lateral (select (o.amount_minor + others_minor = payment.amount_minor) is true as is_joint
+    cross join lateral (select * from overdue_payment_past(payment.id, payment.gateway, payment.trade_no,
+                                                           payment.transaction_id, payment.paid_at) offset 0) past
+    cross join lateral (select (o.amount_minor + others_minor = payment.amount_minor
+                                or (others_minor is not null and past.decision = 'accepted')) is true as is_joint
                         from overdue_joint_amount(payment.id, payment.gateway, payment.trade_no,
                             payment.currency)) joint
     cross join overdue_transaction_use(payment.id, payment.gateway, payment.trade_no, payment.transaction_id,
@@ -80,9 +84,16 @@ dated as materialized (
         from order_log l where l.order_id = found.id) log
     left join lateral (
         select p.transaction_id as kept, p.gateway as kept_gateway, p.trade_no as kept_trade_no, p.paid_at as kept_at,
-               p.combined as is_kept_combined
-        from payments p
-        where p.order_id = found.id and p.state = 'paid' and (p.gateway, p.trade_no) <> (found.gateway, found.trade_no)
+               not p.combined and not p.is_accepted as may_return_kept
+        -- An accepted payment may have no paid trade.
+        from (select order_id, gateway, trade_no, transaction_id, null as paid_at, false as combined, true as is_accepted
+              from refunds
+              where order_id = found.id and transaction_id <> found.transaction_id
+                and (kind = 'unmatched' and resolution = 'accepted') is true
+              union all
+              select order_id, gateway, trade_no, transaction_id, paid_at, combined, false
+              from payments where order_id = found.id and state = 'paid' offset 0) p
+        where (p.gateway, p.trade_no) <> (found.gateway, found.trade_no)
           and case
               when shop_record = 'other'
                   then coalesce(shop_detail, order_transaction_id) in (p.trade_no, p.transaction_id)
@@ -113,16 +124,16 @@ placed as materialized (
 select id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, currency, refund_no, shop_record, shop_detail,
        is_counted, other_order, is_refunded, is_joint, combined, share_minor, received_at,
        is_remote, status, order_transaction_id, created_at::timestamptz, payment_deadline::timestamptz,
-       kept, kept_gateway, kept_trade_no, is_kept_combined, order_state,
+       kept, kept_gateway, kept_trade_no, may_return_kept, order_state,
 
-       -- `history`: the payment is `new`, was `settled` before, or was `released` by an operator.
+       -- `history`: the payment is `new`, was `settled` before, was `released` by an operator, or was `resolved` and its
+       -- order waits.
        case
+           when decision = 'resolved' and order_state in ('pending', 'missed') then 'resolved'
            when is_refunded or (is_counted and order_state = 'paid') then 'settled'
            -- The shop's view may be older than the copy, if another process has recorded the payment meanwhile.
            when is_recorded and (status <> 'pending' or order_state = 'ended') then 'settled'
-           when exists (select from refunds r
-                        where r.trade_no = placed.trade_no and r.transaction_id = placed.transaction_id
-                          and r.resolution in ('accepted', 'resolved') offset 0) then 'released'
+           when decision is not null then 'released'
            else 'new'
        end as history,
 
@@ -156,6 +167,13 @@ select id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, curren
                         where r.order_id = placed.id
                           and (r.cause = 'unclear_surplus' and r.state = 'needs_person') is true offset 0)
                then 'unclear'
+           -- The shop names its online payments, so an order that it has paid without a name was paid in another way.
+           when case when reported_record = 'unnamed' and exists (
+                         select from refunds r
+                         where r.trade_no = placed.trade_no and r.transaction_id = placed.transaction_id
+                           and (r.state = 'needs_person' and r.accepted_at is null) is true offset 0)
+                     then overdue_was_unclassified(placed.id) end
+               then 'unconfirmed'
            when kept is null then case
                when is_after_marking and (is_remote or paid_at > order_paid_at + interval '5 minutes')
                    then 'unconfirmed'
@@ -166,10 +184,11 @@ select id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, curren
        end as recorded,
 
        -- `timing`: the payment is `current`, `older` than the order or the records, from `before_start` of Overdue,
-       -- or it is `unclear` whether it came before the order ended.
+       -- as old as its order `on_hold`, or it is `unclear` whether it came before the order ended.
        case
            when paid_at < greatest(created_at - interval '5 seconds',
                                    (select pruned_before from order_policy where is_only)) then 'older'
+           when is_of_old_order and order_state in ('pending', 'missed') then 'on_hold'
            -- Gateways report whole seconds.
            when was_paid_in_watch is not null or coalesce(paid_at, created_at) < (
                select greatest(date_trunc('second', switched_at), registered_at - interval '5 minutes')

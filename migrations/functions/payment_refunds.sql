@@ -55,7 +55,10 @@ create or replace function overdue_is_paid_with(wanted_order text, wanted_transa
 returns boolean language sql stable as $$
     select exists (select from orders o
                    where o.id = (select wanted_order collate "default") and o.status::text = 'paid'
-                     and overdue_transaction_named(o.id, o.transaction_id::text collate "default") = wanted_transaction)
+                     and (overdue_transaction_named(o.id, o.transaction_id::text collate "default") = wanted_transaction
+                          or exists (select from payments p
+                                     where p.order_id = wanted_order collate "C"
+                                       and overdue_transaction_named(o.id, p.shop_paid_with) = wanted_transaction)))
 $$;
 
 -- Returns the time at which a worker next checks whether the shop has marked the order of a refund as paid, or null after four days.

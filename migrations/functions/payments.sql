@@ -182,8 +182,9 @@ $$;
 -- other_order: order of another trade that it pays.
 -- is_partly_returned: a part of it was refunded by hand, according to an earlier report of the gateway (`went_back`). Alipay's answers to
 -- queries do not show that, so an operator decides.
--- is_refunded: it is refunded or disputed, also under the gateway's name from before its account was replaced (`gateway@account`). The
--- refund of a joint payment is stored under only one of its orders.
+-- is_refunded: it is refunded or disputed, also under the gateway's name from before its account was replaced (`gateway@account`).
+--
+-- The entry or refund of a joint payment is stored under only one of its orders, so it is also looked up by the trade.
 --
 -- PostgreSQL inlines this function, because it has no settings. It therefore reads the snapshot of the calling statement.
 create or replace function overdue_transaction_use(
@@ -202,7 +203,11 @@ returns table (is_counted boolean, other_order text, is_partly_returned boolean,
            exists (select from refunds r
                    where r.order_id = wanted_order and r.transaction_id = wanted_transaction and r.went_back
                      and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1)
-                     and r.kind = 'unmatched' and r.resolution is distinct from 'accepted' offset 0),
+                     and r.kind = 'unmatched' and r.resolution is distinct from 'accepted' offset 0)
+           or exists (select from refunds r
+                      where r.trade_no = trade and r.transaction_id = wanted_transaction and r.went_back
+                        and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1)
+                        and r.kind in ('unmatched', 'disputed') and r.resolution is distinct from 'accepted' offset 0),
            exists (select from refunds r
                    where r.order_id = wanted_order and r.transaction_id = wanted_transaction
                      and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1)

@@ -12,5 +12,12 @@ create or replace function overdue_shop_status(wanted_order text, stored text) r
             then 'unclassified'
         else stored end
 $$;
--- The function has only the privileges of its caller.
-grant execute on function overdue_shop_status to public;
+
+-- Returns true if a paid remote order was unclassified just before it became paid.
+create or replace function overdue_was_unclassified(wanted_order text) returns boolean language sql stable as $$
+    select (select starts_with(l.idempotency_key, 'unclassified:') from order_log l
+            where l.order_id = wanted_order collate "C" and l.to_status <> 'paid' order by l.id desc limit 1) is true
+$$;
+
+-- These functions have only the privileges of their caller.
+grant execute on function overdue_shop_status, overdue_was_unclassified to public;

@@ -184,11 +184,11 @@ async fn no_review_of_an_entry_is_claimed_while_the_clocks_differ() {
         insert into refunds (refund_no, order_id, gateway, trade_no, reason, state, created_at)
         values ('unplaced-1', 'o-1', 'wechat', 'o-1', 'x', 'needs_person', now() - interval '1 minute')";
     world.execute(entry).await;
-    let entries = Refunds::new(world.client(1, Purpose::Settle)).entries();
+    let groups = Refunds::new(world.client(1, Purpose::Settle)).groups();
 
     for (offset_s, expected) in [(TWO_HOURS_S, 0), (0, 1)] {
         set_clock_offset(&world, offset_s).await;
-        let claimed = entries.claim_reviews(&["wechat".to_owned()], 10).await.unwrap();
+        let claimed = groups.claim_reviews(&["wechat".to_owned()], 10, 10).await.unwrap();
         assert_eq!(claimed.len(), expected, "{offset_s}");
     }
     world.close().await;

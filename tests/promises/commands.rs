@@ -231,7 +231,7 @@ async fn the_audit_detects_a_violation_of_each_rule() {
     for check in json["checks"].as_array().unwrap() {
         assert_eq!(check["violations"], 1, "{check}");
     }
-    assert_fails_with(&broken, EXIT_FAILED, "21 rules are broken");
+    assert_fails_with(&broken, EXIT_FAILED, "22 rules are broken");
 
     let table = stdout_of(&world.run_cli(&["audit"]).await);
     assert!(table.contains("no order is pending past its deadline"), "{table}");

@@ -8,7 +8,7 @@ use shop::Order;
 use tests::{Stock, World, fast_gateway_settings, gateways};
 use worker::PipelineSettings;
 
-use crate::api::Server;
+use crate::api::{Server, TOKEN};
 use crate::closing::publish_due;
 use crate::commands::{assert_fails_with, assert_success, stdout_of};
 use crate::gateway_messages::{deliver_notification, start_gateway_worker, transaction_id};
@@ -142,6 +142,51 @@ async fn an_http_decision_must_identify_one_payment_and_a_valid_amount() {
     );
 
     server.process.kill().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_http_decision_is_rejected_pending_or_unverified_without_the_facts_that_it_needs() {
+    let (world, simulator) = world_with_simulator().await;
+    let mut orders = Vec::new();
+    for _ in 0..3 {
+        orders.push(create_underpaid_order(&world, &simulator).await);
+    }
+    let [refunded, pending, unverified] = &orders[..] else {
+        unreachable!()
+    };
+
+    let with_keys = Server::start_with_wechat(&world, &simulator).await;
+    let without_keys = Server::start(&world, &[]).await;
+    let path = |order: &Order| format!("/orders/{}/accept-payment", order.id);
+    let decision = json!({ "reason": "a coupon", "operator_type": "support", "operator": "ann" });
+
+    simulator.ledger().refund_manually(refunded.id.as_str());
+    let (status, problem) = with_keys.post(&path(refunded), decision.clone()).await;
+    assert_eq!(status.as_u16(), 409, "{problem}");
+    assert!(problem["detail"].as_str().unwrap().contains("refunded at the gateway"));
+
+    let (status, order) = without_keys.post(&path(pending), decision.clone()).await;
+    assert_eq!((status.as_u16(), order["status"].as_str()), (202, Some("pending")));
+    let worker = start_with_simulator(&world, &simulator, "worker", &[]).await;
+    world.wait_for_status(&pending.id, "paid").await;
+    worker.stop().await;
+    with_keys.process.stop().await;
+
+    world.execute("update gateways set is_gone = true").await;
+    let url = format!("http://{}{}", without_keys.address(), path(unverified));
+    let request = tests::http::builder().build().unwrap().post(url).bearer_auth(TOKEN);
+    let response = request.json(&decision).send().await.unwrap();
+    assert_eq!(response.status(), 200);
+    assert_eq!(response.headers()["overdue-unverified"], "true");
+
+    assert_eq!(
+        world
+            .query_i64("select count(*) from orders where status = 'paid'")
+            .await,
+        2
+    );
+    without_keys.process.stop().await;
     world.close().await;
 }
 

@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_hours(1);
 const SETTLE_REVIVED: &str = "select overdue_settle_revived(200)";
 
 /// Functions that have no search path, because they name no table or must stay inlinable.
-const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 18] = [
+const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 20] = [
     "overdue_caller",
     "overdue_deadline",
     "overdue_decide_payment",
@@ -26,6 +26,8 @@ const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 18] = [
     "overdue_joint_amount",
     "overdue_missed_trades",
     "overdue_parked_in_turn",
+    "overdue_payment_facts",
+    "overdue_payment_past",
     "overdue_payment_rules",
     "overdue_refuse_copy",
     "overdue_restores",

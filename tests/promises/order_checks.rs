@@ -9,6 +9,7 @@ use tests::{DatabaseRoles, SHOP_KEY, ShopService, World, eventually, simulator, 
 use time::{Duration, OffsetDateTime};
 
 use crate::api::{Server, assert_problem};
+use crate::gateway_messages::transaction_id;
 use crate::helpers::{EXIT_REJECTED, EXIT_USAGE, count_rows, run_failing, run_ok, wait_for_rows};
 use crate::remote_payments::add_order_with_trade;
 use crate::views::shop_with_views;
@@ -131,24 +132,36 @@ async fn an_order_with_an_assigned_payment_is_not_reported_as_unpaid() {
     let id = fixture.order_due_in(600.0).await;
     let other = fixture.order_due_in(600.0).await;
 
-    let unknown = "insert into unknown_payments
-                   values ('42', 'wechat', 'wechat', 'lost', current_date, now(), 1999, 'CNY', false, '{}')";
-    world.execute(unknown).await;
-    run_ok(&world, &["payments", "assign", "lost", &id, "--reason", "x"]).await;
+    let assign = async |trade_no: &str, id: &str| {
+        fixture.simulator.ledger().open(trade_no, 1999, "CNY");
+        fixture.pay(trade_no, Duration::ZERO);
+        let transaction = transaction_id(&fixture.simulator, trade_no);
+        let unknown = format!(
+            "insert into unknown_payments
+             values ('{transaction}', 'wechat', 'wechat', '{trade_no}', current_date, now(), 1999, 'CNY', false, '{{}}')"
+        );
+        world.execute(&unknown).await;
+        run_ok(&world, &["payments", "assign", &transaction, id, "--reason", "x"]).await;
+    };
+
+    assign("lost-1", &id).await;
     fixture.check_until(&id, "200 pending not_credited").await;
     fixture.check_until(&other, "200 pending unpaid").await;
 
-    // Once the entry is resolved, the customer can pay again, until the order ends.
+    // The gateway still has the payment after its entry is resolved, so the order does not close.
     let find = sqlx::query_scalar("select refund_no from refunds");
     let entry: String = find.fetch_one(&world.pool).await.unwrap();
     run_ok(&world, &["refunds", "resolve", &entry, "--note", "x"]).await;
-    fixture.check_until(&id, "200 pending unpaid").await;
     world.set_deadline(&id.parse().unwrap(), -1.0).await;
-    fixture.check_until(&id, "200 closed not_credited").await;
+    fixture.check_until(&id, "200 pending not_credited").await;
+
+    assign("lost-2", &other).await;
+    world.set_deadline(&other.parse().unwrap(), -1.0).await;
+    fixture.check_until(&other, "200 closed not_credited").await;
 
     // The entry of an earlier order with this ID does not count.
     world.execute("update refunds set created_at = '2020-01-01'").await;
-    fixture.check_until(&id, "200 closed unpaid").await;
+    fixture.check_until(&other, "200 closed unpaid").await;
 
     fixture.finish().await;
     world.close().await;

@@ -388,7 +388,7 @@ async fn a_stale_retry_does_not_take_a_refund_back_from_an_operator() {
         .await;
 
     let refunds = Refunds::new(world.client(1, Purpose::Shop));
-    let state = async || refunds.get("overdue-1").await.unwrap().unwrap().state;
+    let state = async || refunds.get("overdue-1").await.unwrap().unwrap().status.stored();
 
     let handover = RefundProgress::Failed("gone".to_owned());
     assert!(refunds.record("overdue-1", &handover).await.unwrap());

@@ -94,14 +94,14 @@ async fn assert_plans_use_keys(world: &World, when: &str) {
              array['CNY'], array['r'], 'test', null, array[false], null, null, null",
         ),
         (
-            "refunded_or_shared",
-            "array['bulk-1'], array['wechat'], array['bulk-1'], array['t'], array[false]",
+            "withheld_payments",
+            "array['bulk-1'], array['wechat'], array['bulk-1'], array['t'], array[false], array[now()]",
         ),
     ];
 
     for (name, arguments) in statements {
         let plan = explain_statement(world, name, arguments).await;
-        let key = if name == "refunded_or_shared" {
+        let key = if name == "withheld_payments" {
             "payments_by_transaction"
         } else {
             "orders_pkey"
@@ -241,8 +241,11 @@ async fn migrations_succeed_if_orders_is_a_view() {
         create view orders as select * from shop_orders";
     world.execute(replace_with_view).await;
 
+    // Like `migrate`, which installs the functions in any sequence.
     for migration in &files[2..] {
-        world.execute(migration).await;
+        world
+            .execute(&format!("set local check_function_bodies = off; {migration}"))
+            .await;
     }
     world.execute("select overdue_find_tables()").await;
 

@@ -41,6 +41,7 @@ async fn assign(world: &World, payment: &UnknownPayment, order: &str, state: Ord
         state,
         amount: cny(1999),
         payable: None,
+        created_at: None,
         trades: Vec::new(),
         paid_with: None,
     };
@@ -221,7 +222,8 @@ async fn the_payment_of_a_waiting_order_can_still_pay_it_and_is_otherwise_held()
 
     assert_eq!(reasons(&world, "a").await, ["on_time"]);
     let refunds = Refunds::new(world.client(1, Purpose::Shop));
-    assert!(refunds.context("overdue-b/0", None).await.unwrap().replaces_entry);
+    let group = refunds.groups().load("b").await.unwrap();
+    assert!(group.payments[0].refund.as_ref().unwrap().replaces_entry);
     world.close().await;
 }
 
@@ -243,7 +245,8 @@ async fn the_notice_of_a_joint_payment_holds_a_refund_and_yields_to_an_entry() {
     }
 
     let refunds = Refunds::new(world.client(1, Purpose::Shop));
-    assert!(refunds.context("overdue-a/0", None).await.unwrap().replaces_entry);
+    let group = refunds.groups().load("a").await.unwrap();
+    assert!(group.payments[0].refund.as_ref().unwrap().replaces_entry);
     assert_rows(
         &world,
         "select refund_no from refunds where resolution = 'matched'",

@@ -12,15 +12,15 @@ use crate::rows::{assert_table, query_strings};
 
 const ALL_DECISIONS: &str = "
     select history, report, state, recorded, timing, outcome, reason
-    from unnest('{new, settled, released}'::text[]) history,
+    from unnest('{new, settled, resolved, released}'::text[]) history,
          unnest('{valid, joint, wrong_amount, invalid, shared, refunded, returned, outdated}'::text[]) report,
          unnest('{pending, missed, unclassified, paid, paid_late, ended, revivable, unknown}'::text[]) state,
          unnest('{none, this, other, unconfirmed, unclear}'::text[]) recorded,
-         unnest('{current, older, before_start, unclear}'::text[]) timing,
+         unnest('{current, older, on_hold, before_start, unclear}'::text[]) timing,
          overdue_decide_payment(history, report, state, recorded, timing)";
 
 /// Product of the numbers of values that `ALL_DECISIONS` lists for each input.
-const COMBINATIONS: usize = 3 * 8 * 8 * 5 * 4;
+const COMBINATIONS: usize = 4 * 8 * 8 * 5 * 5;
 
 /// One combination of inputs, with the outcome and reason that the table returns for it.
 #[derive(Debug)]
@@ -55,6 +55,8 @@ impl Decision {
             ["settled", ..] => "unchanged",
             [_, "returned" | "outdated", ..] => "left_to_shop",
             [_, "shared", ..] => "operator",
+            ["resolved", ..] => "left_to_shop",
+            ["new", "valid" | "joint", "pending", _, "on_hold"] => "operator",
             [_, "valid" | "joint", "pending", ..] => "applied",
             ["new", "valid", "revivable", "none", "current"] => "applied",
             [_, report, "paid", "this", _] if report != "wrong_amount" => "applied",
@@ -101,7 +103,7 @@ async fn every_combination_of_inputs_has_the_expected_outcome() {
 async fn every_rule_is_reachable() {
     let world = World::without_broker().await;
 
-    let rules = query_strings(&world, "select reason from overdue_payment_rules()").await;
+    let rules = query_strings(&world, "select distinct reason from overdue_payment_rules()").await;
 
     let decisions = all_decisions(&world).await;
 

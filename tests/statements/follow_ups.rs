@@ -44,36 +44,6 @@ async fn a_refund_is_rechecked_and_kept_for_four_days_or_until_it_ends() {
 }
 
 #[tokio::test]
-async fn paid_order_with_a_refund_is_reported_once_unless_it_has_another_payment() {
-    let world = World::without_broker().await;
-    let ids = "named open-trade unnamed cash other-payment requested resolved";
-    let follow_ups = insert_refunded_orders(&world, ids).await;
-
-    let differences = "
-        update orders set transaction_id = case id when 'named' then id when 'cash' then 'till-1' end;
-        update refunds set state = 'requested' where order_id = 'requested';
-        update refunds set state = 'succeeded', succeeded_at = now(), resolution = 'resolved'
-        where order_id = 'resolved';
-        insert into payments (order_id, gateway, trade_no, state, transaction_id) values
-            ('other-payment', 'wechat', 'second', 'paid', 'second'),
-            ('open-trade', 'wechat', 'third', 'open', null);
-        insert into refunds (refund_no, order_id, gateway, trade_no, transaction_id, reason, state)
-        values ('disputed-1', 'other-payment', 'wechat', 'second', 'second', 'x', 'needs_person')";
-    arrange(&world, differences).await;
-
-    // Tries every order twice.
-    let mut reported = Vec::new();
-    for order in ids.split(' ').chain(ids.split(' ')) {
-        if follow_ups.report_paid_order(order).await.unwrap() {
-            reported.push(order);
-        }
-    }
-
-    assert_eq!(reported, ["named", "open-trade", "unnamed"]);
-    world.close().await;
-}
-
-#[tokio::test]
 async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
     let world = World::without_broker().await;
     let ids = "undecided decided expected-later escalated closed-trade other-gateway already-due";
@@ -93,7 +63,7 @@ async fn a_trade_is_queried_before_its_undecided_payment_goes_to_an_operator() {
     arrange(&world, rows).await;
 
     let follow_ups = Refunds::new(world.client(1, Purpose::Settle)).follow_ups();
-    follow_ups.query_undecided_soon().await.unwrap();
+    assert_eq!(follow_ups.undecided(10).await.unwrap().len(), 1);
 
     let queried_soon = "select order_id from payments where ask_at < now() + interval '1 minute'";
     assert_rows(&world, queried_soon, &["already-due", "undecided"]).await;

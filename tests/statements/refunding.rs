@@ -1,7 +1,7 @@
 //! The steps of a refund: its claim, the records for its verification, its progress, and retries.
 
 use database::Purpose;
-use store::{OperatorReason, RefundOrigin, RefundProgress, RefundStep, Refunds, Retry};
+use store::{OperatorReason, RefundProgress, RefundStep, Refunds, Retry};
 use support::rejection::Rejection;
 use tests::World;
 
@@ -40,74 +40,6 @@ async fn due_refund_is_claimed_once_and_only_for_configured_gateways() {
 
     assert_eq!(claim(&refunds).await, ["due"]);
     assert!(claim(&refunds).await.is_empty());
-    world.close().await;
-}
-
-#[tokio::test]
-async fn the_context_has_the_origin_of_a_refund_and_the_use_of_its_payment() {
-    let world = World::without_broker().await;
-    insert_orders(&world, "named second", "paid", "-1 minute").await;
-    insert_orders(&world, "missed delayed", "closed", "-1 minute").await;
-    let refunds = insert_refunds(&world, "named second missed delayed").await;
-    let rows = "
-        update orders set transaction_id = 'named' where status = 'paid';
-        update refunds set cause = 'second_payment' where refund_no = 'second';
-        insert into payments (order_id, gateway, trade_no) values
-            ('named', 'wechat', 'named'), ('missed', 'wechat', 'named'), ('second', 'alipay', 'named'),
-            ('named', 'wechat', 'delayed');
-        insert into refunds (refund_no, trade_no, transaction_id, cause, resolution,
-                             order_id, gateway, reason, kind, state, succeeded_at)
-        select *, 'x', 'wechat', 'x', 'unmatched', 'succeeded', now() from (values
-            ('1', 'missed', 'missed', 'missed_by_shop', 'matched'),
-            ('2', 'delayed', 'delayed', 'undecided', 'matched'),
-            ('3', 'second', 'another', 'missed_by_shop', 'matched'),
-            ('4', 'named', 'named', 'missed_by_shop', 'returned')) entries";
-    arrange(&world, rows).await;
-
-    for id in ["named", "second", "missed", "delayed"] {
-        let context = refunds.context(id, None).await.unwrap();
-
-        assert_eq!(context.pays_stored_order, id == "named", "{id}");
-        assert_eq!(context.origin == RefundOrigin::SecondPayment, id == "second", "{id}");
-        assert_eq!(context.replaces_entry, id == "missed", "{id}");
-        assert_eq!(context.joint_orders.len(), usize::from(id == "named"), "{id}");
-    }
-    world.close().await;
-}
-
-#[tokio::test]
-async fn the_context_lists_the_other_paid_trades_with_their_own_refunds() {
-    let world = World::without_broker().await;
-    let refunds = insert_refunds(
-        &world,
-        "a named refunded resolved entry other-gateway other-transaction",
-    )
-    .await;
-    insert_orders(&world, "a", "paid", "0").await;
-    let rows = "
-        update orders set transaction_id = 'named';
-        insert into payments (order_id, gateway, trade_no, state, transaction_id)
-        select 'a', 'wechat', trade_no, 'paid', trade_no from refunds;
-        insert into payments (order_id, gateway, trade_no) values ('a', 'wechat', 'open');
-        insert into received_payments (trade_no, gateway, transaction_id, account, order_id, refunded_minor)
-        select trade_no, 'alipay', trade_no, 'alipay', 'a', 5 from refunds where trade_no <> 'named'
-        union select 'open', 'wechat', 'unrecorded', 'wechat', 'a', null;
-        update refunds set resolution = 'resolved' where refund_no = 'resolved';
-        update refunds set kind = 'disputed' where refund_no = 'entry';
-        update refunds set gateway = 'alipay' where refund_no = 'other-gateway';
-        update refunds set transaction_id = 'x' where refund_no = 'other-transaction'";
-    arrange(&world, rows).await;
-
-    let context = refunds.context("a", None).await.unwrap();
-
-    assert_eq!((context.others.len(), context.refunded_minor), (6, 0));
-    for other in context.others {
-        assert_eq!(other.has_refund, other.trade_no == "refunded", "{other:?}");
-        assert_eq!(other.refunded_minor, 0, "{other:?}");
-    }
-
-    let naming_unrecorded = refunds.context("a", Some("unrecorded")).await.unwrap();
-    assert_eq!(naming_unrecorded.others.len(), 7);
     world.close().await;
 }
 
@@ -226,7 +158,7 @@ async fn a_refund_has_the_rejection_of_its_last_attempt() {
         };
         refunds.record("refund", &retry).await.unwrap();
 
-        assert_eq!(refunds.get("refund").await.unwrap().unwrap().rejection, rejection);
+        assert_eq!(refunds.get("refund").await.unwrap().unwrap().rejection(), rejection);
     }
     world.close().await;
 }

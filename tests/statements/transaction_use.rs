@@ -151,7 +151,7 @@ async fn a_transaction_of_another_order_is_shared_unless_it_is_the_joint_payment
     let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
 
     let reported = ["joint", "other-transaction", "single"].map(|order| payment(order, 1));
-    let shared = table.refunded_or_shared(&reported).await.unwrap();
+    let shared = table.withheld_payments(&reported).await.unwrap();
 
     assert_eq!(shared, [id("other-transaction"), id("single")].into());
     world.close().await;

@@ -8,11 +8,11 @@ use axum::extract::{FromRequest, Request, State};
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode};
 use order::{OrderId, TRANSACTION_ID_BYTES_MAX, is_transaction_id};
-use shop::{PaymentDecision, PgConnection};
+use shop::PgConnection;
 
-use crate::body::{BeginPayment, CreateOrder, DecidePayment, Pay};
+use crate::body::{BeginPayment, CreateOrder, Pay};
 use crate::idempotency::{JsonResponse, run_once};
-use crate::input::{PathOrder, invalid, order_id, parse, parse_or_default, validate_operator, validate_text};
+use crate::input::{PathOrder, invalid, order_id, parse, parse_or_default};
 use crate::orders::load;
 use crate::service::OrderService;
 use crate::transaction::in_transaction;
@@ -108,69 +108,13 @@ pub(crate) async fn cancel(request: ChangeRequest) -> Result<Response, Problem> 
         .await
 }
 
-/// Accepts a payment that needs an operator's decision, such as one with another amount. The order is then paid.
-///
-/// A payment can also be accepted after the deadline.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/accept-payment", request_body = DecidePayment,
-    tag = "orders", security(("bearer" = [])),
-    params(PathOrder, crate::parameters::KeyHeader<false>),
-    responses((status = 200, description = "The payment was accepted, and the order is paid",
-               body = shop::OrderView))))]
-pub(crate) async fn accept_payment(request: ChangeRequest) -> Result<Response, Problem> {
-    let (decision, rest_minor) = parse_decision(&request.body)?;
-
-    let accept = async |connection: &mut PgConnection| {
-        Ok(shop::accept_rest_in(connection, &request.id, &decision, rest_minor).await?)
-    };
-
-    request.apply("accept-payment", accept).await
-}
-
-/// Refunds a payment that needs an operator's decision.
-///
-/// If the order is past its deadline, it is closed afterwards.
-#[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/return-payment", request_body = DecidePayment,
-    tag = "orders", security(("bearer" = [])),
-    params(PathOrder, crate::parameters::KeyHeader<false>),
-    responses((status = 200, description = "The refund has started", body = shop::OrderView))))]
-pub(crate) async fn return_payment(request: ChangeRequest) -> Result<Response, Problem> {
-    let (decision, rest_minor) = parse_decision(&request.body)?;
-    if rest_minor.is_some() {
-        return Err(invalid(
-            "amount_minor is only for accept-payment: a payment is refunded as a whole",
-        ));
-    }
-
-    let id = &request.id;
-    // The response contains the order. It is loaded once before the refund, so that an order that cannot be loaded
-    // fails the request before any money moves.
-    load(&request.service, id).await?;
-
-    let refund = async |connection: &mut PgConnection| Ok(shop::return_payment_in(connection, id, &decision).await?);
-    request.apply("return-payment", refund).await
-}
-
-/// Parses the body of `accept-payment` or `return-payment`. Returns the operator's decision and `amount_minor`, which
-/// is the amount that is left of a payment after a partial refund at the gateway.
-fn parse_decision(body: &[u8]) -> Result<(PaymentDecision, Option<i64>), Problem> {
-    let body: DecidePayment = parse(body)?;
-
-    let operator = validate_operator(Some(body.operator_type), Some(body.operator))?;
-    let decision = PaymentDecision {
-        payment: body.payment,
-        reason: validate_text("reason", body.reason)?,
-        operator,
-    };
-    Ok((decision, body.amount_minor))
-}
-
 /// Request to change the order that its path names. It is rejected if the shop's own database or service has the
 /// orders, or if the deployment only watches.
 pub(crate) struct ChangeRequest {
-    service: Arc<OrderService>,
-    id: OrderId,
-    headers: HeaderMap,
-    body: Bytes,
+    pub(crate) service: Arc<OrderService>,
+    pub(crate) id: OrderId,
+    pub(crate) headers: HeaderMap,
+    pub(crate) body: Bytes,
 }
 
 impl FromRequest<Arc<OrderService>> for ChangeRequest {

@@ -12,7 +12,7 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use crate::input::TEXT_CHARACTERS_MAX;
 use crate::parameters::{ID_PATTERN, TEXT_PATTERN};
 use crate::problem::Problem;
-use crate::{changes, check, deadline_changes, health, metrics, notify, orders, timers};
+use crate::{changes, check, deadline_changes, decisions, health, metrics, notify, orders, timers};
 
 #[derive(OpenApi)]
 #[openapi(
@@ -25,7 +25,7 @@ use crate::{changes, check, deadline_changes, health, metrics, notify, orders, t
     paths(
         changes::create, orders::show, orders::timeline, changes::pay, changes::cancel,
         deadline_changes::close, deadline_changes::extend, changes::begin_payment, check::check,
-        changes::accept_payment, changes::return_payment,
+        decisions::accept_payment, decisions::return_payment,
         timers::arm, timers::show, timers::cancel, timers::fire, timers::list,
         notify::notify, health::healthz, health::readyz, metrics::metrics,
     ),

@@ -9,6 +9,7 @@ mod changes;
 mod check;
 mod client_timeout;
 mod deadline_changes;
+mod decisions;
 #[cfg(test)]
 mod description;
 mod etag;

@@ -105,7 +105,8 @@ problem_kinds! {
     TimerNotArmed: CONFLICT, "timer-not-armed";
     /// The resource has changed since the client read it.
     PreconditionFailed: PRECONDITION_FAILED, "precondition-failed";
-    /// The order has no payment that needs a decision, or several, or its gateway reported too little about it.
+    /// The order has no payment that needs a decision, or several; its gateway reported too little about it; or the
+    /// facts do not allow the decision.
     PaymentNotDecidable: CONFLICT, "payment-not-decidable";
     /// Overdue is in a dry run, and changes no order.
     Watching: SERVICE_UNAVAILABLE, "watching";

@@ -14,7 +14,9 @@ use crate::metrics::metrics as show_metrics;
 use crate::prefix::with_prefix;
 use crate::service::{Monitoring, OrderService};
 use crate::{Problem, ProblemKind};
-use crate::{auth, changes, check, deadline_changes, health, input, limits, notify, openapi, orders, problem, timers};
+use crate::{
+    auth, changes, check, deadline_changes, decisions, health, input, limits, notify, openapi, orders, problem, timers,
+};
 
 /// Returns the routes of a process: health and metrics, the order service if there is one, and the console's `pages`,
 /// if the process serves them.
@@ -73,8 +75,8 @@ fn service_router(service: Arc<OrderService>) -> Router {
         .route("/orders/{id}/close", post(deadline_changes::close))
         .route("/orders/{id}/payments", post(changes::begin_payment))
         .route("/orders/{id}/extend", post(deadline_changes::extend))
-        .route("/orders/{id}/accept-payment", post(changes::accept_payment))
-        .route("/orders/{id}/return-payment", post(changes::return_payment))
+        .route("/orders/{id}/accept-payment", post(decisions::accept_payment))
+        .route("/orders/{id}/return-payment", post(decisions::return_payment))
         .route("/timers", get(timers::list))
         .route(
             "/timers/{kind}/{subject}",

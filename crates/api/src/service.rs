@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::SqlxPool;
-use deadlines::Deadlines;
+use deadlines::{Deadlines, Decisions};
 use http::HeaderMap;
 use order::OrderId;
 use shop::{OrderError, PgConnection};
@@ -42,6 +42,8 @@ pub struct OrderService {
     pub checker: OrderChecker,
     /// Extends and closes orders.
     pub deadlines: Deadlines,
+    /// Accepts and returns payments.
+    pub decisions: Decisions,
     /// Fires timers immediately, and has the list of expected kinds.
     pub timers: SharedTimers,
     /// Handles notifications from gateways.

@@ -56,6 +56,7 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
         shop_returns_stock: file.shop_returns_stock,
         has_numbers: orders.number.is_some(),
         has_trades: orders.trades.is_some(),
+        names_payments: orders.paid_with.is_some(),
         unqueried_gateways: orders.unqueried_gateways.clone(),
         records_payments: file.payment.statements().is_some(),
         payment_service: match &file.payment {

@@ -139,6 +139,8 @@ pub struct Profile {
     pub has_numbers: bool,
     /// True if orders can have trades at gateways.
     pub has_trades: bool,
+    /// True if the file has `paid_with`.
+    pub names_payments: bool,
     /// Gateways whose payments only the shop's tables decide.
     pub unqueried_gateways: Vec<String>,
     /// True if [`Connector::record_payment`] is configured.

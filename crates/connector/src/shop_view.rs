@@ -28,6 +28,8 @@ pub enum ShopRecord {
     None,
     /// The shop's tables do not show which payment it has recorded, if any.
     Unknown,
+    /// The shop's tables name the payments of other orders, but none for this paid one.
+    Unnamed,
     /// The order is pending, and the shop file has no way to record a payment.
     Unsupported,
     /// The order is pending, because the shop file excludes it, or another order of the trade, from `[payment]`.

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
-use deadlines::Deadlines;
+use deadlines::{Deadlines, Decisions};
 use helpdesk::{AttentionPage, Helpdesk};
 use order::Lanes;
 use reconcile::OrderSource;
@@ -40,6 +40,8 @@ pub struct Context {
     pub confirm_timeout: Duration,
     /// Extends and closes orders.
     pub deadlines: Deadlines,
+    /// Accepts and returns payments.
+    pub decisions: Decisions,
     /// Queries the gateway when an operator checks an order. With `None`, the order is passed to a worker.
     pub checker: Option<OrderChecker>,
     /// Name of the shop's own service or database, if the orders are stored there.

@@ -2,13 +2,14 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 48] = [
+pub const TABLES: [&str; 50] = [
     "api_requests",
     "checks",
     "close_totals",
     "deadline_changes",
     "freed_stock",
     "gateways",
+    "group_reviews",
     "hook_calls",
     "idempotency_keys",
     "inventory",
@@ -27,6 +28,7 @@ pub const TABLES: [&str; 48] = [
     "overdue_migrations",
     "parked",
     "pauses",
+    "payment_decisions",
     "payments",
     "probes",
     "process_minutes",

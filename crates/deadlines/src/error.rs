@@ -6,7 +6,7 @@ use shop::OrderError;
 use store::StoreError;
 use worker::CheckError;
 
-/// Reason why an order was not extended or closed.
+/// Reason why an order was not extended or closed, or a decision about its payment was not stored.
 #[derive(Debug, thiserror::Error)]
 pub enum ChangeError {
     /// The deployment or the shop's order does not allow the change.

@@ -56,7 +56,7 @@ pub(crate) enum Command {
     Openapi,
     /// Create, find, check or change an order, or decide about its payment
     #[command(subcommand)]
-    Order(order::Args),
+    Order(Box<order::Args>),
     /// Arm, cancel, print or list timers
     #[command(subcommand)]
     Timer(timer::Args),
@@ -171,7 +171,7 @@ impl Command {
             Self::Topology(args) => topology::run(args).await,
             Self::Run(args) => run::run(&args, invocation).await,
             Self::Openapi => manual::print_openapi(),
-            Self::Order(args) => order::run(args).await,
+            Self::Order(args) => order::run(*args).await,
             Self::Timer(args) => timer::run(args).await,
             Self::Webhook(args) => webhook::run(args).await,
             Self::Stock(args) => stock::run(args).await,

@@ -32,6 +32,8 @@ pub enum LoopName {
     PaymentFollowUps,
     /// Keeps the entries for an operator current.
     EntryReview,
+    /// Applies the decisions of operators that their own process could not verify.
+    PaymentDecisions,
     /// Drops parked messages whose orders have settled.
     SettledParked,
     /// Deletes parked messages that were requeued or dropped.

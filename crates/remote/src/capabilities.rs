@@ -22,6 +22,8 @@ pub struct Capabilities {
     pub has_searched_trades: bool,
     /// True if orders can be unclassified.
     pub reports_unclassified: bool,
+    /// True if only waiting orders are reported as blocked.
+    pub blocks_only_waiting_orders: bool,
     /// True if the backend gives a reopened order a new time to pay. Otherwise the shop does.
     pub extends_reopened_orders: bool,
     /// True if the backend applies pauses to the orders that it reports. Otherwise the remote store does.

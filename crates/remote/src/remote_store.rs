@@ -97,8 +97,17 @@ impl Orders for RemoteStore {
     }
 
     async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
-        match self.sync(std::slice::from_ref(id), None).await?.items.remove(id).into() {
+        let ids = std::slice::from_ref(id);
+
+        match self.sync(ids, None).await?.items.remove(id).into() {
             CurrentOrder::Paid(_) => Ok(CurrentOrder::Paid(self.shop.paid_with(id).await?)),
+            // Such an order may be unable to close for days, for example because it shares a trade with one on hold.
+            order @ CurrentOrder::Unreadable(_) if self.capabilities.blocks_only_waiting_orders => {
+                Ok(match self.shop.observe(ids).await?.1.get(id) {
+                    Some(Err(OrderError::Blocked(_))) => CurrentOrder::Pending,
+                    _ => order,
+                })
+            }
             order => Ok(order),
         }
     }

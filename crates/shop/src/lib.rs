@@ -35,7 +35,7 @@ pub use options::{OrderOptions, set_options};
 pub use pay::{pay, pay_in};
 pub use payment_decision::{
     PaymentDecision, accept_or_keep, accept_payment, accept_payment_in, accept_rest, accept_rest_in, keep_payment,
-    return_payment, return_payment_in,
+    return_payment, return_payment_in, waiting_payment,
 };
 pub use reopen::reopen;
 pub use requests::{Change, Claim, Request, abandon_request, claim_request, delete_old_requests, finish_request};

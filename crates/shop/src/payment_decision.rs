@@ -2,6 +2,9 @@
 //!
 //! Such a payment waits as a row of `refunds` (`waiting_payment.rs`). A decision ends the row with the state
 //! `succeeded`, even if no money is refunded, and stores itself in `resolution`.
+//!
+//! These functions check Overdue's records, and query no gateway. Commands, console and HTTP API query the payments
+//! before they call them, and workers do so before each refund.
 
 use order::{Money, Operator, OrderId, OrderStatus};
 use outbox::{OrderPaid, announce_gateway_payment};
@@ -25,6 +28,25 @@ pub struct PaymentDecision {
     pub reason: String,
     /// Operator who decided.
     pub operator: Option<Operator>,
+}
+
+/// Returns the number of the row in `refunds` that an acceptance, or else a return, would decide about.
+///
+/// # Errors
+/// [`OrderError::NoWaitingPayment`] or [`OrderError::SeveralWaitingPayments`].
+pub async fn waiting_payment(
+    connection: &mut PgConnection,
+    id: &OrderId,
+    decision: &PaymentDecision,
+    is_acceptance: bool,
+) -> Result<String, OrderError> {
+    let purpose = if is_acceptance {
+        Purpose::Accept
+    } else {
+        Purpose::Refund
+    };
+    let payment = WaitingPayment::find(connection, id, decision.payment.as_deref(), purpose).await?;
+    Ok(payment.refund_no)
 }
 
 /// Accepts a payment for its order, whatever its amount, also after the deadline. The stock is sold.

@@ -30,12 +30,15 @@ kept as materialized (
     select overdue_end_entry(refund_no, 'accepted', 'resolved: the order keeps it') from remaining where is_kept
 ),
 
--- If such an order names the refunded transaction, or none, it gets the ID of the remaining one.
+-- If such an order names the refunded transaction, or none, it gets the ID of the remaining one. The other orders of a
+-- joint payment then name none.
 named as (
     update orders o
-    set transaction_id = (select transaction_id from remaining)
-    from entry e
-    where o.id = (select e.order_id collate "default") and e.cause = 'unclear_surplus' and e.is_order_paid
+    set transaction_id = case when linked.id = e.order_id then (select transaction_id from remaining) end
+    from entry e,
+         lateral (select e.order_id as id
+                  union select order_id from payments where (trade_no, gateway) = (e.trade_no, e.gateway)) linked
+    where o.id = (select linked.id collate "default") and e.cause = 'unclear_surplus' and o.status::text = 'paid'
       and coalesce(o.transaction_id, e.transaction_id) = e.transaction_id
 ),
 

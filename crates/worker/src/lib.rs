@@ -51,6 +51,7 @@ pub use gateway::account_reader::AccountReader;
 pub use gateway::gateway_settings::GatewaySettings;
 pub use gateway::gateways::Gateways;
 pub use metrics::WorkerMetrics;
+pub use money::gate::MoneyGate;
 pub use money::notification_outcome::{NotificationError, NotificationOutcome};
 pub use money::notifications::Notifications;
 pub use money::refunder::Refunder;

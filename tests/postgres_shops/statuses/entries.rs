@@ -6,7 +6,7 @@ use time::{Duration, OffsetDateTime};
 use super::stage::Stage;
 
 /// Places an overdue order whose payment the shop has missed.
-async fn place_missed(stage: &Stage, id: u32, paid_minor: i64) {
+pub(super) async fn place_missed(stage: &Stage, id: u32, paid_minor: i64) {
     // The row is backdated. Until the search has seen the whole table without it, it could pass for an old order,
     // which stays on hold.
     stage.wait_for_row("order_book where seen_until is not null").await;

@@ -2,6 +2,7 @@
 
 mod checks;
 mod deadlines;
+mod decisions;
 mod delayed;
 mod entries;
 mod extensions;

@@ -40,6 +40,29 @@ impl Stage {
         }
     }
 
+    /// Lets orders share a trade. `paid_with` names the payment of an order, and `recorded_with` the one that Overdue
+    /// has recorded. The file reads and writes them as requested.
+    pub(crate) async fn use_joint_payments(&self, names_payments: bool, records_payments: bool) {
+        self.execute(
+            r#"alter table "Order" add paid_with text, add recorded_with text;
+               alter table attempts drop constraint attempts_pkey, add primary key (order_id, trade_no);
+               create index on attempts (trade_no)"#,
+        )
+        .await;
+
+        let of_orders = "where order_id in (:orders)";
+        let of_trades = format!(r#"where trade_no in (select trade_no from "Shop".attempts {of_orders})"#);
+        self.edit_file(of_orders, &of_trades);
+
+        if names_payments {
+            self.edit_file("[close]", "paid_with = 'paid_with'\n[close]");
+        }
+        if records_payments {
+            let set = r#""orderStatus" = 'PAID', paid_with = :transaction_id, recorded_with = :transaction_id"#;
+            self.append_to_file(&format!("[payment]\nset = '''{set}'''"));
+        }
+    }
+
     pub(crate) async fn run(&self) -> Process {
         self.start(self.settings()).await
     }

@@ -42,6 +42,13 @@ values ('o-6', 'wechat', 'a', 'paid', 'a'), ('o-6', 'wechat', 'b', 'paid', 'b');
 insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key)
 values ('o-6', 'closed', 'paid', 'x', 'x', 'payment:o-6:a');
 
+-- o-7 is paid, although its only payment was refunded.
+insert into orders (id, amount_minor, currency, payment_deadline, status, paid_at)
+values ('o-7', 1, 'CNY', now(), 'paid', now());
+insert into refunds
+    (refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, reason, state, succeeded_at)
+values ('overdue-t', 'o-7', 'wechat', 'o-7', 'o-7', 1, 'CNY', 'late', 'succeeded', now());
+
 -- One timer is overdue, and another fired early.
 insert into timers (kind, subject, due_at, changed_at)
 values ('late', 't', now() - interval '1 hour', now() - interval '1 hour');

@@ -3,16 +3,18 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use deadlines::{DecisionKind, DecisionRequest, DecisionState};
 use helpdesk::{Action, ActionError, ActionResult};
 use order::{Deadline, OrderId};
 use shop::PaymentDecision;
-use store::{NewAction, OpenProblems, Refunds, registered_order_location};
+use store::{NewAction, OpenProblems, Refunds};
 
 use super::action_request::{ActionId, ActionRequest};
 use super::decision::{current_offer, required_note, signed_note};
+use super::errors::explained;
 
-/// Maximum time for which the response waits for a worker's check. The check itself continues.
-const CHECK_WAIT_MAX: Duration = Duration::from_secs(5);
+/// Maximum time for which the response waits for a gateway or a worker. The work itself continues.
+const WAIT_MAX: Duration = Duration::from_secs(5);
 
 const CHECK_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -66,34 +68,32 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
 
     let work = async {
         require_unchanged(request, &refunds).await?;
-        let location = registered_order_location(&request.console.client()).await?;
-        let is_remote = request.console.context.shop.is_some() || location.is_some_and(|location| location.is_remote());
-        let payment = refunds
-            .get(refund_no)
-            .await?
-            .with_context(|| ActionError::NoWaitingEntry(refund_no.to_owned()))?;
-        let id = OrderId::new(&payment.order_id)?;
+        let payment = refunds.get(refund_no).await?;
+        let payment = payment.with_context(|| ActionError::NoWaitingEntry(refund_no.to_owned()))?;
 
-        let mut connection = request.console.context.pool.get().await?;
-        if request.action == Action::PaymentAccept {
-            // If the gateway has refunded a part of the payment, the operator enters the amount that is left.
-            let rest = request
-                .form
-                .optional("rest_minor")
-                .map(str::parse::<i64>)
-                .transpose()
-                .context(ActionError::InvalidAmount)?;
-            if !is_remote {
-                shop::accept_or_keep(&mut connection, &id, &decision, rest).await?;
-                return Ok(ActionResult::OrderPaid(id.to_string()));
-            }
+        // If the gateway has refunded a part of the payment, the operator enters the amount that is left.
+        let is_acceptance = request.action == Action::PaymentAccept;
+        let rest = request.form.optional("rest_minor").filter(|_| is_acceptance);
+        let decision = DecisionRequest {
+            order: OrderId::new(&payment.order_id)?,
+            kind: if is_acceptance {
+                DecisionKind::Accept
+            } else {
+                DecisionKind::Return
+            },
+            decision,
+            rest_minor: rest.map(str::parse).transpose().context(ActionError::InvalidAmount)?,
+        };
 
-            shop::keep_payment(&mut connection, &id, &decision, rest).await?;
-            return Ok(ActionResult::PaymentKept);
-        }
-
-        shop::return_payment(&mut connection, &id, &decision).await?;
-        Ok(ActionResult::RefundOrdered)
+        let decisions = &request.console.context.decisions;
+        Ok(match decisions.decide(&decision, WAIT_MAX).await?.state {
+            DecisionState::Rejected(problem) => return Err(explained(ActionError::EntryChanged, problem)),
+            DecisionState::Pending(_) => ActionResult::DecisionPending,
+            DecisionState::Unverified(_) => ActionResult::DecisionUnverified,
+            DecisionState::Applied if !is_acceptance => ActionResult::RefundOrdered,
+            DecisionState::Applied if decisions.is_remote().await? => ActionResult::PaymentKept,
+            DecisionState::Applied => ActionResult::OrderPaid(payment.order_id),
+        })
     };
 
     request.execute(record, work).await
@@ -115,10 +115,14 @@ pub(super) async fn check(request: &ActionRequest) -> Result<ActionResult> {
     let now = database::read_clock(&mut connection).await?;
     outbox::arm(&mut connection, &OrderId::new(&entry.order_id)?, Deadline::at(now)).await?;
     drop(connection);
+    Refunds::new(request.console.client())
+        .groups()
+        .request_review(&entry.order_id)
+        .await?;
 
     let started = Instant::now();
     while let Some(current) = problems.record(refund_no).await? {
-        if started.elapsed() > CHECK_WAIT_MAX {
+        if started.elapsed() > WAIT_MAX {
             let is_same = current.record.cause == before.record.cause && current.facts == before.facts;
             return Ok(if is_same {
                 ActionResult::EntryUnchanged
@@ -150,8 +154,8 @@ async fn require_unchanged(request: &ActionRequest, refunds: &Refunds) -> Result
 async fn action_record(request: &ActionRequest, refunds: &Refunds, refund_no: &str) -> NewAction {
     let refund = refunds.get(refund_no).await.ok().flatten();
     let before = refund.map(|refund| match refund.problem {
-        Some(problem) => format!("{}: {problem}", refund.state),
-        None => refund.state,
+        Some(problem) => format!("{}: {problem}", refund.status.stored()),
+        None => refund.status.stored().to_owned(),
     });
 
     NewAction {

@@ -60,12 +60,12 @@ impl RefundsPage {
     fn state(&self, refund: &RefundRecord) -> &'static str {
         let texts = self.layout.attention_texts();
 
-        match refund.status() {
+        match refund.status {
             RecordStatus::Requested => texts.refund_requested,
             RecordStatus::Processing => texts.refund_processing,
             RecordStatus::Refunded => texts.refund_succeeded,
             RecordStatus::NeedsOperator => texts.refund_needs_operator,
-            RecordStatus::Resolved => texts.refund_resolved,
+            RecordStatus::Resolved(_) => texts.refund_resolved,
         }
     }
 

@@ -13,8 +13,9 @@ const REVISION: i64 = 16;
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
     "accounts" "compatibility" "deadline_changes" "deleted_stock" "early_queries" "events" "held_orders"
-    "late_payments" "orders" "pauses" "payment_entries" "payment_facts" "payment_outcomes" "payment_refunds"
-    "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers" "unclassified_orders" "watch"
+    "late_payments" "orders" "pauses" "payment_entries" "payment_facts" "payment_groups" "payment_outcomes"
+    "payment_refunds" "payments" "pruning" "reopened_stock" "replaced_orders" "sessions" "timers"
+    "unclassified_orders" "watch"
 };
 
 /// Returns true if this program's functions are newer than those of the database: they have a higher revision, or the
@@ -106,7 +107,7 @@ mod tests {
         "a440be7be3e41564",
         "c0766570bbeffc79",
         "e3818d4b736f764e",
-        "cead8ad203f16ab2",
+        "8d205efb1af3ecfe",
     ];
 
     #[test]

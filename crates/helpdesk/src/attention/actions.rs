@@ -71,6 +71,17 @@ impl AttentionItem {
 
 fn entry_actions(entry: &OpenRecord, is_remote: bool) -> Vec<AttentionAction> {
     let record = &entry.record;
+    // Resolving this entry brings it back while its order waits.
+    if record.operator_reason() == Some(OperatorReason::ResolvedButWaiting) {
+        let has_money = record.amount_minor.is_some_and(|minor| minor > 0) && record.transaction_id.is_some();
+        return match (is_remote, has_money && has_status(entry, ShopStatus::Pending)) {
+            (true, true) => vec![AttentionAction::Check, AttentionAction::Accept],
+            (true, false) => vec![AttentionAction::Check],
+            (false, true) => vec![AttentionAction::Accept],
+            (false, false) => vec![AttentionAction::Resolve],
+        };
+    }
+
     let is_payment = is_undecided_payment(record);
     let blocker = return_blocker(entry);
     let can_return = is_payment && blocker.is_none();
@@ -99,22 +110,24 @@ fn entry_actions(entry: &OpenRecord, is_remote: bool) -> Vec<AttentionAction> {
 
 /// Returns true if the row stands for money that the merchant still has, and that may be kept or refunded.
 pub(super) fn is_undecided_payment(record: &RefundRecord) -> bool {
-    let is_payment = matches!(record.kind, RefundKind::Unmatched | RefundKind::Disputed) || record.is_held();
+    let is_payment = matches!(record.kind(), RefundKind::Unmatched | RefundKind::Disputed) || record.is_held();
 
     is_payment && !is_fully_refunded(record) && OrderId::new(&record.order_id).is_ok()
 }
 
 pub(super) fn is_fully_refunded(record: &RefundRecord) -> bool {
-    record.went_back && record.amount_minor == Some(0)
+    record.went_back() && record.amount_minor == Some(0)
 }
 
 pub(super) fn return_blocker(OpenRecord { record, facts }: &OpenRecord) -> Option<ReturnBlocker> {
     let is_complete = record.transaction_id.is_some() && record.amount().is_some_and(|amount| amount.minor > 0);
-    let is_reduced = record.went_back || record.operator_reason() == Some(OperatorReason::RefundedAtGateway);
+    let is_reduced = record.went_back() || record.operator_reason() == Some(OperatorReason::RefundedAtGateway);
 
     if !is_complete || is_reduced || facts.pays_other_order {
         Some(ReturnBlocker::OnlyAtGateway)
-    } else if facts.pays_order && record.first_reason != Some(OperatorReason::UnclearSurplus) {
+    } else if facts.pays_order
+        && record.entry().and_then(|entry| entry.first_reason) != Some(OperatorReason::UnclearSurplus)
+    {
         Some(ReturnBlocker::PaysOrder)
     } else {
         None
@@ -130,10 +143,9 @@ fn can_accept(entry: &OpenRecord, is_remote: bool) -> bool {
 }
 
 fn can_retry(OpenRecord { record, facts }: &OpenRecord) -> bool {
-    let has_failed =
-        record.kind == RefundKind::Refund && record.operator_reason() == Some(OperatorReason::RefundFailed);
+    let has_failed = record.refund().is_some() && record.operator_reason() == Some(OperatorReason::RefundFailed);
     let is_permanent = matches!(
-        record.rejection,
+        record.rejection(),
         Some(Rejection::PeriodOver | Rejection::AlreadyRefunded | Rejection::AmountTooHigh)
     );
 

@@ -48,7 +48,7 @@ pub(super) fn entry_advice(item: &AttentionItem, entry: &OpenRecord, locale: &Lo
         ),
     }));
 
-    sentences.extend(joint_warning(item, language));
+    sentences.extend(joint_warning(item, language).filter(|_| is_undecided_payment(&entry.record)));
     sentences
 }
 
@@ -71,26 +71,19 @@ fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale
 
     Some(match reason {
         Reason::RefundFailed => remedy(&entry.record, locale),
-        Reason::SharedTransaction => localized!(
-            language,
-            "Find out at {gateway} which order it pays, and correct the other one.",
-            "请在{gateway}核实它属于哪个订单，并更正另一个订单。"
-        ),
         Reason::RefundedAtGateway if is_fully_refunded(&entry.record) => localized!(
             language,
             "Make sure that the order is cancelled, unless it has another payment.",
             "除非订单另有付款，否则请确认订单已取消。"
         ),
-        Reason::RefundedAtGateway => localized!(
-            language,
-            "Look up at {gateway} how much is left.",
-            "请在{gateway}查看还剩多少。"
-        ),
-        Reason::InvalidReport | Reason::UnknownOrder | Reason::OlderThanOrder => localized!(
-            language,
-            "Look up the payment at {gateway}.",
-            "请在{gateway}查看这笔付款。"
-        ),
+        Reason::SharedTransaction
+        | Reason::RefundedAtGateway
+        | Reason::JointInStatement
+        | Reason::RefundReversed
+        | Reason::RefundMissing
+        | Reason::InvalidReport
+        | Reason::UnknownOrder
+        | Reason::OlderThanOrder => step_at_gateway(reason, gateway, language),
         Reason::WrongAmount if !has_ended => localized!(language, "Do not ship yet.", "请暂勿发货。"),
         // An operator may have returned the payment of an order that never ended.
         Reason::PaidAfterClose if entry.record.is_held() && !has_ended => localized!(
@@ -109,11 +102,6 @@ fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale
             "Look up all its orders in the shop.",
             "请在商城中查看它的所有订单。"
         ),
-        Reason::JointInStatement => localized!(
-            language,
-            "Look up all its orders in the shop. Correct them, or refund the surplus at {gateway}.",
-            "请在商城中查看它的所有订单，更正订单或在{gateway}退回多付的金额。"
-        ),
         Reason::UnclearSurplus | Reason::OtherPayment => localized!(
             language,
             "Look up which payment the shop has recorded.",
@@ -125,16 +113,6 @@ fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale
              message. Overdue then decides by itself.",
             "请管理员修复日志或该订单异常消息中的错误并重新投递，Overdue 随后会自动处理。"
         ),
-        Reason::RefundReversed => localized!(
-            language,
-            "Unless {gateway} is asking the customer for other bank details, pay the customer in another way.",
-            "除非{gateway}正在向顾客索取新的银行账户，否则请用其他方式退给顾客。"
-        ),
-        Reason::RefundMissing => localized!(
-            language,
-            "Look up the payment at {gateway}, and refund it there unless the customer has the money back.",
-            "请在{gateway}查看这笔付款；如果顾客尚未收到退款，请在那里退款。"
-        ),
         Reason::AuthorizationCancelled => localized!(
             language,
             "Do not ship. Tell the customer, and cancel the order if it is marked as paid.",
@@ -145,6 +123,21 @@ fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale
             "Do not ship yet. Unless the order was paid in another way, cancel it or collect the money, and check \
              its stock.",
             "请暂勿发货。如果订单并未通过其他方式付款，请取消订单或重新收款，并核对库存。"
+        ),
+        Reason::OldOrder => localized!(
+            language,
+            "Find out whether the customer has received goods or money for it.",
+            "请查明顾客是否已因这笔付款收到商品或补偿。"
+        ),
+        Reason::OnlyPayment => localized!(
+            language,
+            "If the order will not be delivered, cancel it first.",
+            "如果不再发货，请先取消订单。"
+        ),
+        Reason::ResolvedButWaiting => localized!(
+            language,
+            "Cancel the order if the customer has the money back, or else mark it as paid. This problem then ends.",
+            "如果顾客已收到退款，请取消订单，否则请将订单标记为已支付。此事项随后会自动结束。"
         ),
         Reason::CancelledAgain => localized!(
             language,
@@ -166,6 +159,41 @@ fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale
         | Reason::CancelledByShop
         | Reason::SurplusNow => return None,
     })
+}
+
+fn step_at_gateway(reason: Reason, gateway: &str, language: Language) -> String {
+    match reason {
+        Reason::SharedTransaction => localized!(
+            language,
+            "Find out at {gateway} which order it pays, and correct the other one.",
+            "请在{gateway}核实它属于哪个订单，并更正另一个订单。"
+        ),
+        Reason::RefundedAtGateway => localized!(
+            language,
+            "Look up at {gateway} how much is left.",
+            "请在{gateway}查看还剩多少。"
+        ),
+        Reason::JointInStatement => localized!(
+            language,
+            "Look up all its orders in the shop. Correct them, or refund the surplus at {gateway}.",
+            "请在商城中查看它的所有订单，更正订单或在{gateway}退回多付的金额。"
+        ),
+        Reason::RefundReversed => localized!(
+            language,
+            "Unless {gateway} is asking the customer for other bank details, pay the customer in another way.",
+            "除非{gateway}正在向顾客索取新的银行账户，否则请用其他方式退给顾客。"
+        ),
+        Reason::RefundMissing => localized!(
+            language,
+            "Look up the payment at {gateway}, and refund it there unless the customer has the money back.",
+            "请在{gateway}查看这笔付款；如果顾客尚未收到退款，请在那里退款。"
+        ),
+        _ => localized!(
+            language,
+            "Look up the payment at {gateway}.",
+            "请在{gateway}查看这笔付款。"
+        ),
+    }
 }
 
 fn when_to_accept(reason: Reason, language: Language) -> Option<&'static str> {
@@ -195,7 +223,7 @@ fn when_to_return(reason: Reason, language: Language) -> Option<&'static str> {
                 "Refund it only if no order needs it, here or in another system.",
                 "仅当本商城和其他系统都没有订单需要它时才退款。",
             ),
-        Reason::CancelledByShop | Reason::SurplusNow | Reason::BeforeStart => language.choose(
+        Reason::CancelledByShop | Reason::SurplusNow | Reason::BeforeStart | Reason::OldOrder => language.choose(
             "Refund the payment, unless the customer has received goods or money for it.",
             "除非顾客已因这笔付款收到商品或补偿，否则请退款。",
         ),

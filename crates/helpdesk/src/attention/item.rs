@@ -2,9 +2,7 @@
 
 use order::Money;
 use serde::{Deserialize, Serialize};
-use store::{
-    OpenRecord, OrderLocation, ParkedGroup, RecordStatus, RefundKind, RefundRecord, UnknownPayment, UnrecordedPayment,
-};
+use store::{OpenRecord, OrderLocation, ParkedGroup, RecordStatus, RefundRecord, UnknownPayment, UnrecordedPayment};
 use time::OffsetDateTime;
 
 use super::cursor::AttentionCursor;
@@ -62,7 +60,7 @@ pub(super) struct Deployment {
 
 impl From<OpenRecord> for AttentionSubject {
     fn from(open: OpenRecord) -> Self {
-        match open.record.status() {
+        match open.record.status {
             RecordStatus::NeedsOperator => Self::Entry(Box::new(open)),
             _ => Self::StuckRefund(Box::new(open.record)),
         }
@@ -79,8 +77,8 @@ impl AttentionSubject {
 
     pub(super) fn cursor(&self) -> AttentionCursor {
         match self {
-            Self::Entry(entry) => AttentionCursor::Money(entry.record.created_at, entry.record.refund_no.clone()),
-            Self::StuckRefund(refund) => AttentionCursor::Money(refund.created_at, refund.refund_no.clone()),
+            Self::Entry(entry) => AttentionCursor::Money(entry.record.times.created_at, entry.record.refund_no.clone()),
+            Self::StuckRefund(refund) => AttentionCursor::Money(refund.times.created_at, refund.refund_no.clone()),
             Self::UnknownPayment(payment) => AttentionCursor::Money(
                 payment.paid_at,
                 format!("{} {} {}", payment.transaction_id, payment.gateway, payment.trade_no),
@@ -149,7 +147,7 @@ impl AttentionItem {
     /// Returns the most that can be left of a partly refunded payment. An operator who accepts it may correct this.
     #[must_use]
     pub fn rest(&self) -> Option<Money> {
-        self.record().filter(|record| record.went_back)?.amount()
+        self.record().filter(|record| record.went_back())?.amount()
     }
 
     /// Returns the gateway and the number of the trade.
@@ -213,8 +211,8 @@ impl AttentionItem {
             facts.extend(entry.facts.order_status.clone());
 
             // A retried refund can fail again for the same reason.
-            if entry.record.kind == RefundKind::Refund {
-                facts.push(entry.record.updated_at.unix_timestamp_nanos().to_string());
+            if entry.record.refund().is_some() {
+                facts.push(entry.record.times.updated_at.unix_timestamp_nanos().to_string());
             }
         }
         facts.join(" ")

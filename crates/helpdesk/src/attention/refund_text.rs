@@ -14,7 +14,9 @@ pub fn refund_cause(refund: &RefundRecord, language: Language) -> &'static str {
         "returned_by_operator" => language.choose("decided by an operator", "人工决定退款"),
         // The reason of an open entry replaces the cause.
         _ if refund.is_held() => language.choose("the refund is on hold", "退款已暂停"),
-        _ if refund.has_failed => language.choose("the refund has failed", "退款失败"),
+        _ if refund.refund().is_some_and(|refund| refund.has_failed) => {
+            language.choose("the refund has failed", "退款失败")
+        }
         _ => language.choose("unknown", "未知"),
     }
 }
@@ -24,7 +26,7 @@ pub fn refund_cause(refund: &RefundRecord, language: Language) -> &'static str {
 pub fn refund_error(refund: &RefundRecord, locale: &Locale) -> Option<String> {
     let language = locale.language;
 
-    Some(match refund.rejection? {
+    Some(match refund.rejection()? {
         Rejection::LowBalance => localized!(
             language,
             "the merchant account's balance is too low",
@@ -51,7 +53,7 @@ pub(super) fn remedy(refund: &RefundRecord, locale: &Locale) -> String {
     let language = locale.language;
     let gateway = locale.gateway(&refund.gateway);
 
-    match refund.rejection {
+    match refund.rejection() {
         Some(Rejection::LowBalance) => localized!(
             language,
             "Top up the merchant account at {gateway}.",

@@ -158,7 +158,7 @@ fn payment_clause(OpenRecord { record, facts }: &OpenRecord, reason: Option<Reas
     } = terms;
     let complication = complication(reason, language);
 
-    if record.went_back {
+    if record.went_back() {
         return localized!(
             language,
             "The customer paid at {gateway} (at most {amount} is left after a refund), {complication}",
@@ -253,6 +253,18 @@ fn complication(reason: Option<Reason>, language: Language) -> &'static str {
             "and an operator has assigned the payment to this order",
             "这笔付款已由人工关联到此订单",
         ),
+        Some(Reason::OldOrder) => language.choose(
+            "before Overdue took over, and the order has been overdue since then",
+            "付款发生在 Overdue 接管之前，订单自那时起一直超时未处理",
+        ),
+        Some(Reason::OnlyPayment) => language.choose(
+            "and the order is marked as paid, with no other payment that covers it",
+            "订单已标记为已支付，且没有其他足额付款",
+        ),
+        Some(Reason::ResolvedButWaiting) => language.choose(
+            "and the payment was settled by hand, but the order still waits, and does not close by itself",
+            "这笔付款已由人工处理，但订单仍待支付，且不会自动关闭",
+        ),
         // `entry_clause` has the other reasons, and a newer version may store further ones.
         _ => language.choose("and the payment needs a decision", "这笔付款需要人工处理"),
     }
@@ -266,7 +278,7 @@ fn stuck_refund(
         amount,
     }: Terms<'_>,
 ) -> String {
-    match refund.status() {
+    match refund.status {
         RecordStatus::Processing => localized!(
             language,
             "The refund of {amount} was accepted by {gateway}, but is still not complete",

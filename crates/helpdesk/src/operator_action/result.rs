@@ -58,6 +58,10 @@ pub enum ActionResult {
     PaymentKept,
     /// A refund of the payment was recorded.
     RefundOrdered,
+    /// A worker applies the decision about a payment once it has queried the gateway.
+    DecisionPending,
+    /// The decision about a payment has taken effect, although no query was possible.
+    DecisionUnverified,
     /// The entry had ended when its check did.
     EntryEnded,
     /// The entry or its order changed during its check.
@@ -109,15 +113,7 @@ impl ActionResult {
         let language = locale.language;
 
         match self {
-            Self::OrderChanged { status, deadline, .. } => {
-                let status = status_name(status, language);
-                let deadline = locale.time(*deadline);
-                localized!(
-                    language,
-                    "{status}, deadline {deadline}",
-                    "订单{status}，支付截止时间为 {deadline}"
-                )
-            }
+            Self::OrderChanged { status, deadline, .. } => changed_order(status, *deadline, locale),
             Self::CheckRequested => localized!(language, "a worker checks the order in a moment", "已安排检查该订单"),
             Self::CheckedPaid => localized!(language, "a payment was found", "已查到付款"),
             Self::CheckedInProgress => localized!(
@@ -159,6 +155,16 @@ impl ActionResult {
                 "已接受付款；如果订单仍待支付，此事项会保留到商城记录这笔付款为止"
             ),
             Self::RefundOrdered => localized!(language, "the payment will be refunded", "已安排退还这笔付款"),
+            Self::DecisionPending => localized!(
+                language,
+                "pending until a worker has checked the payment; the problem stays listed if the facts have changed",
+                "等待 worker 核实付款后生效；如果情况已有变化，此事项会保留在列表中"
+            ),
+            Self::DecisionUnverified => localized!(
+                language,
+                "done on your decision alone, because the gateway cannot be queried about this payment",
+                "无法向支付网关核实这笔付款，已仅凭你的决定执行"
+            ),
             Self::EntryEnded => localized!(language, "the payment needs no further attention", "这笔付款已无需处理"),
             Self::EntryRevised => localized!(
                 language,
@@ -200,4 +206,15 @@ impl ActionResult {
             Self::Failed(error) => error.text(language),
         }
     }
+}
+
+fn changed_order(status: &str, deadline: OffsetDateTime, locale: &Locale) -> String {
+    let status = status_name(status, locale.language);
+    let deadline = locale.time(deadline);
+
+    localized!(
+        locale.language,
+        "{status}, deadline {deadline}",
+        "订单{status}，支付截止时间为 {deadline}"
+    )
 }

@@ -1,5 +1,8 @@
 //! The most important fact about an order, which its headline states.
 
+use store::PaidWith;
+use store::group::Difference;
+
 use super::current_order::{CurrentOrder, Standing};
 use super::facts::{OrderFacts, ShopReading};
 use super::payment::{Fate, OrderPayment, Surplus};
@@ -82,7 +85,9 @@ impl Situation {
             (payment.fate.is_problem(), payment.fate.is_in_progress(), is_second)
         });
         let is_unsettled = main.is_some_and(|payment| payment.fate.is_problem() || payment.fate.is_in_progress());
-        let has_problem = facts.entries.iter().any(|entry| entry.is_open) || facts.context.dry_run_problem.is_some();
+        let has_problem = facts.entries.iter().any(|entry| entry.is_open)
+            || facts.context.dry_run_problem.is_some()
+            || (order.standing == Standing::Paid && is_unbalanced(facts));
 
         match (main, phase(facts, order)) {
             _ if has_problem && !is_unsettled => Self::Order(Phase::NeedsReview),
@@ -127,6 +132,23 @@ impl Delay {
         let first = candidates.into_iter().find(|(applies, _)| *applies);
         first.map_or(Self::Unexplained, |(_, delay)| delay)
     }
+}
+
+/// Returns true if the group of a paid order has a difference that no entry shows yet. The shop may have paid the order
+/// since Overdue last copied it.
+fn is_unbalanced(facts: &OrderFacts) -> bool {
+    let mut group = facts.group.clone();
+    if let ShopReading::Found(found) = &facts.shop {
+        let copies = group.orders.iter_mut().filter(|order| order.id == found.id.as_str());
+        for copy in copies.filter(|copy| !matches!(copy.state, store::CurrentOrder::Paid(_))) {
+            copy.state = store::CurrentOrder::Paid(PaidWith::Unnamed);
+        }
+    }
+
+    group
+        .differences()
+        .iter()
+        .any(|difference| !matches!(difference, Difference::Waiting(..)))
 }
 
 fn phase(facts: &OrderFacts, order: &CurrentOrder) -> Phase {

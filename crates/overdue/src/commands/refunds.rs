@@ -1,8 +1,10 @@
 //! `overdue refunds`: lists refunds, and lets an operator retry or resolve them.
 
 use clap::{Subcommand, ValueEnum};
-use store::{BulkRetry, OperatorReason, RefundKind, RefundRecord, Refunds, Retry};
+use serde::Serialize;
+use store::{BulkRetry, OperatorReason, RecordStatus, RefundKind, RefundRecord, Refunds, Resolution, Retry};
 use support::plural::counted;
+use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::failure::Failure;
@@ -82,12 +84,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             database,
             refund_no,
             note,
-        } => {
-            if !refunds(&database).await?.entries().resolve(&refund_no, &note).await? {
-                return Err(Failure::negative(format!("no entry {refund_no} needs an operator")));
-            }
-            print(format_args!("entry {refund_no} is resolved"));
-        }
+        } => resolve(&refunds(&database).await?, &refund_no, &note).await?,
     }
 
     Ok(())
@@ -104,11 +101,11 @@ async fn list(refunds: &Refunds, state: Option<StateName>, limit: i64, json: boo
         _ => refunds.list(state.map(<&str>::from), limit).await?,
     };
     if json {
-        return Ok(print_json(&rows)?);
+        return Ok(print_json(&Vec::from_iter(rows.iter().map(RowJson::from)))?);
     }
 
     let header = |number| ["order", number, "amount", "state", "since", "payment", "why", "problem"];
-    let (refunds, payments): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.kind == RefundKind::Refund);
+    let (refunds, payments): (Vec<_>, Vec<_>) = rows.iter().partition(|row| row.refund().is_some());
 
     if refunds.is_empty() {
         print("no refunds");
@@ -123,6 +120,23 @@ async fn list(refunds: &Refunds, state: Option<StateName>, limit: i64, json: boo
     print_advice(&rows);
     if i64::try_from(rows.len()) == Ok(limit) {
         print("There may be older rows; raise --limit to list them.");
+    }
+    Ok(())
+}
+
+async fn resolve(refunds: &Refunds, refund_no: &str, note: &str) -> Result<(), Failure> {
+    if !refunds.entries().resolve(refund_no, note).await? {
+        return Err(Failure::negative(format!("no entry {refund_no} needs an operator")));
+    }
+    print(format_args!("entry {refund_no} is resolved"));
+
+    let Some(entry) = refunds.get(refund_no).await? else {
+        return Ok(());
+    };
+    for id in refunds.groups().load(&entry.order_id).await?.blocked_orders() {
+        print(escape(&format!(
+            "order {id} still waits, and stays listed until it is paid or cancelled"
+        )));
     }
     Ok(())
 }
@@ -190,10 +204,66 @@ fn row(refund: &RefundRecord) -> [String; 8] {
         refund
             .amount()
             .map_or_else(|| "unknown".to_owned(), |amount| amount.readable()),
-        refund.state.clone(),
-        refund.created_at.format(&Rfc3339).unwrap_or_default(),
+        refund.status.stored().to_owned(),
+        refund.times.created_at.format(&Rfc3339).unwrap_or_default(),
         format!("{} {transaction_id}", refund.gateway),
-        format!("{}: {}", refund.cause, refund.reason),
+        format!("{}: {}", refund.cause, refund.summary),
         refund.problem.clone().unwrap_or_default(),
     ]
+}
+
+/// Row of `overdue refunds list --json`, which has the names of the table's columns.
+#[derive(Serialize)]
+struct RowJson<'a> {
+    refund_no: &'a str,
+    order_id: &'a str,
+    gateway: &'a str,
+    trade_no: &'a str,
+    transaction_id: Option<&'a str>,
+    amount_minor: Option<i64>,
+    currency: Option<&'a str>,
+    reason: &'a str,
+    state: &'static str,
+    problem: Option<&'a str>,
+    attempts: i32,
+    #[serde(with = "time::serde::rfc3339")]
+    created_at: OffsetDateTime,
+    #[serde(with = "time::serde::rfc3339::option")]
+    succeeded_at: Option<OffsetDateTime>,
+    went_back: bool,
+    said: Option<&'a str>,
+    #[serde(with = "time::serde::rfc3339")]
+    next_attempt_at: OffsetDateTime,
+    kind: RefundKind,
+    cause: &'a str,
+    resolution: Option<Resolution>,
+}
+
+impl<'a> From<&'a RefundRecord> for RowJson<'a> {
+    fn from(row: &'a RefundRecord) -> Self {
+        Self {
+            refund_no: &row.refund_no,
+            order_id: &row.order_id,
+            gateway: &row.gateway,
+            trade_no: &row.trade_no,
+            transaction_id: row.transaction_id.as_deref(),
+            amount_minor: row.amount_minor,
+            currency: row.currency.as_deref(),
+            reason: &row.summary,
+            state: row.status.stored(),
+            problem: row.problem.as_deref(),
+            attempts: row.refund().map_or(0, |refund| refund.attempts),
+            created_at: row.times.created_at,
+            succeeded_at: row.times.succeeded_at,
+            went_back: row.went_back(),
+            said: row.said(),
+            next_attempt_at: row.times.next_attempt_at,
+            kind: row.kind(),
+            cause: &row.cause,
+            resolution: match row.status {
+                RecordStatus::Resolved(resolution) => Some(resolution),
+                _ => None,
+            },
+        }
+    }
 }

@@ -1,9 +1,10 @@
 //! Opens the order store and the timers for the roles of a process, and computes how many connections they need.
 
-use database::{Client, Purpose};
-use store::{Mode, Timers};
+use database::{Client, Purpose, SqlxPool};
+use deadlines::Decisions;
+use store::{Mode, Refunds, Timers};
 use watch::WatchingStore;
-use worker::{PipelineSettings, SharedStore, SharedTimers};
+use worker::{MoneyGate, PipelineSettings, SharedStore, SharedTimers};
 
 use super::context::Context;
 use crate::failure::Failure;
@@ -64,6 +65,18 @@ impl Stores {
         };
 
         Ok(Self { client, orders, timers })
+    }
+
+    /// Returns the access with which this process applies the decisions of operators.
+    pub(super) fn decisions(&self, context: &Context<'_>, pool: SqlxPool) -> Decisions {
+        let refunds = Refunds::new(self.client.clone());
+
+        Decisions {
+            pool,
+            client: self.client.clone(),
+            gate: MoneyGate::new(refunds, self.orders_without_message(context), context.gateways.clone()),
+            has_remote_orders: context.orders.shop().is_some(),
+        }
     }
 
     /// Returns the order store for work that no message causes. During a dry run, `orders` would record each loaded

@@ -28,13 +28,12 @@ impl RemoteStore {
         by: &Actor,
         trace: Option<&TraceParent>,
     ) -> StoreResult<PaymentOutcome> {
-        // The shop is not notified of a payment that cannot pay its order: its transaction is refunded or pays another
-        // trade, or the shop has replaced the order. `pay` on Overdue's table applies the same rule, and only records
-        // it.
-        let mut only_recorded = self.table.refunded_or_shared(payments).await?;
+        // The shop is not notified of a payment that cannot pay its order, or whose order it has replaced. `pay` on
+        // Overdue's table applies the same rules, and only records it.
+        let mut only_recorded = self.table.withheld_payments(payments).await?;
         let ids = payments.iter().map(|payment| &payment.id);
         only_recorded.extend(self.table.reused_ids().replaced_among(ids).await?);
-        let (not_reported, to_report): (Vec<Payment>, Vec<Payment>) = payments
+        let (mut not_reported, to_report): (Vec<Payment>, Vec<Payment>) = payments
             .iter()
             .cloned()
             .partition(|payment| only_recorded.contains(&payment.id));
@@ -45,7 +44,9 @@ impl RemoteStore {
             let recorded = self.table.store().pay(&not_reported, by, trace).await?;
             time = recorded.time;
             replies.extend(recorded.items);
+
             // These rejections replace the replies above.
+            not_reported.retain(|payment| replies.get(&payment.id) != Some(&ItemReply::Done(PaymentOutcome::Released)));
             replies.extend(self.waiting_for_refund(&not_reported).await?);
         }
 
@@ -110,7 +111,11 @@ impl RemoteStore {
         // payment while the copy has no transaction yet.
         let record = match view.record {
             ShopRecord::Accepted => ShopRecord::Accepted,
-            ShopRecord::This | ShopRecord::Unknown if self.table.lacks_transaction(id).await? => ShopRecord::This,
+            ShopRecord::This | ShopRecord::Unknown | ShopRecord::Unnamed
+                if self.table.lacks_transaction(id).await? =>
+            {
+                ShopRecord::This
+            }
             _ => return Ok(()),
         };
         self.table

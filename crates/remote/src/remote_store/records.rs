@@ -30,9 +30,17 @@ impl PaymentRecords for RemoteStore {
     }
 
     async fn record_unmatched(&self, unmatched: &UnmatchedPayment) -> Result<bool, StoreError> {
+        let payment = &unmatched.payment;
+        let may_be_recorded = match unmatched.mismatch {
+            Mismatch::Invalid => true,
+            // Staff may have refunded a listed payment before the shop's callback recorded it.
+            Mismatch::Refunded => !self.table.has_open_entry(&payment.gateway, &payment.trade_no).await?,
+            _ => false,
+        };
+
         // After any other error, an operator decides.
-        if matches!(unmatched.mismatch, Mismatch::Refunded | Mismatch::Invalid)
-            && let Err(error) = self.record_if_shop_has(&unmatched.payment).await
+        if may_be_recorded
+            && let Err(error) = self.record_if_shop_has(payment).await
             && error.concerns_all_orders()
         {
             return Err(error);

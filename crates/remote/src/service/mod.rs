@@ -118,6 +118,7 @@ impl OrderBackend for ShopService {
             proves_deletion: false,
             has_searched_trades: false,
             reports_unclassified: false,
+            blocks_only_waiting_orders: false,
             extends_reopened_orders: false,
             applies_pauses: false,
         }

@@ -96,6 +96,7 @@ impl OrderBackend for TableBackend {
             proves_deletion: true,
             has_searched_trades: self.connector.profile().has_trades,
             reports_unclassified: true,
+            blocks_only_waiting_orders: true,
             extends_reopened_orders: true,
             applies_pauses: true,
         }

@@ -115,6 +115,9 @@ impl TableBackend {
             }
             (ShopStatus::Pending, Some(failure)) => failure,
             (ShopStatus::Paid, Some(ShopRecord::Accepted)) if !may_be_other => ShopRecord::Accepted,
+            (ShopStatus::Paid, _) if named == ShopRecord::Unknown && self.connector.profile().names_payments => {
+                ShopRecord::Unnamed
+            }
             (ShopStatus::Paid, _) => named,
             _ => ShopRecord::Unknown,
         };

@@ -5,11 +5,7 @@
 select r.refund_no, overdue_shop_status(r.order_id, o.status) as order_status,
        o.amount_minor + coalesce(joint.others_minor, 0) as expected_minor, o.currency as expected_currency,
        overdue_is_paid_with(r.order_id, r.transaction_id) as pays_order,
-       exists (select from payments p join orders other on other.id = (select p.order_id collate "default")
-               where p.trade_no = r.trade_no and p.gateway = r.gateway and p.order_id <> r.order_id
-                 and other.status::text = 'paid'
-                 and (other.transaction_id is null or overdue_is_paid_with(p.order_id, r.transaction_id))
-               offset 0) as pays_other_order,
+       overdue_pays_other_order(r.order_id, r.gateway, r.trade_no, r.transaction_id) as pays_other_order,
        array(select p.order_id::text from payments p
              where p.trade_no = r.trade_no and p.gateway = r.gateway and p.order_id <> r.order_id
              order by p.order_id) as joint_orders,

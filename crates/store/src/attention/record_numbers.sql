@@ -2,10 +2,12 @@
 --
 -- $1, $2: time and number after which the list starts; a null time means its start.
 -- $3: maximum number of rows.
--- $4: order ID; null for any.
+-- $4: order ID; null for any. The row of a joint payment belongs to each of its orders.
 with candidates as not materialized (
     select * from refunds
-    where ($1::timestamptz is null or (created_at, refund_no) > ($1, $2)) and ($4::text is null or order_id = $4)
+    where ($1::timestamptz is null or (created_at, refund_no) > ($1, $2))
+      and ($4::text is null or order_id = $4
+           or (kind <> 'notice' and (trade_no, gateway) in (select trade_no, gateway from payments where order_id = $4)))
 ),
 
 entries as (

@@ -1,5 +1,5 @@
-//! The audit, which checks all rules (`rules`) and the balance of payments in one snapshot of the database.
-//! `overdue audit` and the console run it.
+//! The audit, which checks all rules (`rules`), the balance of payments and that of each group in one snapshot of the
+//! database. `overdue audit` and the console run it.
 
 mod rules;
 
@@ -12,8 +12,9 @@ use tokio_postgres::Transaction;
 
 use self::rules::Rule;
 use super::balance::{Balance, BalancePeriod, balances};
+use crate::group::unbalanced_orders;
 use crate::orders::registered_order_location;
-use crate::sql::begin_snapshot;
+use crate::sql::{begin_snapshot, bigint};
 use crate::{StatementCoverage, StoreError, UnknownPayments, statement_coverage};
 
 /// Result of all checks at one moment.
@@ -84,6 +85,15 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
             .flat_map(|balance| balance.examples.clone())
             .take(EXAMPLES_MAX)
             .collect(),
+    });
+
+    let mut unbalanced = unbalanced_orders(&transaction, grace).await?;
+    checks.push(Check {
+        name: "groups_balance",
+        rule: "the payments that the shop holds match its paid orders, or the difference is explained or listed \
+               (`overdue order check` lists it)",
+        violations: bigint(unbalanced.len()),
+        examples: unbalanced.drain(..unbalanced.len().min(EXAMPLES_MAX)).collect(),
     });
 
     transaction.commit().await?;

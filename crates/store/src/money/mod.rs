@@ -1,16 +1,17 @@
 //! Gateways and payments: the gateways that all processes share (`gateways`), the orders behind trade numbers
 //! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
-//! (`outcomes`, `traced_payments`), and payments that need a follow-up (`follow_ups`) or an operator (`entries`).
+//! (`outcomes`, `traced_payments`), payments that need a follow-up (`follow_ups`) or an operator (`entries`), and the
+//! rules for all the money of connected orders (`group`).
 
 mod early_schedule;
 mod entries;
 mod follow_ups;
 mod gateways;
+pub mod group;
 mod late_payment_rule;
 mod operator_reason;
 mod outcomes;
 mod paid_orders;
-mod payment_context;
 mod payment_list;
 mod refund_record;
 mod refunds;
@@ -30,10 +31,11 @@ pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
 pub use self::operator_reason::OperatorReason;
 pub use self::outcomes::{CurrentOutcome, PaymentStatus, payments_of_order};
 pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
-pub use self::payment_context::{OtherPayment, PaymentContext, RefundOrigin};
 pub use self::payment_list::{ListedPayment, PaymentFilter, PaymentListSummary, list_payments};
 pub(crate) use self::refund_record::records;
-pub use self::refund_record::{RecordStatus, RefundKind, RefundRecord};
+pub use self::refund_record::{
+    EntryDetail, RecordDetail, RecordStatus, RecordTimes, RefundDetail, RefundKind, RefundRecord, Resolution,
+};
 pub use self::refunds::{BulkRetry, DueRefund, RefundProgress, RefundStep, Refunds, Retry};
 pub(crate) use self::traced_payments::{pruned_before, with_traced_payments};
 pub use self::trades::Trades;

@@ -1,7 +1,7 @@
 //! Reasons why a payment needs an operator. Tests compare them with the decision table and with `docs/runbook.md`.
 
 /// Reason why a payment or its refund needs an operator.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr, strum::VariantArray)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, strum::EnumString, strum::IntoStaticStr, strum::VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum OperatorReason {
     /// The transaction is on record for another trade.
@@ -60,7 +60,28 @@ pub enum OperatorReason {
     PaymentMissing,
     /// The gateway lacks a refund that is recorded as accepted.
     RefundMissing,
+    /// The payment was made before Overdue took over, and its order has been overdue since then.
+    OldOrder,
+    /// An operator has tried to return the payment, but its order is marked as paid and has no other.
+    OnlyPayment,
+    /// The entry of the payment was resolved, but its order still waits.
+    ResolvedButWaiting,
 }
+
+const LOOK_UP_BEFORE_DECIDING: &str = "\
+    Look up the order in the shop, and its other payments at the gateway. If it needs this payment, accept it. If \
+    the customer was compensated already, resolve the entry. Otherwise return the payment.";
+
+const VERIFY_SURPLUS: &str = "\
+    Look up the order in the shop, and its payments at the gateway. If the order needs this payment, make sure that \
+    it is marked as paid, and resolve the entry. Otherwise return the payment.";
+
+const RESTORE_STOCK: &str = "\
+    The order's stock, coupons and points were released. Take them again and resolve the entry, or cancel the order \
+    and refund the payment.";
+
+const DO_NOT_SHIP: &str = "\
+    Do not ship. Cancel the order in the shop or collect the money again, check its stock, then resolve the entry.";
 
 impl OperatorReason {
     /// All reasons.
@@ -76,6 +97,14 @@ impl OperatorReason {
     #[must_use]
     pub fn awaits_shop(self) -> bool {
         matches!(self, Self::MissedByShop | Self::UnclassifiedOrder)
+    }
+
+    /// Returns true if the advice is to return the payment only if its order has another, which Overdue cannot see.
+    pub(crate) fn assumes_other_payment(self) -> bool {
+        matches!(
+            self,
+            Self::OtherPayment | Self::BeforeStart | Self::FoundInStatement | Self::OlderThanOrder
+        )
     }
 
     /// Returns what the operator should do.
@@ -109,10 +138,7 @@ impl OperatorReason {
                 "If it belongs to an earlier order or another system, resolve the entry: returning it would refund \
                  that customer."
             }
-            Self::PaidAfterClose => {
-                "The order's stock, coupons and points were released. Take them again and resolve the entry, or \
-                 cancel the order and refund the payment."
-            }
+            Self::PaidAfterClose => RESTORE_STOCK,
             Self::JointPayment => {
                 "If it pays none of its orders, return it. Otherwise refund the surplus at the gateway, and resolve \
                  the entry."
@@ -148,10 +174,7 @@ impl OperatorReason {
                 "If this is now the order's only payment, accept it. Return it only if the order is cancelled or paid \
                  in another way."
             }
-            Self::SurplusUnverified => {
-                "Look up the order in the shop, and its payments at the gateway. If the order needs this payment, \
-                 make sure that it is marked as paid, and resolve the entry. Otherwise return the payment."
-            }
+            Self::SurplusUnverified => VERIFY_SURPLUS,
             Self::SurplusNow => {
                 "Return the payment. If the customer was compensated already, resolve the entry instead."
             }
@@ -159,10 +182,7 @@ impl OperatorReason {
                 "Check that the stock has returned only once and that the customer has the money back, then resolve \
                  the entry."
             }
-            Self::FoundInStatement | Self::AssignedByOperator => {
-                "Look up the order in the shop, and its other payments at the gateway. If it needs this payment, \
-                 accept it. If the customer was compensated already, resolve the entry. Otherwise return the payment."
-            }
+            Self::FoundInStatement | Self::AssignedByOperator => LOOK_UP_BEFORE_DECIDING,
             Self::JointInStatement => {
                 "Look up all its orders in the shop. Correct them or refund the surplus at the gateway, then \
                  resolve the entry."
@@ -175,10 +195,18 @@ impl OperatorReason {
                 "Look up the payment at the gateway, and refund it there unless the customer has the money back. \
                  Then resolve the entry."
             }
-            Self::PaidAfterRefund => {
-                "Do not ship. Cancel the order in the shop or collect the money again, check its stock, then \
-                 resolve the entry."
+            Self::OldOrder => {
+                "Find out whether the customer has received goods or money. If so, cancel the order and resolve the \
+                 entry. Otherwise accept or return the payment."
             }
+            Self::OnlyPayment => {
+                "Cancel the order, then return the payment. Return it without that only if the order was paid in \
+                 another way."
+            }
+            Self::ResolvedButWaiting => {
+                "Cancel the order or mark it as paid, and the entry ends. If the payment should pay it, accept that."
+            }
+            Self::PaidAfterRefund => DO_NOT_SHIP,
         }
     }
 }

@@ -11,6 +11,7 @@ use time::OffsetDateTime;
 
 use super::order_store::{LoadedOrder, Reply, ShopStatus, StoreResult};
 use crate::StoreError;
+use crate::group::Groups;
 
 /// Read access to orders that a check must not sync. A sync copies a remote order, and the sweep then closes it or
 /// decides about its payments.
@@ -160,6 +161,11 @@ impl OrderChecks {
         Ok(self.client.query_as(claim, &[&id.as_str(), &interval_s]).await?.pop())
     }
 
+    /// Has a worker compare the payments and orders of this order's group.
+    pub async fn request_review(&self, id: &OrderId) -> Result<(), StoreError> {
+        Groups::new(self.client.clone()).request_review(id.as_str()).await
+    }
+
     /// Records whether a query has found money. A slow query that has found none leaves the result of a later one.
     pub async fn record_payment(
         &self,
@@ -190,7 +196,7 @@ impl OrderChecks {
     }
 
     /// Returns true if an entry has a payment of the order. Its trade may be one that no check queries, as after
-    /// `overdue payments assign`. A pending order can be paid again, so only its open entries count.
+    /// `overdue payments assign`. For a pending order, only open entries count; the trade of a resolved one is stored.
     pub async fn has_payment_entry(&self, id: &OrderId, order: &LoadedOrder) -> Result<bool, StoreError> {
         // Older entries belong to an earlier order with this ID.
         let find = "select exists (select from refunds
@@ -204,6 +210,15 @@ impl OrderChecks {
             .client
             .query_value(find, &[&id.as_str(), &is_pending, &created_at])
             .await?)
+    }
+
+    /// Returns true if the order has payments, and an operator has resolved the entry of each, so that none will pay it.
+    pub async fn has_only_resolved_payments(&self, id: &OrderId) -> Result<bool, StoreError> {
+        let find = "select bool_and(past.decision is not distinct from 'resolved') is true
+                    from payments p join received_payments m using (trade_no),
+                         overdue_payment_past(p.order_id, p.gateway, trade_no, m.transaction_id, null) past
+                    where p.order_id = $1 and p.state <> 'closed'";
+        Ok(self.client.query_value(find, &[&id.as_str()]).await?)
     }
 
     /// Returns true if a pending order with this deadline has time left, which a pause may preserve.

@@ -85,6 +85,9 @@ impl OrderChecker {
     #[boxed]
     pub async fn check(&self, id: &OrderId, wait: Duration) -> Result<CheckReport, CheckError> {
         let mut reading = self.read_and_schedule(id).await?;
+        if reading.read_only.is_none() && (reading.order.shop_status() == ShopStatus::Paid || reading.is_overdue()) {
+            self.checks.request_review(id).await?;
+        }
 
         let until = Instant::now() + wait;
         let fresh = match Finding::without_query(&reading.order) {
@@ -172,6 +175,11 @@ impl OrderChecker {
         let seems_unpaid = matches!(finding.payment, CheckedPayment::Unpaid | CheckedPayment::NoTrade);
         if seems_unpaid && self.checks.has_payment_entry(&reading.id, &reading.order).await? {
             return Ok(Finding::not_credited("see `overdue order show`"));
+        }
+
+        let seems_paid = finding.payment == CheckedPayment::Paid && reading.order.shop_status() != ShopStatus::Paid;
+        if seems_paid && self.checks.has_only_resolved_payments(&reading.id).await? {
+            return Ok(Finding::not_credited("an operator has resolved its entry"));
         }
         Ok(finding)
     }

@@ -11,20 +11,24 @@ use store::gateway_of;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 
-/// Requests a refund. If it already exists under either number, returns the existing one.
+/// Requests a refund. The gateway returns the existing one if it knows the number.
 pub(crate) async fn request_refund(
     client: &GatewayClient,
     request: &RefundRequest,
     order: &OrderId,
 ) -> Result<Refund, CallError> {
-    let legacy = RefundRequest {
-        refund_no: legacy_refund_no(order),
-        ..request.clone()
-    };
-    if request.refund_no == legacy.refund_no {
+    if request.refund_no == legacy_refund_no(order) {
         return request_legacy(client, request, order).await;
     }
+    request_one(client, request).await
+}
 
+/// Queries the refund of a payment whose trade shows one. It may be Overdue's under either number, or the shop's.
+pub(crate) async fn query_shown_refund(
+    client: &GatewayClient,
+    request: &RefundRequest,
+    order: &OrderId,
+) -> Result<Refund, CallError> {
     let trade = client
         .call(
             CallKind::Query,
@@ -39,6 +43,10 @@ pub(crate) async fn request_refund(
     let is_unknown_amount_refunded = trade.refunded_minor == 0 && trade.state == TradeState::Refunded;
     if is_whole_refunded || is_unknown_amount_refunded {
         // `query_refund` tries both numbers.
+        let legacy = RefundRequest {
+            refund_no: legacy_refund_no(order),
+            ..request.clone()
+        };
         let refund = query_refund(client, &legacy, order).await?;
         if exists_at_gateway(&refund) {
             return Ok(refund);
@@ -53,7 +61,7 @@ pub(crate) async fn request_refund(
         }
     }
 
-    request_one(client, request).await
+    query_refund(client, request, order).await
 }
 
 /// Requests a refund under its legacy number. If another shop has used this number at the same account, the gateway

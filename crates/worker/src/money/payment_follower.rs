@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use order::{OrderFacts, OrderId, OrderStatus};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
+use store::group::Groups;
 use store::{
     Actor, CurrentOrder, FollowUps, ItemReply, Mismatch, OperatorReason, Recheck, StoreError, UnmatchedPayment,
     sync_apart,
@@ -13,10 +14,11 @@ use store::{
 use crate::gateway::trade_response::{NO_SUCH_ORDER, payment_of};
 use crate::resolve::shared_store::SharedStore;
 
-/// `PaymentFollower` hands undecided payments to an operator, passes accepted ones to the shop, and detects orders that
-/// the shop marks as paid after their refund.
+/// `PaymentFollower` hands undecided payments to an operator, passes accepted ones to the shop, and requests a review if
+/// the shop marks an order as paid after its refund.
 pub(super) struct PaymentFollower {
     pub(super) follow_ups: FollowUps,
+    pub(super) groups: Groups,
     pub(super) store: SharedStore,
 }
 
@@ -45,7 +47,7 @@ impl Periodic for PaymentFollower {
 impl PaymentFollower {
     /// Hands payments that were not processed in time to an operator. Returns the first error.
     async fn escalate_undecided(&self) -> Result<(), StoreError> {
-        let mut result = self.follow_ups.query_undecided_soon().await;
+        let mut result = Ok(());
         for payment in self.follow_ups.undecided(BATCH_MAX).await? {
             let (mismatch, problem) = match payment.id {
                 Some(_) => (Mismatch::Undecided, "its order could not be read or changed in time"),
@@ -67,36 +69,32 @@ impl PaymentFollower {
     }
 
     /// Loads the orders of payments that are due for another check. A payment that an operator has accepted is passed
-    /// to the shop. A refunded one is reported if the shop has marked its order as paid nevertheless.
+    /// to the shop. The group of a refunded one is reviewed if the shop has marked an order as paid nevertheless.
     async fn recheck(&self, progress: &Progress) -> Result<Next, StoreError> {
         let due = self.follow_ups.claim_rechecks(BATCH_MAX).await?;
         if due.is_empty() {
             return Ok(Next::Idle);
         }
 
-        let ids: BTreeSet<OrderId> = due.iter().filter_map(|recheck| recheck.payment.id.clone()).collect();
+        let ids: BTreeSet<OrderId> = due.iter().flat_map(|recheck| recheck.orders.clone()).collect();
         let orders = sync_apart(&*self.store.inner, &Vec::from_iter(ids)).await?;
+
+        let facts_of = |id: &OrderId| match orders.get(id) {
+            Some(ItemReply::Done(order)) => Some(&order.facts),
+            _ => None,
+        };
+        let is_paid = |id: &OrderId| facts_of(id).is_some_and(|order| order.status == OrderStatus::Paid);
 
         let mut result = Ok(());
         for recheck in &due {
-            let refund_no = &recheck.refund_no;
             let Some(id) = &recheck.payment.id else { continue };
-            let order = match orders.get(id) {
-                Some(ItemReply::Done(order)) => Some(&order.facts),
-                _ => None,
-            };
-            let is_paid = order.is_some_and(|order| order.status == OrderStatus::Paid);
 
             if recheck.is_accepted {
                 // One failing payment must not block the others.
-                result = result.and(self.pass_to_shop(id, order, recheck).await);
+                result = result.and(self.pass_to_shop(id, facts_of(id), recheck).await);
                 progress.step();
-            } else if is_paid && self.follow_ups.report_paid_order(refund_no).await? {
-                tracing::error!(
-                    order = %id,
-                    refund = refund_no,
-                    "an order is marked as paid, but its payment is refunded"
-                );
+            } else if recheck.orders.iter().any(is_paid) {
+                self.groups.request_review(id.as_str()).await?;
             }
         }
         result.map(|()| Next::Scheduled)

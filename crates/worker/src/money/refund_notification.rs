@@ -3,7 +3,7 @@
 
 use order::OrderId;
 use payment::{Refund, RefundRequest, RefundState};
-use store::{OperatorReason, RefundKind, RefundProgress, RefundRecord, Refunds, StoreError};
+use store::{OperatorReason, RefundProgress, RefundRecord, Refunds, StoreError};
 
 use crate::gateway::gateway_client::{CallError, GatewayClient};
 use crate::gateway::refund_calls::query_refund;
@@ -73,9 +73,7 @@ pub(super) async fn record_progress(
 }
 
 fn progress_of(record: &RefundRecord, refund: &Refund) -> Option<RefundProgress> {
-    if record.kind != RefundKind::Refund {
-        return None;
-    }
+    record.refund()?;
 
     let problem = match &refund.state {
         RefundState::Succeeded => return Some(RefundProgress::Succeeded(refund.succeeded_at)),
@@ -85,7 +83,7 @@ fn progress_of(record: &RefundRecord, refund: &Refund) -> Option<RefundProgress>
         RefundState::Processing | RefundState::NotFound | RefundState::Unrecognized(_) => return None,
     };
 
-    Some(match record.succeeded_at {
+    Some(match record.times.succeeded_at {
         Some(_) => RefundProgress::Reversed,
         None => RefundProgress::Blocked(problem.to_owned()),
     })

@@ -5,26 +5,26 @@ use std::time::{Duration, Instant};
 use futures_util::future::{OptionFuture, join_all, join3};
 use payment::{GatewayError, Refund, RefundRequest, RefundState};
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{DueRefund, OperatorReason, OrderStep, RecordStatus, RefundProgress, RefundStep, Refunds, StoreError};
+use store::group::Clearance;
+use store::{DueRefund, OperatorReason, OrderStep, RefundProgress, RefundStep, Refunds, StoreError};
 use support::boxed;
 use support::plural::counted;
 use support::retry::Policy;
 
 use super::entry_review::EntryReview;
+use super::gate::MoneyGate;
 use super::payment_follower::PaymentFollower;
 use super::refund_confirmations::RefundConfirmations;
-use super::surplus::situation::Situation;
-use super::surplus::{Surplus, verify};
 use crate::gateway::gateway_client::{CallError, GatewayClient};
 use crate::gateway::gateways::Gateways;
-use crate::gateway::refund_calls::{query_refund, request_refund};
+use crate::gateway::refund_calls::{query_refund, query_shown_refund, request_refund};
 use crate::resolve::shared_store::SharedStore;
 
 /// `Refunder` requests refunds and follows them. Several processes can do so at the same time, because each refund is
 /// claimed with a lease.
 pub struct Refunder {
     refunds: Refunds,
-    /// Order store, from which the order is read again before each request.
+    gate: MoneyGate,
     store: SharedStore,
     gateways: Gateways,
 }
@@ -58,6 +58,7 @@ impl Refunder {
     #[must_use]
     pub fn new(refunds: Refunds, store: SharedStore, gateways: Gateways) -> Self {
         Self {
+            gate: MoneyGate::new(refunds.clone(), store.clone(), gateways.clone()),
             refunds,
             store,
             gateways,
@@ -73,11 +74,12 @@ impl Refunder {
 
         let follower = PaymentFollower {
             follow_ups: self.refunds.follow_ups(),
+            groups: self.refunds.groups(),
             store: self.store.clone(),
         };
         let review = EntryReview {
-            refunds: &self.refunds,
-            store: &self.store,
+            groups: self.refunds.groups(),
+            gate: &self.gate,
             gateways: &self.gateways,
         };
         let confirmations = RefundConfirmations {
@@ -131,44 +133,40 @@ impl Refunder {
         request: &RefundRequest,
     ) -> RefundProgress {
         let settings = &self.gateways.settings;
-        let surplus = self
-            .verify_surplus(due)
-            .await
-            .unwrap_or_else(|error| Surplus::Unverified(format!("the order cannot be loaded: {error}")));
+        let clearance = self.gate.check_refund(due.order_id.as_str(), &due.refund_no).await;
 
-        let withheld = match surplus {
-            Surplus::Confirmed => return self.progress(due, request_refund(client, request, &due.order_id).await),
-            Surplus::Doubtful(reason, problem) => RefundProgress::Held(reason, problem),
-            Surplus::Unverified(problem) if due.age >= settings.refund_age_max => {
-                RefundProgress::Held(OperatorReason::SurplusUnverified, problem)
-            }
-            Surplus::Unverified(problem) => RefundProgress::Again {
-                step: RefundStep::Request,
-                attempts: due.attempts,
-                problem: Some(problem),
-                rejection: None,
-                wait: self.delay_by_age(due),
-            },
-        };
+        let withheld =
+            match clearance.unwrap_or_else(|error| Clearance::Wait(format!("the order cannot be loaded: {error}"))) {
+                Clearance::Clear => return self.progress(due, request_refund(client, request, &due.order_id).await),
+                Clearance::Doubt(reason, problem) => RefundProgress::Held(reason, problem),
+                Clearance::Named(reason) => RefundProgress::Held(reason, Clearance::NAMED.to_owned()),
+                Clearance::Unverifiable(problem) | Clearance::Wait(problem) | Clearance::Changed(problem)
+                    if due.age >= settings.refund_age_max =>
+                {
+                    RefundProgress::Held(OperatorReason::SurplusUnverified, problem)
+                }
+                Clearance::Unverifiable(problem) | Clearance::Wait(problem) | Clearance::Changed(problem) => {
+                    RefundProgress::Again {
+                        step: RefundStep::Request,
+                        attempts: due.attempts,
+                        problem: Some(problem),
+                        rejection: None,
+                        wait: self.delay_by_age(due),
+                    }
+                }
+            };
 
         // An earlier request may have refunded the payment, although its response was lost.
-        match query_refund(client, request, &due.order_id).await {
+        let earlier = match withheld {
+            RefundProgress::Held(OperatorReason::RefundedAtGateway, _) => {
+                query_shown_refund(client, request, &due.order_id).await
+            }
+            _ => query_refund(client, request, &due.order_id).await,
+        };
+        match earlier {
             Ok(refund) if refund.state == RefundState::NotFound => withheld,
             response => self.progress(due, response),
         }
-    }
-
-    async fn verify_surplus(&self, due: &DueRefund) -> Result<Surplus, StoreError> {
-        // The claim may have expired, so that another process has held the refund, or an operator has kept the payment.
-        let refund = self.refunds.get(&due.refund_no).await?;
-        let Some(refund) = refund.filter(|refund| refund.status() == RecordStatus::Requested) else {
-            return Ok(Surplus::Unverified(
-                "the refund has changed since it was claimed".to_owned(),
-            ));
-        };
-
-        let situation = Situation::read(&self.refunds, &self.store, &refund).await?;
-        Ok(verify(&self.refunds, &self.gateways, &situation, refund.overridden_hold).await)
     }
 
     /// Decides the next step of a refund from the gateway's response.

@@ -124,15 +124,15 @@ fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, locale: &Locale) 
 
 fn refund_step(refund: &RefundRecord, locale: &Locale) -> Option<NextStep> {
     let texts = Texts::of(locale.language);
-    let template = match refund.status() {
-        RecordStatus::Refunded | RecordStatus::Resolved | RecordStatus::NeedsOperator => return None,
+    let template = match refund.status {
+        RecordStatus::Refunded | RecordStatus::Resolved(_) | RecordStatus::NeedsOperator => return None,
         RecordStatus::Requested => texts.next_refund_request,
         RecordStatus::Processing => texts.next_refund_query,
     };
 
     let amount = money(refund.amount_minor?, refund.currency.as_deref()?);
     let text = fill(template, &[&refund.trade_no, &amount, &locale.gateway(&refund.gateway)]);
-    Some(NextStep::new(Some(refund.next_attempt_at), text))
+    Some(NextStep::new(Some(refund.times.next_attempt_at), text))
 }
 
 /// Returns the steps of a pending order: its remaining lanes, its deadline and the sweep.

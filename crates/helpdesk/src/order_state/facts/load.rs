@@ -7,6 +7,7 @@ use connector::{OrderError, ShopStatus};
 use database::Client;
 use order::{Deadline, OrderId, ParkReason};
 use remote::OrderBackend as _;
+use store::group::Groups;
 use store::{
     CircuitTarget, CopiedOrder, HookCalls, ItemReply, OrderChecks, OrderStep, ParkedTable, Pauses, PostgresStore,
     Processes, StoreError,
@@ -36,6 +37,7 @@ impl OrderFacts {
             trades: client.query_as(include_str!("trades.sql"), &[&key]).await?,
             payments: client.query_as(include_str!("payments.sql"), &[&key]).await?,
             entries: client.query_as(include_str!("entries.sql"), &[&key]).await?,
+            group: Groups::new(client.clone()).load(key).await?,
             shop: ShopReading::Local,
             obstacles: Obstacles::default(),
         };

@@ -3,6 +3,7 @@
 use connector::ShopOrder;
 use order::Money;
 use postgres_from_row::FromRow;
+use store::group::Group;
 use store::{CurrentOutcome, OperatorReason};
 use time::OffsetDateTime;
 
@@ -15,6 +16,8 @@ pub(crate) struct OrderFacts {
     pub(crate) payments: Vec<PaymentRow>,
     pub(crate) entries: Vec<EntryRow>,
     pub(crate) log: Vec<LogRow>,
+    /// Orders and payments that share trades with this order.
+    pub(crate) group: Group,
     pub(crate) obstacles: Obstacles,
 }
 

@@ -37,6 +37,7 @@ impl Location {
         };
 
         OrderFacts {
+            group: store::group::Group::default(),
             context: Context {
                 now: minute(20),
                 is_remote: self.is_remote(),

@@ -2,16 +2,23 @@
 
 use std::time::{Duration, Instant};
 
+use database::Purpose;
+use deadlines::{DecisionKind, DecisionRequest, DecisionState, Decisions};
 use order::{Operator, OrderId, OrderStatus};
 use shop::{OrderError, PaymentDecision};
-use store::Refunds;
+use store::{RecordStatus, Refunds};
+use worker::{MoneyGate, SharedStore};
 
 use super::orders::Orders;
 use crate::failure::Failure;
-use crate::output::{escape, print};
+use crate::gateways::registered_gateways;
+use crate::order_location::OrderLocation;
+use crate::output::{escape, print, print_to_stderr};
 use crate::servers;
+use crate::settings::GatewaySettings;
 
-/// Time for which the command waits until a worker has passed an accepted payment to the shop.
+/// Time for which the command waits for the gateway or a worker, and again until a worker has passed an accepted
+/// payment to the shop.
 const WORKER_WAIT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -31,37 +38,25 @@ pub(crate) struct DecideArgs {
     /// Operator who requested the change: role and name, such as `support:alice`
     #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
     operator: Option<Operator>,
-}
-
-impl DecideArgs {
-    fn decision(&self) -> PaymentDecision {
-        PaymentDecision {
-            payment: self.payment.clone(),
-            reason: self.reason.clone(),
-            operator: self.operator.clone(),
-        }
-    }
+    #[command(flatten)]
+    gateways: GatewaySettings,
 }
 
 /// Accepts a payment. `remaining_minor` is the amount that is left after a partial refund at the gateway.
 pub(super) async fn accept_payment(args: DecideArgs, remaining_minor: Option<i64>) -> Result<(), Failure> {
-    let orders = &args.orders;
-    let decision = args.decision();
-    let mut connection = servers::migrated_database(&orders.database).await?;
-    let id = shop::stored_id(&mut connection, &args.id).await?;
+    let (decisions, id) = args.connect().await?;
+    let Some(refund_no) = args
+        .decide(&decisions, &id, DecisionKind::Accept, remaining_minor)
+        .await?
+    else {
+        return Ok(());
+    };
 
-    if orders.remote_location().await?.is_some() {
-        let refund_no = shop::keep_payment(&mut connection, &id, &decision, remaining_minor).await?;
-        let refunds = Refunds::new(servers::migrated_client(&orders.database).await?);
-        if let Some(next) = wait_for_worker(&refunds, &refund_no).await? {
-            print(format_args!("the payment of order {id} is accepted; {next}"));
-            return Ok(());
-        }
-    } else {
-        shop::accept_or_keep(&mut connection, &id, &decision, remaining_minor).await?;
-    }
-
-    if is_paid(&mut connection, &id).await? {
+    if decisions.is_remote().await?
+        && let Some(next) = wait_for_worker(&Refunds::new(decisions.client.clone()), &refund_no).await?
+    {
+        print(format_args!("the payment of order {id} is accepted; {next}"));
+    } else if is_paid(&mut *decisions.pool.get().await?, &id).await? {
         print(format_args!("order {id} is paid"));
     } else {
         print(format_args!(
@@ -72,14 +67,85 @@ pub(super) async fn accept_payment(args: DecideArgs, remaining_minor: Option<i64
 }
 
 pub(super) async fn return_payment(args: DecideArgs) -> Result<(), Failure> {
-    let mut connection = servers::migrated_database(&args.orders.database).await?;
-    let id = shop::stored_id(&mut connection, &args.id).await?;
+    let (decisions, id) = args.connect().await?;
 
-    shop::return_payment(&mut connection, &id, &args.decision()).await?;
-    print(format_args!(
-        "the payment of order {id} will be refunded; `overdue refunds list` shows the progress"
-    ));
+    if args
+        .decide(&decisions, &id, DecisionKind::Return, None)
+        .await?
+        .is_some()
+    {
+        print(format_args!(
+            "the payment of order {id} will be refunded; `overdue refunds list` shows the progress"
+        ));
+    }
     Ok(())
+}
+
+impl DecideArgs {
+    /// Connects, and also returns the ID as the table of orders spells it.
+    async fn connect(&self) -> Result<(Decisions, OrderId), Failure> {
+        let database = &self.orders.database;
+        let id = shop::stored_id(&mut *servers::migrated_database(database).await?, &self.id).await?;
+
+        let pool = servers::pool(database, 1, Purpose::Clients)?;
+        let client = servers::client(database, 1, Purpose::Settle)?;
+        let mut decisions = Decisions::for_workers(pool, client, self.orders.remote_location().await?.is_some());
+
+        // A worker has the settings that this process lacks.
+        if let Ok(gate) = self.gate(&decisions).await {
+            decisions.gate = gate;
+        }
+        Ok((decisions, id))
+    }
+
+    async fn gate(&self, Decisions { client, .. }: &Decisions) -> Result<MoneyGate, Failure> {
+        let location = OrderLocation::of(&self.orders.shop)?;
+        location.verify(client).await?;
+
+        let gateways = registered_gateways(&self.gateways, client).await?;
+        let store = SharedStore::new(location.store(client));
+        Ok(MoneyGate::new(Refunds::new(client.clone()), store, gateways))
+    }
+
+    /// Makes the decision, and returns the number of its entry, or `None` if it is pending.
+    async fn decide(
+        &self,
+        decisions: &Decisions,
+        id: &OrderId,
+        kind: DecisionKind,
+        rest_minor: Option<i64>,
+    ) -> Result<Option<String>, Failure> {
+        let request = DecisionRequest {
+            order: id.clone(),
+            kind,
+            decision: PaymentDecision {
+                payment: self.payment.clone(),
+                reason: self.reason.clone(),
+                operator: self.operator.clone(),
+            },
+            rest_minor,
+        };
+
+        let decided = decisions.decide(&request, WORKER_WAIT).await?;
+        match &decided.state {
+            DecisionState::Applied => {}
+            DecisionState::Unverified(problem) => {
+                print_to_stderr(escape(&format!("warning: the payment was not verified: {problem}")));
+            }
+            DecisionState::Pending(problem) => {
+                print(escape(&format!(
+                    "the decision about order {id} is pending until a worker has verified it: {problem}"
+                )));
+                return Ok(None);
+            }
+            DecisionState::Rejected(problem) => {
+                return Err(Failure::negative(escape(&format!(
+                    "nothing was changed, because {problem}; `overdue order show {id}` has the current advice"
+                ))));
+            }
+        }
+        Ok(Some(decided.refund_no))
+    }
 }
 
 async fn is_paid(connection: &mut shop::PgConnection, id: &OrderId) -> Result<bool, OrderError> {
@@ -100,10 +166,10 @@ async fn wait_for_worker(refunds: &Refunds, refund_no: &str) -> Result<Option<&'
     }
 
     match refunds.get(refund_no).await? {
-        Some(entry) if entry.is_accepted => Ok(Some(
+        Some(entry) if entry.entry().is_some_and(|entry| entry.is_accepted) => Ok(Some(
             "its entry stays open until you mark the order as paid in the shop",
         )),
-        Some(entry) if entry.resolution.is_none() => {
+        Some(entry) if entry.status == RecordStatus::NeedsOperator => {
             let problem = escape(&entry.problem.unwrap_or_default());
             Err(Failure::negative(format!(
                 "the payment still needs an operator: {problem}"

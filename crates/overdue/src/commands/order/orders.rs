@@ -14,7 +14,7 @@ pub(crate) struct Orders {
     #[command(flatten)]
     pub(super) database: DatabaseSettings,
     #[command(flatten)]
-    shop: ShopSettings,
+    pub(super) shop: ShopSettings,
 }
 
 impl Orders {

@@ -45,6 +45,7 @@ pub(super) fn service(context: &mut Context<'_>, stores: &Stores, port: &Port) -
             mode: context.mode(),
             checker: Some(checker.clone()),
         },
+        decisions: stores.decisions(context, pool.clone()),
         pool,
         replica,
         passive,

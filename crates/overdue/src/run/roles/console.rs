@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use broker::Topology;
 use console::{Access, CheckRunner};
 use database::Purpose;
-use deadlines::Deadlines;
+use deadlines::{Deadlines, Decisions};
 use tokio_util::task::TaskTracker;
 
 use crate::commands::audit::GRACE;
@@ -55,6 +55,11 @@ pub(super) fn pages(
         checker: orders.map(|orders| orders.checker.clone()),
     };
 
+    let decisions = match orders {
+        Some(orders) => orders.decisions.clone(),
+        None => Decisions::for_workers(deadlines.pool.clone(), client.clone(), context.orders.shop().is_some()),
+    };
+
     Ok(console::router(console::Context {
         helpdesk: deadlines.helpdesk.clone(),
         orders: context.orders.order_source(&client),
@@ -66,6 +71,7 @@ pub(super) fn pages(
         management,
         checker: deadlines.checker.clone(),
         deadlines,
+        decisions,
         shop: context.orders.shop(),
         service: context.orders.service(),
         lanes: context.lanes.clone(),

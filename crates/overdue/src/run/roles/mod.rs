@@ -119,7 +119,7 @@ impl Roles {
             if context.runs(Role::Worker)
                 && let Some(stores) = &stores
             {
-                worker::start(&context, &broker, stores, &mut tasks);
+                worker::start(&context, &broker, stores, &mut tasks)?;
             }
         }
 

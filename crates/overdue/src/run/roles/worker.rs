@@ -1,18 +1,20 @@
 //! The role `worker`, and the tasks that run with it.
 
 use broker::Broker;
+use database::Purpose;
 use futures_util::{FutureExt as _, TryFutureExt as _};
-use store::{ParkedTable, Refunds};
+use store::{Mode, ParkedTable, Refunds};
 use worker::{CommandHandler, ParkedRecorder, Refunder, Worker, query_early};
 
 use crate::failure::Failure;
 use crate::run::context::Context;
 use crate::run::stores::Stores;
 use crate::run::tasks::Tasks;
+use crate::servers;
 
 /// Starts the worker, which closes orders and fires timers when they are due. Also starts the consumers of commands
-/// and of parked messages, the early queries, and the task that refunds late payments.
-pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tasks: &mut Tasks) {
+/// and of parked messages, the early queries, and the tasks that refund payments and apply operators' decisions.
+pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tasks: &mut Tasks) -> Result<(), Failure> {
     let Stores { client, orders, timers } = stores.clone();
     let Context {
         settings,
@@ -44,4 +46,10 @@ pub(super) fn start(context: &Context<'_>, broker: &Broker, stores: &Stores, tas
     let orders = stores.orders_without_message(context);
     tasks.spawn(query_early(orders, gateways.clone(), context.runner.clone(), shutdown.clone()).map(Ok));
     tasks.spawn(refunder.run(context.runner.clone()).map(Ok));
+
+    if !gateways.entries().is_empty() && context.mode() == Mode::Closing {
+        let pool = servers::pool(&settings.database, 1, Purpose::Clients)?;
+        tasks.spawn(stores.decisions(context, pool).run(context.runner.clone()).map(Ok));
+    }
+    Ok(())
 }

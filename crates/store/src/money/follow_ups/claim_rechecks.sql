@@ -17,11 +17,13 @@ with due as materialized (
 
 select r.refund_no, r.kind <> 'refund' as is_accepted, r.order_id, r.gateway, r.trade_no, r.transaction_id,
        r.amount_minor, r.currency,
+       array(select r.order_id
+             union select p.order_id from payments p where (p.trade_no, p.gateway) = (r.trade_no, r.gateway)) as orders,
        (select m.paid_at from received_payments m
         where (m.trade_no, m.gateway, m.transaction_id)
             = (r.trade_no, split_part(r.gateway, '@', 1), r.transaction_id)) as paid_at
 from due, overdue_schedule_recheck(due.refund_no, case due.kind
-    -- An unfinished refund keeps a time, which also shows payment_context.sql that its order was unpaid.
+    -- An unfinished refund keeps a time, which also shows load_groups.sql that its order was unpaid.
     when 'refund' then coalesce(overdue_next_recheck(due.created_at),
                                 case when due.state <> 'succeeded' then clock_timestamp() + interval '1 hour' end)
     else clock_timestamp() + interval '30 seconds'

@@ -11,7 +11,7 @@ use order::{Money, OrderId, ReportedPayment};
 use tokio_postgres::Row;
 
 use crate::sql::accepted_clock_range;
-use crate::{OperatorReason, OtherPayment, ReceivedPayment, StoreError};
+use crate::{OperatorReason, ReceivedPayment, StoreError};
 
 /// Queries for payments that need a follow-up.
 #[derive(Clone)]
@@ -28,6 +28,8 @@ pub struct Recheck {
     pub payment: ReceivedPayment,
     /// True if an operator has accepted the payment, and false if it is refunded.
     pub is_accepted: bool,
+    /// Orders of the payment, which has several if it is a joint one.
+    pub orders: Vec<OrderId>,
 }
 
 impl FollowUps {
@@ -36,24 +38,12 @@ impl FollowUps {
     }
 
     /// Returns payments that were not decided in time. Their ID is `None` if no such order exists.
+    ///
+    /// Also makes the sweep query the trades of payments whose time is about to end. The gateway may repeat its
+    /// notification too late for that, and the order may have no message before its deadline.
     pub async fn undecided(&self, count_max: i64) -> Result<Vec<ReceivedPayment>, StoreError> {
-        let find = "
-            select (select o.id::text from orders o
-                    where o.id = (select m.order_id collate \"default\") limit 1) as order_id,
-                   account as gateway, trade_no, nullif(transaction_id, '') as transaction_id, amount_minor,
-                   currency, paid_at
-            from received_payments m where decide_by <= statement_timestamp() order by decide_by limit $1";
-
-        let rows = self.client.query(find, &[&count_max]).await?;
+        let rows = self.client.query(include_str!("undecided.sql"), &[&count_max]).await?;
         Ok(rows.iter().map(received_payment).collect::<Result<_, _>>()?)
-    }
-
-    /// Makes the sweep query the trades of payments that are about to go to an operator as undecided. The gateway may
-    /// repeat its notification too late for that, and the order may have no message before its deadline.
-    pub async fn query_undecided_soon(&self) -> Result<(), StoreError> {
-        let statement = include_str!("query_undecided_soon.sql");
-        self.client.execute(statement, &[]).await?;
-        Ok(())
     }
 
     /// Returns the rechecks that are due, and schedules the next one of each.
@@ -65,7 +55,9 @@ impl FollowUps {
             .await?;
 
         let recheck = |row: &Row| {
+            let orders: Vec<&str> = row.try_get("orders")?;
             Ok(Recheck {
+                orders: orders.into_iter().filter_map(|id| OrderId::new(id).ok()).collect(),
                 refund_no: row.try_get("refund_no")?,
                 payment: received_payment(row)?,
                 is_accepted: row.try_get("is_accepted")?,
@@ -89,25 +81,6 @@ impl FollowUps {
             .query(claim, &[&gateway, &count_max, &seconds, &accepted_clock_range()])
             .await?;
         rows.iter().map(|row| Ok(row.try_get("refund_no")?)).collect()
-    }
-
-    /// Creates an entry for an operator about a refund whose order is paid, unless another payment pays the order.
-    /// Returns true if this call has created it.
-    pub async fn report_paid_order(&self, refund_no: &str) -> Result<bool, StoreError> {
-        self.add_paid_after_refund(refund_no, false).await
-    }
-
-    /// As [`Self::report_paid_order`], after the gateways have reported every payment of the order as refunded.
-    pub async fn report_unfunded_order(&self, refund_no: &str) -> Result<bool, StoreError> {
-        self.add_paid_after_refund(refund_no, true).await
-    }
-
-    async fn add_paid_after_refund(&self, refund_no: &str, is_verified: bool) -> Result<bool, StoreError> {
-        let insert = include_str!("paid_after_refund.sql");
-        match self.client.query(insert, &[&refund_no, &is_verified]).await?.first() {
-            Some(row) => Ok(row.try_get("is_new")?),
-            None => Ok(false),
-        }
     }
 
     /// Completes an acceptance if the shop has recorded the payment, and returns whether it has.
@@ -149,17 +122,6 @@ impl FollowUps {
 
         self.client
             .execute(note, &[&gateway, &trade_no, &refunded_minor])
-            .await?;
-        Ok(())
-    }
-
-    /// Corrects the outcome of an applied payment that the shop has refunded in full.
-    pub async fn note_returned(&self, payment: &OtherPayment) -> Result<(), StoreError> {
-        let note = "update received_payments set outcome = 'left_to_shop', reason = 'returned_by_shop'
-                    where (gateway, trade_no, transaction_id, outcome) = (split_part($1, '@', 1), $2, $3, 'applied')";
-
-        self.client
-            .execute(note, &[&payment.gateway, &payment.trade_no, &payment.transaction_id])
             .await?;
         Ok(())
     }

@@ -12,10 +12,10 @@ pub use self::due_refund::DueRefund;
 use self::due_refund::due_refund;
 use self::progress::RefundUpdate;
 pub use self::progress::{RefundProgress, RefundStep};
-use super::payment_context;
+use super::group::Groups;
 use super::refund_record::records;
 use crate::sql::accepted_clock_range;
-use crate::{Entries, FollowUps, OperatorReason, PaymentContext, RefundRecord, StoreError};
+use crate::{Entries, FollowUps, OperatorReason, RefundRecord, StoreError};
 
 /// Refunds of payments that do not pay an order.
 #[derive(Clone)]
@@ -60,6 +60,12 @@ impl Refunds {
         Entries::new(self.client.clone())
     }
 
+    /// Returns the groups of orders and payments in the same database.
+    #[must_use]
+    pub fn groups(&self) -> Groups {
+        Groups::new(self.client.clone())
+    }
+
     /// Claims refunds at these gateways whose next step is due. No other process claims them until the lease ends.
     pub async fn claim(
         &self,
@@ -100,11 +106,6 @@ impl Refunds {
 
         let recorded = self.client.query(include_str!("record_refund.sql"), arguments).await?;
         Ok(!recorded.is_empty())
-    }
-
-    /// Returns the records about the order of a refund or entry. `paid_with` is the payment that a shop's table names.
-    pub async fn context(&self, refund_no: &str, paid_with: Option<&str>) -> Result<PaymentContext, StoreError> {
-        payment_context::load(&self.client, refund_no, paid_with).await
     }
 
     /// Returns refunds, the newest first. A refund that an operator has resolved was not made, and is left out.

@@ -3,7 +3,7 @@
 use super::{ItemReply, LoadedOrder, ShopStatus};
 
 /// State of an order at its own location.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum CurrentOrder {
     /// The order waits for its payment.
     Pending,
@@ -20,7 +20,7 @@ pub enum CurrentOrder {
 }
 
 /// Payment that a paid order names.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum PaidWith {
     /// The order is not in a shop file's table, so `orders` has its transaction ID, if any.
     Stored,

@@ -46,7 +46,7 @@ pub enum PaymentOutcome {
     Awaited,
     /// The order stays pending at the shop, which has not recorded the payment. An operator finds it among the refunds.
     Missed,
-    /// An operator has accepted the payment or resolved its entry, but the order is still pending at the shop.
+    /// The order stays pending, because an operator has decided about the payment, or has to.
     Released,
     /// The order is unclassified. An operator decides, unless the shop records the payment.
     Unclassified,
@@ -71,7 +71,8 @@ impl PaymentOutcome {
             Self::Duplicate => "the order was paid before, so the payment is refunded",
             Self::Disputed => "the order was paid in another way or had ended, so an operator must decide",
             Self::Awaited => "the shop has not recorded it yet",
-            Self::Missed | Self::Released => "the shop has missed it",
+            Self::Missed => "the shop has missed it",
+            Self::Released => "the order stays open until an operator settles it",
             Self::Unclassified => "the order is unclassified, so an operator must decide unless the shop records it",
             Self::Shared => "the transaction is recorded for another trade, so an operator must decide",
             Self::PartlyReturned => "a part of it was refunded by hand, so an operator must decide",

@@ -47,12 +47,8 @@ select wanted.id,
 
        -- A refunded payment cannot pay an order that is pending again.
        case
-           when o.status::text = 'pending' and p.state = 'paid' and exists (
-               select from refunds r
-               where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
-                 and r.state <> 'needs_person'
-                 and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
-               then 'closed'
+           when case when o.status::text = 'pending' and p.state = 'paid'
+                     then overdue_is_paid_back(p.order_id, p.gateway, p.transaction_id) end then 'closed'
            else coalesce(p.state::text, 'open')
        end as trade_state,
        greatest(least(coalesce(p.created_at, o.created_at, '2000-01-01Z'), '9000-01-01Z'), '2000-01-01Z')

@@ -40,7 +40,7 @@ pub use self::remote::{
     unclassified_among,
 };
 use self::settle::close::ClosedBy;
-use self::settle::{REFUNDED_OR_SHARED, close, pay};
+use self::settle::{WITHHELD_PAYMENTS, close, pay};
 use self::uuid_spellings::UuidSpellings;
 use crate::sql::DatabaseClock;
 use crate::{
@@ -148,7 +148,7 @@ pub fn order_statements() -> [(&'static str, &'static str); 7] {
         ("lock_view_stock", LOCK_VIEW_STOCK),
         ("close", &close::CLOSE),
         ("pay", &pay::PAY),
-        ("refunded_or_shared", REFUNDED_OR_SHARED),
+        ("withheld_payments", WITHHELD_PAYMENTS),
         ("open_payments", open_payments::OPEN_PAYMENTS),
     ]
 }

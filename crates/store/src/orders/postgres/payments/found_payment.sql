@@ -9,7 +9,7 @@ with found as materialized (
     where trade_no = $2 and gateway = split_part($1, '@', 1)
 ),
 
--- A joint payment has a row for each order. A locked row is left to query_undecided_soon.sql.
+-- A joint payment has a row for each order. A locked row is left to undecided.sql.
 trades as materialized (
     select order_id from payments
     where trade_no = $2 and (gateway = $1 and state = 'open') is true

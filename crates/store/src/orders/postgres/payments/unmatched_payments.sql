@@ -37,7 +37,8 @@ facts as materialized (
                               and p.transaction_id = u.transaction_id)
                  or exists (select from refunds r
                             where r.trade_no = u.trade_no and split_part(r.gateway, '@', 1) = u.gateway_name
-                              and r.transaction_id = u.transaction_id and r.kind <> 'unmatched' offset 0) then 'settled'
+                              and r.transaction_id = u.transaction_id and r.kind <> 'unmatched'
+                              and r.cause <> 'resolved_but_waiting' offset 0) then 'settled'
                when exists (select from refunds r
                             where r.refund_no = u.number and r.resolution in ('accepted', 'resolved') offset 0)
                    then 'released'
@@ -106,4 +107,6 @@ decided_before as (
       and m.outcome is null
 )
 
-select exists (select from judged where outcome = 'operator')
+-- A resolved payment gets no new entry here, so a review lists its order if that still waits.
+select bool_or(outcome = 'operator') is true, count(overdue_review_group(id)) filter (where history = 'released')
+from judged

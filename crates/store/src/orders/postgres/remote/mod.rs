@@ -35,7 +35,7 @@ pub use self::trade_closes::TradeCloses;
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
 use super::settle::close::ClosedBy;
-use super::settle::{REFUNDED_OR_SHARED, close, pay};
+use super::settle::{WITHHELD_PAYMENTS, close, pay};
 use crate::sql::{array_of, order_ids};
 use crate::{
     Actor, CloseRequest, ClosedOrder, Orders as _, PageCursor, PauseGate, Payment, PaymentOutcome, ShopStatus,
@@ -203,17 +203,17 @@ impl RemoteOrderTable {
         self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &expected]).await
     }
 
-    /// Returns the orders of those payments whose transaction is refunded or pays another trade. Such a payment does
-    /// not pay its order, whatever the shop reports.
-    pub async fn refunded_or_shared(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
+    /// Returns the orders of those payments that cannot pay a waiting order, for the reasons in `withheld_payments.sql`.
+    pub async fn withheld_payments(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
         let ids = array_of(payments, |payment| payment.id.as_str());
         let gateways = array_of(payments, |payment| &payment.gateway);
         let trade_nos = array_of(payments, |payment| &payment.trade_no);
         let transactions = array_of(payments, |payment| &payment.receipt.transaction_id);
         let combined = array_of(payments, |payment| payment.receipt.combined);
+        let paid_at = array_of(payments, |payment| payment.receipt.paid_at);
 
-        let arguments: Arguments<'_> = &[&ids, &gateways, &trade_nos, &transactions, &combined];
-        let rows = self.store.client.query(REFUNDED_OR_SHARED, arguments).await?;
+        let arguments: Arguments<'_> = &[&ids, &gateways, &trade_nos, &transactions, &combined, &paid_at];
+        let rows = self.store.client.query(WITHHELD_PAYMENTS, arguments).await?;
         order_ids(&rows, "id")
     }
 
@@ -292,6 +292,13 @@ impl RemoteOrderTable {
         Ok(paid)
     }
 
+    /// Returns true if a payment of this trade waits for an operator.
+    pub async fn has_open_entry(&self, gateway: &str, trade_no: &str) -> Result<bool, StoreError> {
+        let find = "select exists (select from refunds
+                                   where trade_no = $2 and gateway = $1 and (state = 'needs_person') is true)";
+        Ok(self.store.client.query_value(find, &[&gateway, &trade_no]).await?)
+    }
+
     /// Returns true if the row of an order is paid, and no payment is known for it.
     pub async fn lacks_transaction(&self, id: &OrderId) -> Result<bool, StoreError> {
         let find = "select exists (select from orders where id = $1 and status = 'paid' and transaction_id is null)";
@@ -308,7 +315,7 @@ impl RemoteOrderTable {
         let checks = async {
             self.upsert(&[]).await?;
             self.change_statuses(&[], "").await?;
-            self.refunded_or_shared(&[]).await
+            self.withheld_payments(&[]).await
         };
 
         checks.await.map_err(StoreError::into_misconfigured)?;

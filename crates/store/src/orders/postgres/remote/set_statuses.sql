@@ -46,7 +46,7 @@ logged as (
 
 followed as (
     insert into shop_rechecks (order_id, due_at)
-    select id, clock_timestamp() + interval '10 seconds' from changed where status = 'unclassified'
+    select id, clock_timestamp() + interval '10 seconds' from changed where 'unclassified' in (status, was)
     on conflict (order_id) do update set since = excluded.since, due_at = excluded.due_at, needs_load = true
 ),
 
@@ -62,7 +62,12 @@ caught_up as (
     update payments p set ask_at = statement_timestamp(), early_at = statement_timestamp()
     from changed, overdue_missed_trades(changed.id) missed
     where p.order_id = changed.id and p.trade_no = missed.trade_no and was = 'pending'
+),
+
+armed as (
+    insert into outbox (order_id, due_at)
+    select id, payment_deadline from changed where status = 'pending'
 )
 
-insert into outbox (order_id, due_at)
-select id, payment_deadline from changed where status = 'pending'
+-- The trigger on `orders` requests the review of a pending order that has ended.
+select overdue_review_group(id) from changed where was <> 'pending'

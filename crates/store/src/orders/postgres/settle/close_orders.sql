@@ -63,11 +63,8 @@ ended as (
           and not exists (
               select from payments p
               where p.order_id = request.id and p.gateway <> 'none' and p.state <> 'closed'
-                and not (p.state = 'paid' and exists (
-                    select from refunds r
-                    where r.order_id = p.order_id and r.gateway = p.gateway and r.transaction_id = p.transaction_id
-                      and r.state <> 'needs_person'
-                      and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0))
+                and case when p.state = 'paid' then not overdue_is_paid_back(p.order_id, p.gateway, p.transaction_id)
+                         else true end
                 and p.gateway || chr(31) || p.trade_no || chr(31) || p.prepay
                     <> all (string_to_array(coalesce(request.unpayable, ''), chr(30)))
               offset 0)

@@ -6,7 +6,7 @@ pub(super) mod close;
 pub(super) mod pay;
 
 /// Selects the orders of payments whose transaction is refunded or pays another trade.
-pub(super) const REFUNDED_OR_SHARED: &str = include_str!("refunded_or_shared.sql");
+pub(super) const WITHHELD_PAYMENTS: &str = include_str!("withheld_payments.sql");
 
 /// Expands `:release_stock` in a statement, as psql does with a variable of that name.
 ///

@@ -55,8 +55,8 @@ judged as materialized (
     select facts.*, decision.*,
            -- A payment that is not final may still pay its order, or belongs to another trade.
            history = 'settled' or outcome = 'applied'
-               or (report in ('valid', 'joint') and order_state <> 'missed' and reason <> 'unclassified_order')
-               as is_final,
+               or (report in ('valid', 'joint') and order_state not in ('pending', 'missed')
+                   and reason <> 'unclassified_order') as is_final,
            awaited_until, (awaited_until > (select now from clock)) is true as is_awaited,
            -- `overdue.writes_log` keeps the trigger on `orders` from logging the change as one made by hand.
            case when reason in ('revived', 'recorded_by_shop')
@@ -196,7 +196,8 @@ entries as (
            currency,
            case
                when reason = 'shared_transaction' then 'the transaction pays another trade'
-               when order_state in ('missed', 'unclassified') then 'the shop has not recorded the payment'
+               when order_state in ('missed', 'unclassified') or reason = 'old_order'
+                   then 'the shop has not recorded the payment'
                when order_state = 'paid_late' then 'the shop has marked the order as paid after it had ended'
                when order_state = 'ended' or reason = 'older_than_order'
                    then 'the order was ' || status || ' before the payment was found'
@@ -219,7 +220,7 @@ entries as (
            end as problem
     from judged,
          lateral (select case when reason = 'shared_transaction' then 'shared'
-                              when reason in ('missed_by_shop', 'unclassified_order') then 'unmatched'
+                              when reason in ('missed_by_shop', 'unclassified_order', 'old_order') then 'unmatched'
                               else 'disputed' end as kind) entry
     where outcome = 'operator' and report <> 'refunded' and not is_awaited
     union all
@@ -232,7 +233,7 @@ entries as (
     left join lateral (select m.amount_minor as kept_minor from received_payments m
                        where (m.trade_no, m.gateway, m.transaction_id)
                            = (kept_trade_no, split_part(kept_gateway, '@', 1), kept)) m on true
-    where reason = 'unclear_surplus' and not is_kept_combined
+    where reason = 'unclear_surplus' and may_return_kept
 ),
 
 -- Stores the entries in `refunds`. An existing entry is reopened if it was matched, or updated if its cause changed.
@@ -301,7 +302,7 @@ matched as (
         problem = concat_ws('; ', r.problem, 'resolved: the payment ' || j.transaction_id || ' is on record')
     from effective j
     where r.trade_no = j.trade_no and r.gateway = j.gateway and (r.state = 'needs_person') is true
-      and r.kind = 'unmatched' and j.is_final
+      and r.kind = 'unmatched' and j.is_final and not r.went_back
       -- A repeated report decides nothing, so it must not end an entry that was reopened after its acceptance.
       and (j.history <> 'settled' or r.obstacle is null)
       -- Money without a known order has the trade number in place of the order ID.
@@ -344,6 +345,13 @@ stored as (
         = (excluded.order_id, excluded.amount_minor, excluded.currency, excluded.outcome, excluded.reason,
            excluded.decide_by)
     where excluded.outcome is distinct from 'duplicate' or m.outcome is null
+),
+
+-- The decision may have changed the reason of another entry, or left a difference in the group.
+reviewed as materialized (
+    select overdue_review_group(id) from judged j
+    where exists (select from refunds r where r.order_id = j.id offset 0)
+       or exists (select from refunds r where r.trade_no = j.trade_no offset 0)
 )
 
 -- The result per order, which pay.rs converts to a `PaymentOutcome`.
@@ -357,7 +365,7 @@ select j.id,
            when j.reason in ('on_time', 'revived') then 'unchanged'
            when j.reason = 'unclassified_order' then 'unclassified'
            when j.is_awaited then 'awaited'
-           when j.shop_record = 'failed' and j.history = 'released' then 'released'
+           when j.shop_record = 'failed' and j.history = 'released' or j.history = 'resolved' then 'released'
            when j.reason = 'missed_by_shop' then 'missed'
            when not j.is_final then case when j.report in ('shared', 'refunded') then j.report else 'released' end
            when j.outcome = 'operator' then 'disputed'
@@ -369,3 +377,6 @@ left join settled on settled.id = j.id
 left join refunded on refunded.order_id = j.id
 union all
 select null, null, null from unwritten
+union all
+-- PostgreSQL skips a `select` that nothing reads.
+select null, null, null from reviewed having count(*) < 0

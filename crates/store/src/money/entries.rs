@@ -1,12 +1,9 @@
-//! Entries for an operator: payments that need a decision, and refunds that are held or have failed. Workers review
-//! them while they wait. The crate `shop` has the decisions to accept or return a payment.
+//! Entries for an operator: payments that need a decision, and refunds that are held or have failed. `group` decides
+//! how they change while they wait. The crate `shop` has the decisions to accept or return a payment.
 
 use database::{Arguments, Client};
-use time::OffsetDateTime;
 
-use super::refund_record::records;
-use crate::sql::accepted_clock_range;
-use crate::{OperatorReason, RefundRecord, StoreError};
+use crate::{OperatorReason, StoreError};
 
 /// Entries that wait for an operator.
 #[derive(Clone)]
@@ -23,8 +20,14 @@ pub enum EntryChange {
     Reduce(OperatorReason, Option<i64>),
     /// The entry ends, because the shop has refunded the payment and no order needs it.
     EndReturned,
+    /// The entry ends, because the payment now has the amount of its paid orders.
+    EndKept,
+    /// The notice ends, because its reason has.
+    EndNotice,
     /// The order of an accepted payment is paid now, so a worker records the payment.
     RepeatAcceptance,
+    /// The entry of an accepted payment opens again, because its order with this ID still waits.
+    Resume(String),
 }
 
 impl Entries {
@@ -37,29 +40,11 @@ impl Entries {
     /// Ends an entry that an operator has settled outside Overdue. Returns false if no such entry is open.
     pub async fn resolve(&self, number: &str, note: &str) -> Result<bool, StoreError> {
         let end = "overdue_end_entry(refund_no, 'resolved', 'resolved by hand: ' || $3)";
-        self.call_if_open(number, None, end, &[&note]).await
+        self.call_if_unchanged(number, None, end, &[&note]).await
     }
 
-    /// Returns the entries at these gateways that are due for a review, and schedules the next one of each.
-    pub async fn claim_reviews(&self, gateways: &[String], count_max: i64) -> Result<Vec<RefundRecord>, StoreError> {
-        let claim = include_str!("claim_reviews.sql");
-        let rows = self
-            .client
-            .query(claim, &[&gateways, &count_max, &accepted_clock_range()])
-            .await?;
-        if rows.is_empty() {
-            return Ok(Vec::new());
-        }
-
-        let numbers: Vec<&str> = rows
-            .iter()
-            .map(|row| row.try_get("refund_no"))
-            .collect::<Result<_, _>>()?;
-        records(&self.client, "refund_no = any($1) order by refund_no", &[&numbers]).await
-    }
-
-    /// Applies the result of a review. Returns false if the entry has changed since it was read.
-    pub async fn apply(&self, entry: &RefundRecord, change: &EntryChange) -> Result<bool, StoreError> {
+    /// Applies the result of a review to the row with this number. Returns false if it does not have this revision.
+    pub async fn apply(&self, number: &str, revision: &str, change: &EntryChange) -> Result<bool, StoreError> {
         let (calls, values): (&str, Arguments<'_>) = match change {
             EntryChange::Advise(reason, problem) => (
                 "overdue_revise_entry(refund_no, nullif($3, 'refund_failed'), $4)",
@@ -70,8 +55,16 @@ impl Entries {
                 &[&reason.code(), rest_minor],
             ),
             EntryChange::EndReturned => (
-                "overdue_reduce_entry(refund_no, 0),
+                "overdue_revise_entry(refund_no, null, null), overdue_reduce_entry(refund_no, 0),
                  overdue_end_entry(refund_no, 'resolved', 'resolved: the shop has refunded it at the gateway')",
+                &[],
+            ),
+            EntryChange::EndKept => (
+                "overdue_end_entry(refund_no, 'accepted', 'resolved: the order has its amount now')",
+                &[],
+            ),
+            EntryChange::EndNotice => (
+                "overdue_end_entry(refund_no, 'matched', 'resolved: its reason has ended')",
                 &[],
             ),
             EntryChange::RepeatAcceptance => (
@@ -79,30 +72,31 @@ impl Entries {
                  overdue_end_entry(refund_no, 'accepted', 'resolved: the order was marked as paid')",
                 &[],
             ),
+            EntryChange::Resume(order_id) => ("overdue_resume_entry(refund_no, $3)", &[order_id]),
         };
 
-        self.call_if_open(&entry.refund_no, Some(entry.updated_at), calls, values)
-            .await
+        self.call_if_unchanged(number, Some(revision), calls, values).await
     }
 
-    /// Locks an open entry, and calls functions of `payment_entries.sql` for it. `values` are `$3` and following.
-    async fn call_if_open(
+    /// Locks a row that has this revision, or else is open, and calls functions of `payment_entries.sql` for it.
+    /// `values` are `$3` and following.
+    async fn call_if_unchanged(
         &self,
         number: &str,
-        updated_at: Option<OffsetDateTime>,
+        revision: Option<&str>,
         calls: &str,
         values: Arguments<'_>,
     ) -> Result<bool, StoreError> {
         let statement = format!(
             "with entry as materialized (
                  select refund_no from refunds
-                 where refund_no = $1 and (state = 'needs_person') is true and updated_at = coalesce($2, updated_at)
+                 where refund_no = $1 and coalesce(updated_at = $2::text::timestamptz, state = 'needs_person')
                  for update
              )
              select {calls} from entry"
         );
 
-        let key: Arguments<'_> = &[&number, &updated_at];
+        let key: Arguments<'_> = &[&number, &revision];
         Ok(self.client.execute(&statement, &[key, values].concat()).await? == 1)
     }
 }

@@ -1,0 +1,122 @@
+//! An operator's decision applies only after the shop and the gateway have confirmed what the operator saw.
+
+use gateway_sim::{Call, InjectedFault};
+use tests::World;
+
+use super::entries::place_missed;
+use super::stage::Stage;
+
+/// Runs a decision in a process that has neither the shop file nor the gateway's settings.
+async fn decide_without_settings(stage: &Stage, action: &str, id: &str) -> (Option<i32>, String) {
+    let output = stage.world.run_cli(&["order", action, id, "--reason", "x"]).await;
+    let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.code(), text)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_worker_checks_the_decisions_of_a_process_without_settings() {
+    let stage = Stage::open(World::new().await).await;
+    let process = stage.run().await;
+    for id in 1..=3 {
+        place_missed(&stage, id, 1500).await;
+    }
+    stage.wait_for_row("(select from refunds offset 2) all_entries").await;
+
+    // No review may notice these changes first.
+    stage
+        .world
+        .execute("update refunds set next_attempt_at = now() + interval '1 hour'")
+        .await;
+    stage.ledger().refund_manually("pi_2");
+    for call in 1..100 {
+        stage.ledger().plan("pi_3", Call::Query(call), InjectedFault::StaleRead);
+    }
+    let (returned, refunded, pending) = tokio::join!(
+        decide_without_settings(&stage, "return-payment", "1"),
+        decide_without_settings(&stage, "accept-payment", "2"),
+        decide_without_settings(&stage, "return-payment", "3"),
+    );
+
+    assert!(
+        returned.0 == Some(0) && returned.1.contains("will be refunded"),
+        "{returned:?}"
+    );
+    assert!(
+        refunded.0 == Some(1) && refunded.1.contains("was refunded at the gateway"),
+        "{refunded:?}"
+    );
+    assert!(pending.0 == Some(0) && pending.1.contains("is pending"), "{pending:?}");
+    assert_eq!(
+        stage
+            .count("refunds where order_id = '2' and amount_minor = 0 and resolution is null")
+            .await,
+        1
+    );
+    assert_eq!(stage.count("refunds where order_id = '3' and kind = 'refund'").await, 0);
+
+    stage.ledger().clear_plan("pi_3");
+    stage
+        .wait_for_row("refunds where order_id = '3' and kind = 'refund'")
+        .await;
+    process.stop().await;
+    stage.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_payment_of_a_paid_order_is_returned_only_with_that_finding_in_view() {
+    let stage = Stage::open(World::new().await).await;
+    stage.use_joint_payments(true, false).await;
+    let process = stage.run().await;
+    for id in 1..=2 {
+        place_missed(&stage, id, 1500).await;
+    }
+    stage.wait_for_row("(select from refunds offset 1) all_entries").await;
+
+    // A command with all settings needs no worker.
+    process.stop().await;
+    stage
+        .execute(r#"update "Order" set "orderStatus" = 'PAID', paid_with = nullif('pi_' || id, 'pi_2')"#)
+        .await;
+    let return_payment = async |id| stage.cli(&["order", "return-payment", id, "--reason", "x"]).await;
+
+    let (is_returned, output) = return_payment("1").await;
+    assert!(
+        !is_returned && output.contains("requires cancelling the order"),
+        "{output}"
+    );
+    assert!(!return_payment("1").await.0);
+
+    let (is_returned, output) = return_payment("2").await;
+    assert!(!is_returned && output.contains("has no other payment"), "{output}");
+    assert!(return_payment("2").await.0);
+
+    let process = stage.run().await;
+    stage
+        .wait_for_row("refunds where order_id = '2' and cause = 'paid_after_refund'")
+        .await;
+    process.stop().await;
+    assert_eq!(
+        Vec::from_iter(stage.ledger().refunds().into_values().map(|refund| refund.trade_no)),
+        ["pi_2"]
+    );
+    stage.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_attempt_that_the_shop_stores_after_a_cancellation_is_found() {
+    let stage = Stage::open(World::new().await).await;
+    let process = stage.run().await;
+    stage.execute(r#"insert into "Order" (id) values (1)"#).await;
+    stage.wait_for_copy(1, "pending").await;
+    stage.set_status(1, "CANCELLED").await;
+    stage.wait_for_copy(1, "cancelled").await;
+    stage.wait_for_row("shop_rechecks where not needs_load").await;
+
+    stage.ledger().open("pi_1", 1999, "CNY");
+    assert!(stage.ledger().pay("pi_1"));
+    stage.execute("insert into attempts values (1, 'pi_1')").await;
+
+    stage.hurry_until("refunds where trade_no = 'pi_1'").await;
+    process.stop().await;
+    stage.finish().await;
+}
