@@ -83,10 +83,12 @@ fuzz: ## parse random messages for a minute
 guards: ## remove conditions one at a time, and list those that no test misses: twenty, or SAMPLE=all; FILES=timers/ selects files
 	@scripts/guards $(if $(filter-out all,$(SAMPLE)),--sample $(SAMPLE)) $(if $(SEED),--seed $(SEED)) $(FILES)
 
-test-schedules: build ## close ten thousand orders with random payments at several gateways while processes are killed
+test-schedules: build ## run ten thousand orders through random payments and crashes, and as many through the actions of staff
 	@$(CARGO) test --quiet --test promises -- --list schedules | grep -q ': test$$' || { echo "error: no test is named schedules" >&2; exit 1; }
 	OVERDUE_TEST_SEED=$${OVERDUE_TEST_SEED:-$$(date +%s)} OVERDUE_TEST_SCHEDULES=10000 \
 	  $(LOCAL) $(CARGO) test --test promises -- schedules --nocapture --test-threads 8
+	OVERDUE_TEST_SEED=$${OVERDUE_TEST_SEED:-$$(date +%s)} OVERDUE_TEST_SCHEDULES=2500 \
+	  $(LOCAL) $(CARGO) test --test postgres_shops -- schedules:: --nocapture
 
 test-console: build ## test the console with a million orders and sixty tabs; renew the pictures in docs/console/
 	OVERDUE_WRITE_DEFINITIONS=1 scripts/test all console

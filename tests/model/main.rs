@@ -23,8 +23,11 @@
 //!
 //! Time is not modelled: the deadline is past, and every wait that is due has passed. The model assumes one thing about
 //! delays: a prepay that was in flight at the deadline appears at its gateway before `payable_until`.
+//!
+//! [`groups`] is a second model, of what happens to the money afterwards.
 
 mod authorizations;
+mod groups;
 mod mistake;
 mod properties;
 mod protocol;

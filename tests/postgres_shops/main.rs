@@ -16,6 +16,7 @@ mod numbers;
 mod pauses;
 mod processes;
 mod reconcile_command;
+mod schedules;
 mod schemas;
 mod search;
 mod select_only;
