@@ -116,6 +116,30 @@ async fn an_order_gets_the_remaining_transaction_only_if_it_is_paid_and_has_no_o
 }
 
 #[tokio::test]
+async fn the_last_unclear_payment_stays_listed_if_its_order_has_an_accepted_one() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a b", "paid", "0").await;
+    for (order, resolution) in [("a", "accepted"), ("b", "resolved")] {
+        insert_entry(&world, order, &format!("{order}/0"), "wrong_amount").await;
+        let end = format!(
+            "select overdue_end_entry(refund_no, '{resolution}', 'x') from refunds where trade_no = '{order}/0'"
+        );
+        arrange(&world, &end).await;
+    }
+
+    for order in ["a", "b"] {
+        let returned = format!("{order}/1");
+        insert_entry(&world, order, &returned, "unclear_surplus").await;
+        insert_entry(&world, order, &format!("{order}/2"), "unclear_surplus").await;
+        return_payment(&world, order, &returned).await.unwrap();
+    }
+
+    let open = "select order_id, trade_no from refunds where state = 'needs_person'";
+    assert_table(&world, open, &[["a", "a/2"]]).await;
+    world.close().await;
+}
+
+#[tokio::test]
 async fn the_same_trade_number_at_another_gateway_does_not_make_a_payment_joint() {
     let world = World::without_broker().await;
     insert_orders(&world, "a", "closed", "0").await;

@@ -18,12 +18,15 @@ returned as materialized (
          overdue_end_entry(e.refund_no, 'returned', 'returned by hand as ' || r.refund_no)
 ),
 
--- Of several payments of which any could be surplus, the order keeps the last one that is left.
+-- Of several payments of which any could be surplus, the order keeps the last one that is left, unless an operator
+-- has accepted another one for it.
 remaining as materialized (
     select min(r.refund_no) as refund_no, min(r.transaction_id) as transaction_id,
            bool_and(r.state = 'needs_person' and r.obstacle is null and e.is_order_paid) as is_kept
     from entry e join refunds r on r.order_id = e.order_id and r.cause = e.cause
     where e.cause = 'unclear_surplus' and r.refund_no <> $1 and coalesce(r.resolution, 'accepted') = 'accepted'
+      and not exists (select from refunds other
+                      where other.order_id = e.order_id and other.resolution = 'accepted' and other.cause <> e.cause)
     having count(*) = 1
 ),
 kept as materialized (

@@ -124,7 +124,10 @@ impl Round<'_> {
             payments.iter().any(|p| p.orders.contains(&order.id) && is_held(p))
         };
         if orders.iter().any(|o| o.status == "UNPAID" && holds_payment_of(o)) {
-            return Some(Fault::UnlistedWaitingOrder);
+            // An order that shares a trade with one on hold is not queried, and is parked at its deadline.
+            let is_blocked = orders.iter().any(|order| order.status == "HOLD")
+                && payments.iter().any(|payment| payment.orders.len() > 1);
+            return (!is_blocked).then_some(Fault::UnlistedWaitingOrder);
         }
 
         let needy = Vec::from_iter(orders.iter().filter(|order| order.needs_money(self.names_payments)));

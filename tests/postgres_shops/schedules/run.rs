@@ -3,9 +3,7 @@
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-use database::Purpose;
 use futures_util::{StreamExt as _, stream};
-use store::{RemoteOrderTable, RemoteTrade};
 use tests::{Process, Random, World};
 
 use super::group::{Group, Kept, Order};
@@ -41,6 +39,8 @@ const PROGRESS: &str = "
          + (select count(*) from payments) + (select count(*) from payments where state <> 'open')
          + (select coalesce(sum(hashtext(concat(refund_no, state, obstacle, order_id))::bigint), 0)::bigint from refunds)";
 
+const LATE_REVIEWS: &str = "group_reviews where due_at < now() - interval '4 seconds'";
+
 /// Abilities of the shop file.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ShopKind {
@@ -55,7 +55,6 @@ pub(super) struct Entry {
     pub(super) order_id: i64,
     pub(super) trade_no: String,
     pub(super) reason: String,
-    amount_minor: i64,
 }
 
 pub(super) struct Run {
@@ -119,17 +118,17 @@ impl Run {
         let orders_before = Vec::from_iter(groups.iter().map(|group| group.orders.clone()));
 
         let submitted = stream::iter(&decisions).map(|(_, entry, action)| self.decide(entry, action));
-        let results: Vec<bool> = submitted.buffered(4).collect().await;
-        for ((at, entry, action), is_done) in decisions.iter().zip(results) {
-            note_decision(groups[*at], entry, action, is_done, &before);
+        let results: Vec<Option<i64>> = submitted.buffered(4).collect().await;
+        for ((at, entry, action), decided_minor) in decisions.iter().zip(results) {
+            note_decision(groups[*at], entry, action, decided_minor, &before);
         }
 
         self.announce(&changed).await;
         self.judge_when_idle(&mut groups, &orders_before, &before).await;
     }
 
-    /// Submits a decision, and returns true if it has succeeded.
-    async fn decide(&self, entry: &Entry, action: &str) -> bool {
+    /// Submits a decision. If it has succeeded, returns the amount that its entry showed by then.
+    async fn decide(&self, entry: &Entry, action: &str) -> Option<i64> {
         let Entry { refund_no, reason, .. } = entry;
         let url = format!("{}/console/act/{action}", self.process.http_base().await);
         let form = format!("refund_no={refund_no}&cause={reason}&note=agreed");
@@ -139,8 +138,10 @@ impl Run {
         let location = response.headers()["location"].to_str().unwrap();
         let (_, id) = location.rsplit_once("done=").unwrap();
 
-        let done = format!("operator_actions where id = {id} and state = 'done'");
-        self.stage.count(&done).await == 1
+        let amount = "select amount_minor from refunds, operator_actions a
+                      where refund_no = $1 and a.id = $2::bigint and a.state = 'done'";
+        let amount = sqlx::query_scalar(amount).bind(refund_no).bind(id);
+        amount.fetch_optional(&self.stage.world.pool).await.unwrap()
     }
 
     /// Makes Overdue read changed orders and review their entries, instead of waiting for its polls.
@@ -150,26 +151,7 @@ impl Run {
              insert into group_reviews (order_id)
              select order_id from refunds where state = 'needs_person' and order_id = any(array{ids:?}::text[])"
         );
-        self.store_trades_of_blocked_orders().await;
         self.stage.world.execute(&statements).await;
-    }
-
-    /// Only the search reads the trades of a waiting order that shares one with an order on hold.
-    async fn store_trades_of_blocked_orders(&self) {
-        let query = r#"
-            select order_id::text, trade_no
-            from "Shop".attempts join "Shop"."Order" o on o.id = order_id and o."orderStatus" = 'UNPAID'
-            where order_id in (select a.order_id from "Shop".attempts a join "Shop".attempts b using (trade_no)
-                               join "Shop"."Order" held on held.id = b.order_id and held."orderStatus" = 'HOLD')"#;
-        let rows: Vec<(String, String)> = sqlx::query_as(query).fetch_all(&self.stage.world.pool).await.unwrap();
-
-        let trades = Vec::from_iter(rows.into_iter().map(|(id, trade_no)| RemoteTrade {
-            order_id: id.parse().unwrap(),
-            gateway: "stripe".to_owned(),
-            trade_no,
-        }));
-        let table = RemoteOrderTable::new(self.stage.world.client(1, Purpose::Settle));
-        table.remember_trades(&trades).await.unwrap();
     }
 
     async fn judge_when_idle(&self, groups: &mut [&mut Group], orders_before: &[Vec<Order>], before: &Holdings) {
@@ -179,7 +161,7 @@ impl Run {
             self.stage.world.execute(HURRY).await;
             tokio::time::sleep(Duration::from_secs(1)).await;
             let current = self.stage.world.query_i64(PROGRESS).await;
-            if current != progress.0 {
+            if current != progress.0 || self.stage.count(LATE_REVIEWS).await > 0 {
                 progress = (current, Instant::now());
             }
             if progress.1.elapsed() < IDLE_AFTER {
@@ -233,19 +215,18 @@ impl Run {
 
     /// Returns the open entries of each group.
     async fn open_entries(&self, groups: &[&mut Group]) -> Vec<Vec<Entry>> {
-        let query = "select refund_no, order_id::bigint, trade_no, amount_minor,
+        let query = "select refund_no, order_id::bigint, trade_no,
                             overdue_entry_reason(kind, cause, obstacle) as reason
                      from refunds where state = 'needs_person' order by order_id, trade_no, refund_no";
         let rows = sqlx::query_as(query).fetch_all(&self.stage.world.pool).await.unwrap();
 
         let mut by_order: HashMap<i64, Vec<Entry>> = HashMap::new();
-        for (refund_no, order_id, trade_no, amount_minor, reason) in rows {
+        for (refund_no, order_id, trade_no, reason) in rows {
             by_order.entry(order_id).or_default().push(Entry {
                 refund_no,
                 order_id,
                 trade_no,
                 reason,
-                amount_minor,
             });
         }
 
@@ -296,8 +277,9 @@ impl Run {
 }
 
 /// Records what a decision has explained.
-fn note_decision(group: &mut Group, entry: &Entry, action: &str, is_done: bool, holdings: &Holdings) {
+fn note_decision(group: &mut Group, entry: &Entry, action: &str, decided_minor: Option<i64>, holdings: &Holdings) {
     let Entry { trade_no, reason, .. } = entry;
+    let is_done = decided_minor.is_some();
     group.history.push(format!("{action} {trade_no} ({reason}): {is_done}"));
     let payment = group.payments.iter_mut().find(|payment| payment.trade_no == *trade_no);
     let Some(payment) = payment.filter(|_| is_done) else {
@@ -308,7 +290,7 @@ fn note_decision(group: &mut Group, entry: &Entry, action: &str, is_done: bool, 
         "payment-accept" => {
             payment.decision = Some(Kept::Accepted);
             payment.is_kept_in_addition = reason == "kept_payment_changed";
-            if holdings.rest(trade_no) < entry.amount_minor {
+            if Some(holdings.rest(trade_no)) < decided_minor {
                 group.fault = Some(Fault::AcceptedAfterRefund);
             }
             false

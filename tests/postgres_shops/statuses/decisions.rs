@@ -120,3 +120,32 @@ async fn an_attempt_that_the_shop_stores_after_a_cancellation_is_found() {
     process.stop().await;
     stage.finish().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_order_that_cannot_close_because_of_another_one_still_counts_as_waiting() {
+    let stage = Stage::open(World::new().await).await;
+    stage.use_joint_payments(true, false).await;
+    let process = stage.run().await;
+    stage.wait_for_row("order_book where seen_until is not null").await;
+
+    stage.ledger().open("pi_1", 3000, "CNY");
+    assert!(stage.ledger().pay("pi_1"));
+    let orders = r#"insert into "Order" (id, minutes) values (1, 0.001), (2, 0.001);
+                    insert into attempts values (1, 'pi_1'), (2, 'pi_1')"#;
+    stage.execute(orders).await;
+    stage
+        .wait_for_row("refunds, (select from payments offset 1) both_trades")
+        .await;
+
+    stage
+        .execute(r#"update "Order" set "orderStatus" = 'HOLD' where id = 1"#)
+        .await;
+    let resolve = "select overdue_end_entry(refund_no, 'resolved', 'x') from refunds";
+    stage.world.execute(resolve).await;
+
+    stage
+        .wait_for_row("refunds where order_id = '2' and cause = 'resolved_but_waiting'")
+        .await;
+    process.stop().await;
+    stage.finish().await;
+}

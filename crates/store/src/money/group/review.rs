@@ -25,7 +25,7 @@ pub enum GroupChange<'a> {
     Refunded(&'a Row),
     /// The payment of this resolved entry has gone back while an order waited or was in doubt, so it pays no order.
     PaidBack(&'a Row),
-    /// The payment has paid another order, and the decision table has yet to decide for this pending one.
+    /// The payment has paid another order, and the decision table has yet to decide for this open one.
     Decide(&'a GroupOrder, &'a GroupPayment),
 }
 
@@ -106,8 +106,7 @@ impl Group {
     /// Returns the orders that still wait for a payment which needs no operator.
     fn passed_over<'a>(&'a self, payment: &'a GroupPayment) -> impl Iterator<Item = &'a GroupOrder> {
         self.orders.iter().filter(|order| {
-            (payment.standing(), &order.state) == (Standing::Ordinary, &CurrentOrder::Pending)
-                && payment.blocked_orders.contains(&order.id)
+            payment.standing() == Standing::Ordinary && order.is_open() && payment.blocked_orders.contains(&order.id)
         })
     }
 
@@ -251,7 +250,7 @@ impl Group {
             // The stock may have returned twice.
             (PaidAfterClose, CurrentOrder::Ended) => CancelledAgain,
             (PaidAfterRefund, CurrentOrder::Ended) if order.has_ended_before => CancelledAgain,
-            (PaidAfterRefund, CurrentOrder::Unclassified) => return None,
+            (PaidAfterRefund | ResolvedButWaiting, CurrentOrder::Unclassified) => return None,
             (PaidAfterRefund, _) if self.lost_payment(order).is_none() => return Some(EntryChange::EndNotice),
             (ResolvedButWaiting, _) if self.blocking_payment(order).is_none() => {
                 // The entry for a lost payment must exist before this one ends.

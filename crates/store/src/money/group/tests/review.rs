@@ -140,6 +140,7 @@ fn a_notice_ends_with_its_reason() {
             Some(Advise(CancelledAgain, None)),
         ),
         (waiting(Pending), None),
+        (waiting(Unclassified), None),
         (waiting(PAID), Some(EndNotice)),
         (waiting(Ended), Some(EndNotice)),
     ] {
