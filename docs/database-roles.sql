@@ -47,7 +47,7 @@ grant select, insert, update on parked to overdue_relay;
 grant select, update (status, paid_at, closed_at, transaction_id) on orders to overdue_worker;
 grant select on order_items to overdue_worker;
 grant select, update (available, reserved) on inventory to overdue_worker;
-grant insert, select (order_id, from_status, to_status, at) on order_log to overdue_worker;
+grant insert, select (id, order_id, from_status, to_status, at, idempotency_key) on order_log to overdue_worker;
 grant select (key), insert on idempotency_keys to overdue_worker;
 grant insert on outbox to overdue_worker;
 grant select, delete on unreserved_orders to overdue_worker;
@@ -76,7 +76,6 @@ grant execute on function overdue_arm, overdue_cancel to overdue_worker;
 grant insert (id, status, amount_minor, currency, payment_deadline, created_at, paid_at),
     update (amount_minor, currency, payment_deadline, created_at) on orders to overdue_mirror;
 grant select, insert, update, delete on shop_closes, shop_rechecks, trade_closes, hook_calls to overdue_mirror;
-grant select (id, idempotency_key) on order_log to overdue_mirror;
 grant update (searched_to, old_before, old_orders, shop_away_since, shop_problem, seen_until, has_recent_old_orders)
     on order_book to overdue_mirror;
 grant select on replaced_orders to overdue_mirror;

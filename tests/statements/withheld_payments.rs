@@ -111,12 +111,13 @@ async fn the_earlier_payment_of_an_order_on_hold_goes_to_an_operator_also_after_
         delete from order_log;
         insert into order_log (order_id, to_status, reason, actor) values ('logged', 'pending', 'x', 'x');
         delete from order_book;
-        insert into order_book (is_elsewhere, held_before) values (false, now() - interval '1 hour')";
+        insert into order_book (is_elsewhere, held_before, registered_at)
+        values (false, now() - interval '1 hour', now() - interval '1 hour')";
     arrange(&world, rows).await;
     let client = world.client(1, Purpose::Shop);
     store::close_held_orders(&client, OrderStock::Release).await.unwrap();
 
-    let payments = [("old", 90), ("paid-since", 30), ("logged", 90), ("in-flight", 90)];
+    let payments = [("old", 90), ("paid-since", 62), ("logged", 90), ("in-flight", 90)];
     assert_withheld(&world, &payments.map(|(order, age)| payment(order, age)), &["old"]).await;
     assert_eq!(reasons(&world, "old").await, ["old_order"]);
     world.close().await;

@@ -59,12 +59,13 @@ async fn two_versions_agree_about_payments() {
         4
     );
 
-    current
-        .run(
-            &world,
-            &["order", "return-payment", "before-wrong", "--reason", "too little"],
-        )
-        .await;
+    // The old process applies no pending decision, so the command queries the gateway itself.
+    let mut command = current.command(
+        &world,
+        &["order", "return-payment", "before-wrong", "--reason", "too little"],
+    );
+    let output = command.envs(wechat_environment(&simulator)).output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
     let refunded = "select count(*) from refunds where kind = 'refund' and state = 'succeeded'";
     eventually("the old process refunds it", async || {
         world.query_i64(refunded).await == 3

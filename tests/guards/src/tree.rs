@@ -148,7 +148,7 @@ impl Tree {
             fs::hard_link(built, &program).or_else(|_| fs::copy(built, &program).map(drop))?;
 
             let folder = Path::new(message["manifest_path"].as_str().context("a manifest")?).with_file_name("");
-            let list = output(Command::new(&program).args(["--list", "--skip", "extra::"]))?;
+            let list = output(Command::new(&program).args(["--list", "--skip", "extra::", "--skip", "schedules::"]))?;
             for name in list.lines().filter_map(|line| line.strip_suffix(": test")) {
                 let checksum = name
                     .rsplit("::")

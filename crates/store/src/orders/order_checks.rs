@@ -11,7 +11,6 @@ use time::OffsetDateTime;
 
 use super::order_store::{LoadedOrder, Reply, ShopStatus, StoreResult};
 use crate::StoreError;
-use crate::group::Groups;
 
 /// Read access to orders that a check must not sync. A sync copies a remote order, and the sweep then closes it or
 /// decides about its payments.
@@ -163,7 +162,10 @@ impl OrderChecks {
 
     /// Has a worker compare the payments and orders of this order's group.
     pub async fn request_review(&self, id: &OrderId) -> Result<(), StoreError> {
-        Groups::new(self.client.clone()).request_review(id.as_str()).await
+        self.client
+            .execute("select overdue_review_group($1)", &[&id.as_str()])
+            .await?;
+        Ok(())
     }
 
     /// Records whether a query has found money. A slow query that has found none leaves the result of a later one.
