@@ -122,7 +122,7 @@ async fn pages_and_results_of_actions_are_chinese() {
     let (newest, oldest) = ("/console/actions", "/console/actions?before=50");
     let english = console.page(newest).await + &console.page(oldest).await;
     for result in [
-        "order A-3 is paid",
+        "done on your decision alone",
         "this payment does not need a decision",
         "requires the role act",
         "an older result",
@@ -130,7 +130,7 @@ async fn pages_and_results_of_actions_are_chinese() {
         assert!(english.contains(result), "{result}: {english}");
     }
     let chinese = reader.read(console.get(newest)).await + &reader.read(console.get(oldest)).await;
-    for result in ["订单 A-3 已支付", "这笔付款目前无需处理", "a newer result"] {
+    for result in ["已仅凭你的决定执行", "这笔付款目前无需处理", "a newer result"] {
         assert!(chinese.contains(result), "{result}: {chinese}");
     }
     assert!(!chinese.contains("发生错误"), "a rejection has no reason: {chinese}");

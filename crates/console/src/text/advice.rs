@@ -17,6 +17,7 @@ pub(crate) fn check_rule<'a>(name: &str, english: &'a str, language: Language) -
         "keys_kept" => "幂等键记录为已关闭的订单都已关闭，或曾重新打开",
         "paid_once" => "支付网关上的每笔付款都已入账或正在退款",
         "one_payment_kept" => "每个订单只保留一笔付款，其余的已退款或待人工处理",
+        "groups_balance" => "商城实收的款项与已支付订单相符，否则差额已有解释或已列为待处理事项",
         "revived_by_payment" => "因逾期付款而恢复的订单都曾因超时关闭，且有该笔付款的记录",
         "no_refund_of_paid" => "已支付订单的付款没有被退款",
         "asked_before_close" => "需要查单的订单都在查单后才关闭",
