@@ -84,9 +84,9 @@ impl Group {
     #[must_use]
     pub fn needs_queries(&self) -> bool {
         let is_open = |notice: &Notice| notice.row.state == RowState::Open && notice.transaction_id.is_some();
+        let may_need_money = |order: &GroupOrder| order.is_paid() || order.is_open();
         let needs_query = |payment: &GroupPayment| {
-            payment.open_row().is_some()
-                || (payment.is_newly_resolved && self.orders_of(payment).any(GroupOrder::is_paid))
+            payment.open_row().is_some() || (payment.is_newly_resolved && self.orders_of(payment).any(may_need_money))
         };
 
         self.payments.iter().any(needs_query) || self.notices.iter().any(is_open) || !self.differences().is_empty()

@@ -191,6 +191,15 @@ fn an_order_that_a_joint_payment_has_not_paid_is_decided_next() {
 }
 
 #[test]
+fn a_resolved_payment_is_queried_once_unless_its_order_has_ended() {
+    for (order, expected) in [(Unclassified, true), (Ended, false)] {
+        let resolved = group(&[order], [payment("a").ended(Resolved, WrongAmount)]);
+        let resolved = resolved.changed(|group| group.payments[0].is_newly_resolved = true);
+        assert_eq!(resolved.needs_queries(), expected);
+    }
+}
+
+#[test]
 fn an_unknown_fact_changes_nothing() {
     let listed = || payment("a").listed(MissedByShop).with(Returned);
 
