@@ -149,3 +149,92 @@ async fn an_order_that_cannot_close_because_of_another_one_still_counts_as_waiti
     process.stop().await;
     stage.finish().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_order_on_hold_of_a_joint_payment_is_listed_after_the_other_one_is_paid() {
+    let stage = Stage::open(World::new().await).await;
+    stage.use_joint_payments(true, false).await;
+    let process = stage.run().await;
+    stage.wait_for_row("order_book where seen_until is not null").await;
+    stage
+        .execute(r#"insert into "Order" (id, minutes) values (1, 600), (2, 600)"#)
+        .await;
+    stage.wait_for_row("(select from orders offset 1) both_orders").await;
+
+    stage.ledger().open("pi_1", 3998, "CNY");
+    assert!(stage.ledger().pay("pi_1"));
+    let hold = r#"update "Order" set "orderStatus" = 'HOLD' where id = 2;
+                  insert into attempts values (1, 'pi_1'), (2, 'pi_1')"#;
+    stage.execute(hold).await;
+    stage.cli(&["order", "check", "2"]).await;
+    stage.wait_for_row("received_payments").await;
+    let skip_wait = "update received_payments set received_at = now() - interval '11 minutes';
+                     update payments set ask_at = now()";
+    stage.world.execute(skip_wait).await;
+    stage.wait_for_row("refunds").await;
+
+    stage
+        .execute(r#"update "Order" set "orderStatus" = 'PAID', paid_with = 'pi_1' where id = 1"#)
+        .await;
+    stage.cli(&["order", "check", "1"]).await;
+    stage
+        .wait_for_row("payments where order_id = '1' and state = 'paid'")
+        .await;
+    stage
+        .wait_for_row("refunds where order_id = '2' and state = 'needs_person'")
+        .await;
+
+    process.stop().await;
+    stage.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_accepted_joint_payment_makes_a_further_payment_of_each_order_surplus() {
+    let stage = Stage::open(World::new().await).await;
+    stage.use_joint_payments(false, false).await;
+    let process = stage.run().await;
+    stage.wait_for_row("order_book where seen_until is not null").await;
+    stage
+        .execute(r#"insert into "Order" (id, minutes) values (1, 600), (2, 600)"#)
+        .await;
+    stage.wait_for_row("(select from orders offset 1) both_orders").await;
+
+    // The second payment is older than the marking of its order, so its time proves nothing.
+    for (trade_no, amount_minor) in [("pi_joint", 3498), ("pi_further", 1999)] {
+        stage.ledger().open(trade_no, amount_minor, "CNY");
+        assert!(stage.ledger().pay(trade_no));
+    }
+    let pay =
+        r#"insert into attempts values (1, 'pi_joint'), (2, 'pi_joint'); update "Order" set "orderStatus" = 'PAID'"#;
+    stage.execute(pay).await;
+    stage.cli(&["order", "check", "1"]).await;
+    stage
+        .wait_for_row("refunds, (select from payments offset 1) both_trades")
+        .await;
+
+    let listed = stage.world.query_i64("select order_id::bigint from refunds").await;
+    let (is_accepted, output) = stage
+        .cli(&["order", "accept-payment", &listed.to_string(), "--reason", "x"])
+        .await;
+    assert!(is_accepted, "{output}");
+    stage
+        .wait_for_row("order_book where not exists (select from group_reviews)")
+        .await;
+
+    let other = 3 - listed;
+    stage
+        .execute(&format!("insert into attempts values ({other}, 'pi_further')"))
+        .await;
+    stage
+        .world
+        .execute(&format!(
+            "insert into outbox (order_id, due_at) values ('{other}', now())"
+        ))
+        .await;
+    stage
+        .wait_for_row("refunds where trade_no = 'pi_further' and state = 'needs_person'")
+        .await;
+
+    process.stop().await;
+    stage.finish().await;
+}

@@ -107,12 +107,16 @@ impl Groups {
         self.execute("select overdue_reduce_entry($1, 0)", &[&number]).await
     }
 
-    /// Makes a worker query the trade of an order now, and pass its payment to the decision table.
+    /// Has the trade of an order queried now, and its payment passed to the decision table. Early queries do that only
+    /// for a pending order, and the sweep for any other.
     pub async fn request_decision(&self, order: &GroupOrder, payment: &GroupPayment) -> Result<(), StoreError> {
-        let hurry = "update payments set ask_at = statement_timestamp(), early_at = statement_timestamp()
+        let hurry = "update payments
+                     set ask_at = statement_timestamp(), early_at = case when $4 then statement_timestamp() end
                      where (order_id, gateway, trade_no) = ($1, $2, $3)
                        and (state = 'open' and ask_at > statement_timestamp()) is true";
-        self.execute(hurry, &[&order.id, &payment.gateway, &payment.trade_no])
+
+        let is_pending = order.state == CurrentOrder::Pending;
+        self.execute(hurry, &[&order.id, &payment.gateway, &payment.trade_no, &is_pending])
             .await
     }
 

@@ -308,6 +308,11 @@ matched as (
       -- Money without a known order has the trade number in place of the order ID.
       and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
       and r.refund_no not in (select number from entries)
+      -- No later decision may list the payment for another order that is unclassified.
+      and (r.order_id = j.id or not exists (
+          select from orders o
+          where o.id = (select r.order_id collate "default")
+            and overdue_shop_status(r.order_id, o.status::text) = 'unclassified' offset 0))
 ),
 
 -- The entry of a payment replaces the one that remote/paid_after_close.sql has created for its order.
@@ -352,6 +357,8 @@ reviewed as materialized (
     select overdue_review_group(id) from judged j
     where exists (select from refunds r where r.order_id = j.id offset 0)
        or exists (select from refunds r where r.trade_no = j.trade_no offset 0)
+       -- The order may also have an accepted joint payment, whose entry is at another order.
+       or j.reason = 'recorded_by_shop'
 )
 
 -- The result per order, which pay.rs converts to a `PaymentOutcome`.
