@@ -195,12 +195,14 @@ async fn a_found_payment_is_recordable_after_the_time_of_the_callback() {
 
 #[tokio::test]
 async fn a_decided_payment_is_claimed_again_only_if_it_may_still_pay_its_order() {
-    let world = world_with_attempts("undecided on_time wrong_amount", "1 hour").await;
-    for reason in ["undecided", "on_time", "wrong_amount"] {
+    let world = world_with_attempts("undecided on_time revived wrong_amount", "1 hour").await;
+    for reason in ["undecided", "on_time", "revived", "wrong_amount"] {
         store_found(&world, reason, Some(60)).await;
     }
-    let decisions = "update received_payments
-                     set reason = order_id, outcome = case order_id when 'on_time' then 'applied' else 'operator' end";
+    let decisions = "
+        update received_payments
+        set reason = order_id, outcome = case when order_id in ('on_time', 'revived') then 'applied' else 'operator' end;
+        update orders set status = 'paid', paid_at = now() where id = 'revived'";
     arrange(&world, decisions).await;
 
     assert_eq!(claim(&world).await, ["on_time!", "undecided!"]);
@@ -231,5 +233,75 @@ async fn a_change_of_the_schedule_applies_to_open_trades() {
     pass(&world, 300).await;
     assert_eq!(claim(&world).await, ["a", "b"]);
     assert_rows(&world, NEXT_AGE_S, &[]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_restart_skips_the_trades_of_ended_orders() {
+    let world = world_with_attempts("waiting cancelled", "1 hour").await;
+    let changes = "update orders set status = 'cancelled' where id = 'cancelled';
+                   update payments set attempt_at = now() - interval '1 day', ask_at = now() + interval '1 hour'";
+    arrange(&world, changes).await;
+
+    let client = world.client(1, Purpose::Settle);
+    EarlySchedule::restart_open_trades(&client).await.unwrap();
+
+    let restarted = "select order_id from payments where attempt_at > now() - interval '1 hour'";
+    assert_rows(&world, restarted, &["waiting"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_sweep_takes_over_a_late_query_only_if_its_order_has_ended_and_is_past_its_deadline() {
+    let world = world_with_attempts("extended ended", "1 hour").await;
+    let changes = "
+        update orders set status = 'cancelled', payment_deadline = now() where id = 'ended';
+        insert into order_log (order_id, from_status, to_status, reason, actor)
+        values ('extended', 'pending', 'pending', 'deadline moved', 'shop')";
+    arrange(&world, changes).await;
+    pass(&world, 180).await;
+
+    assert_eq!(world.store().claim_open_payments(10).await.unwrap(), [id("ended")]);
+    assert_eq!(claim(&world).await, ["extended"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_same_trade_number_at_another_gateway_does_not_affect_a_trade() {
+    let world = world_with_attempts("a", "1 hour").await;
+    let at_alipay = "
+        insert into payments (order_id, gateway, trade_no, ask_at, early_at) values ('b', 'alipay', 'a', now(), now());
+        insert into received_payments (trade_no, gateway, transaction_id, account, order_id, paid_at)
+        values ('a', 'alipay', 't-1', 'alipay', 'b', now())";
+    arrange(&world, at_alipay).await;
+    pass(&world, 60).await;
+
+    let due = world.store().claim_early_queries("wechat", 1).await.unwrap();
+    assert!(matches!(&due[..], [query] if !query.is_recordable), "{due:?}");
+
+    assert!(store_found(&world, "a", Some(0)).await > Duration::ZERO);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_found_payment_schedules_no_trade_that_is_closed_and_none_if_it_is_recorded_already() {
+    let world = world_with_attempts("open closed recorded", "1 hour").await;
+    let changes = "
+        update payments set state = 'closed' where order_id = 'closed';
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        values ('sibling', 'wechat', 'recorded', 'paid', 'recorded');
+        update payments set ask_at = now() + interval '1 day', early_at = null";
+    arrange(&world, changes).await;
+
+    for order in ["open", "closed", "recorded"] {
+        store_found(&world, order, Some(0)).await;
+    }
+
+    assert_rows(
+        &world,
+        "select order_id from payments where ask_at = early_at",
+        &["open"],
+    )
+    .await;
     world.close().await;
 }

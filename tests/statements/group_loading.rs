@@ -5,7 +5,7 @@ use store::group::{Funds, Group, Groups, RefundOrigin, RowState};
 use store::{CurrentOrder, OperatorReason, PaidWith};
 use tests::World;
 
-use crate::rows::{arrange, insert_orders};
+use crate::rows::{OrderLocation, arrange, insert_orders, insert_paid_trades_with_refunds, set_order_location};
 
 async fn load(world: &World, order: &str) -> Group {
     Groups::new(world.client(1, Purpose::Settle)).load(order).await.unwrap()
@@ -69,6 +69,8 @@ async fn a_group_follows_trades_at_the_same_gateway_from_order_to_order() {
         ];
         assert_eq!(payments, expected);
     }
+
+    assert!(!load(&world, "no-gateway").await.orders[0].has_unqueried_trade);
 
     let noticed = load(&world, "noticed").await;
     assert_eq!(
@@ -231,6 +233,8 @@ async fn an_order_of_a_shop_table_names_only_what_the_shop_or_overdue_has_writte
             ('revived', 'cancelled', 'paid', 'x', 'x'), ('named', 'pending', 'paid', 'x', 'x')";
     arrange(&world, rows).await;
 
+    // An order service has no place.
+    set_order_location(&world, OrderLocation::Remote).await;
     let own = load(&world, "inferred").await.orders.remove(0);
     assert_eq!(
         (own.state, own.stored_name),
@@ -296,6 +300,19 @@ async fn a_payment_is_newly_resolved_until_the_review_that_this_has_requested() 
             ["resolved", "reduced"].contains(&order),
             "{order}"
         );
+    }
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_payment_that_is_being_refunded_blocks_no_order() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "refunded for-an-operator", "pending", "0").await;
+    insert_paid_trades_with_refunds(&world).await;
+
+    for (order, blocked) in [("refunded", 0), ("for-an-operator", 1)] {
+        let group = load(&world, order).await;
+        assert_eq!(group.payments[0].blocked_orders.len(), blocked, "{order}");
     }
     world.close().await;
 }

@@ -82,3 +82,14 @@ async fn the_sweep_hands_payments_that_an_older_program_has_found_to_the_workers
     );
     world.close().await;
 }
+
+#[tokio::test]
+async fn a_payment_is_missed_only_at_its_own_gateway() {
+    let world = world_with_missed_payments().await;
+    let same_number = "insert into payments (order_id, gateway, trade_no) values ('other', 'alipay', 'due-fresh/0')";
+    arrange(&world, same_number).await;
+
+    let missed = "select order_id from payments p, overdue_missed_trades(order_id) where p.trade_no = 'due-fresh/0'";
+    assert_rows(&world, missed, &["due-fresh"]).await;
+    world.close().await;
+}

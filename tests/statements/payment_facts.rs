@@ -360,3 +360,40 @@ async fn a_payment_made_before_the_shop_cancelled_its_order_is_not_refunded() {
     assert_table(&world, entries, &[["disputed", "cancelled_by_shop"]]).await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn a_transaction_that_pays_another_order_closes_only_its_own_trade() {
+    let world = World::without_broker().await;
+    insert_aged_order(&world, "a", Closed).await;
+    let trades = "
+        insert into payments (order_id, gateway, trade_no, state, transaction_id) values
+            ('other', 'wechat', 'other', 'paid', 'a/1'),
+            ('a', 'wechat', 'a/1', 'open', null), ('a', 'alipay', 'a/1', 'open', null), ('a', 'wechat', 'a/2', 'open', null)";
+    arrange(&world, trades).await;
+
+    record_local(&world, &payment("a", 1)).await;
+
+    let closed = "select gateway || ' ' || trade_no from payments where state = 'closed'";
+    assert_rows(&world, closed, &["wechat a/1"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn an_accepted_payment_proves_that_overdue_has_paid_the_order_only_in_a_shops_table() {
+    let world = World::without_broker().await;
+
+    for (order, place) in [("in-service", "null"), ("in-table", "'x'")] {
+        insert_aged_order(&world, order, Paid).await;
+        let book = format!(
+            "delete from order_book;
+             insert into order_book (is_elsewhere, place, registered_at) values (true, {place}, '2020-01-01Z')"
+        );
+        arrange(&world, &book).await;
+
+        record_remote(&world, &payment(order, 40), Paid, Accepted).await;
+    }
+
+    let applied = "select order_id from payments where is_applied_by_overdue";
+    assert_rows(&world, applied, &["in-table"]).await;
+    world.close().await;
+}

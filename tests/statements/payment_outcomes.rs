@@ -2,7 +2,7 @@
 
 use tests::World;
 
-use crate::rows::{arrange, assert_rows, assert_table, insert_orders};
+use crate::rows::{ENTRIES, arrange, assert_rows, assert_table, insert_orders};
 
 #[tokio::test]
 async fn only_the_payments_own_entries_decide_its_outcome() {
@@ -72,5 +72,48 @@ async fn another_id_of_a_payment_is_resolved_only_at_the_orders_gateway() {
 
     let resolved = "select gateway, overdue_transaction_named(order_id, 'ch_1') from payments";
     assert_table(&world, resolved, &[["stripe", "pi_1"], ["wechat", "ch_1"]]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_outcome_of_an_ended_entry_shows_what_became_of_its_money() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "free reduced returned kept-too kept-instead", "paid", "0").await;
+    let rows = format!(
+        "{ENTRIES};
+         update orders set transaction_id = 'other';
+         select overdue_end_entry(id, case when id like 'kept-%' then 'accepted' else 'resolved' end, 'x') from orders;
+         update refunds set amount_minor = 0 where order_id in ('free', 'returned');
+         update refunds set went_back = true where order_id in ('reduced', 'returned');
+         update refunds set obstacle = 'kept_payment_changed' where order_id = 'kept-instead'"
+    );
+    arrange(&world, &rows).await;
+
+    let outcomes = "select id, coalesce(reason, outcome)
+                    from orders, overdue_payment_outcome(id || '/1', 'wechat', id || '/1', '0')";
+    let expected = [
+        ["free", "left_by_operator"],
+        ["kept-instead", "applied"],
+        ["kept-too", "left_by_operator"],
+        ["reduced", "left_by_operator"],
+        ["returned", "returned_by_shop"],
+    ];
+    assert_table(&world, outcomes, &expected).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_payment_of_a_cancelled_order_is_left_to_the_shop_only_if_the_order_was_paid_before() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "paid pending", "cancelled", "0").await;
+    let rows = "
+        insert into payments (order_id, trade_no, gateway, transaction_id, state)
+        select id, id, 'wechat', id, 'paid' from orders;
+        insert into order_log (order_id, from_status, to_status, reason, actor)
+        select id, id, 'cancelled', 'x', 'shop' from orders";
+    arrange(&world, rows).await;
+
+    let outcomes = "select id, outcome from orders, overdue_payment_outcome(id, 'wechat', id, '0')";
+    assert_table(&world, outcomes, &[["paid", "left_to_shop"]]).await;
     world.close().await;
 }

@@ -4,7 +4,7 @@ use order::ReportedPayment;
 use store::{Mismatch, ReceivedPayment, UnmatchedPayment};
 use tests::World;
 
-use crate::rows::{HOUR, arrange, assert_rows, cny, id, insert_orders};
+use crate::rows::{HOUR, arrange, assert_rows, assert_table, cny, id, insert_orders};
 
 /// Returns a report from WeChat Pay whose trade number and transaction ID are the order's ID.
 fn report(order: &str) -> ReceivedPayment {
@@ -20,6 +20,16 @@ fn report(order: &str) -> ReceivedPayment {
         },
         other_ids: Vec::new(),
     }
+}
+
+/// Returns true if the payment needs an operator.
+async fn record_unmatched(world: &World, payment: ReceivedPayment, mismatch: Mismatch) -> bool {
+    let unmatched = UnmatchedPayment {
+        payment,
+        mismatch,
+        problem: "details".to_owned(),
+    };
+    world.store().record_unmatched(&unmatched).await.unwrap()
 }
 
 #[tokio::test]
@@ -56,14 +66,48 @@ async fn a_payment_without_an_order_adds_no_trade_to_an_order_whose_id_is_its_tr
         (without_order, Mismatch::UnknownOrder),
         (report("underpaid"), Mismatch::WrongAmount),
     ] {
-        let unmatched = UnmatchedPayment {
-            payment,
-            mismatch,
-            problem: "details".to_owned(),
-        };
-        assert!(world.store().record_unmatched(&unmatched).await.unwrap());
+        assert!(record_unmatched(&world, payment, mismatch).await);
     }
 
     assert_rows(&world, "select order_id from payments", &["underpaid"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_later_report_that_names_an_order_assigns_the_payment() {
+    let world = World::without_broker().await;
+    let reported_for = |order| ReceivedPayment {
+        id: order,
+        ..report("trade")
+    };
+
+    record_unmatched(&world, reported_for(None), Mismatch::UnknownOrder).await;
+    record_unmatched(&world, reported_for(Some(id("a"))), Mismatch::WrongAmount).await;
+
+    assert_rows(&world, "select order_id from received_payments", &["a"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_repeated_report_keeps_a_final_outcome_and_follows_an_operators_decision() {
+    let world = World::without_broker().await;
+    for order in ["applied", "resolved"] {
+        record_unmatched(&world, report(order), Mismatch::WrongAmount).await;
+    }
+    let decisions = "
+        insert into payments (order_id, gateway, trade_no, state, transaction_id)
+        values ('applied', 'wechat', 'applied', 'paid', 'applied');
+        update received_payments set outcome = order_id where order_id = 'applied';
+        select overdue_end_entry(refund_no, 'resolved', 'x') from refunds;
+        select overdue_add_notice('notice', 'resolved_but_waiting', 'resolved', 'wechat', 'resolved', 'resolved', 1999,
+                                  'CNY', 'x', null)";
+    arrange(&world, decisions).await;
+
+    for order in ["applied", "resolved"] {
+        assert!(!record_unmatched(&world, report(order), Mismatch::WrongAmount).await);
+    }
+
+    let expected = [["applied", "applied"], ["resolved", "left_to_shop"]];
+    assert_table(&world, "select order_id, outcome from received_payments", &expected).await;
     world.close().await;
 }

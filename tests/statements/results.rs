@@ -103,3 +103,16 @@ async fn a_period_is_incomplete_if_an_older_program_has_worked_in_it() {
     assert_eq!(results(&world, 1).await, Results::default());
     world.close().await;
 }
+
+#[tokio::test]
+async fn an_order_whose_currency_is_no_code_closes_and_counts_without_an_amount() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a", "pending", "-1 minute").await;
+    let as_in_a_view = "alter table orders drop constraint orders_currency_check; update orders set currency = 'yuan'";
+    arrange(&world, as_in_a_view).await;
+
+    close(&world, "a").await;
+
+    assert_eq!(results(&world, 1).await.closed.totals, totals(1, &[]));
+    world.close().await;
+}

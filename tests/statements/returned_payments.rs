@@ -1,10 +1,10 @@
-//! `waiting_payment.sql` and `return_payment.sql`: which payments an operator can refund, and what else changes then.
+//! `return_payment.sql`: which payments an operator can refund, and what else changes then.
 
 use shop::{OrderError, PaymentDecision};
 use tests::World;
 
 use crate::payment_helpers::return_payment;
-use crate::rows::{arrange, assert_rows, assert_table, id, insert_orders};
+use crate::rows::{arrange, assert_rows, assert_table, id, insert_orders, query_strings};
 
 /// Inserts a payment that waits for an operator. `number` is its trade number, transaction ID and entry number.
 async fn insert_entry(world: &World, order: &str, number: &str, cause: &str) {
@@ -171,5 +171,63 @@ async fn a_joint_payment_can_be_returned_if_its_other_order_was_paid_differently
     return_payment(&world, "a", "joint").await.unwrap();
 
     assert_rows(&world, "select trade_no from refunds where kind = 'refund'", &["joint"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_last_unclear_payment_is_accepted_only_if_its_order_is_paid_and_nothing_else_is_wrong() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "accepted-before kept revised", "paid", "0").await;
+    insert_orders(&world, "cancelled", "cancelled", "0").await;
+    let orders = ["accepted-before", "cancelled", "kept", "revised"];
+    for order in orders {
+        insert_entry(&world, order, &format!("{order}/1"), "unclear_surplus").await;
+        insert_entry(&world, order, &format!("{order}/2"), "unclear_surplus").await;
+    }
+    let changes = "select overdue_end_entry('accepted-before/2', 'accepted', 'x'),
+                          overdue_revise_entry('revised/2', 'refunded_at_gateway', null)";
+    arrange(&world, changes).await;
+
+    for order in orders {
+        return_payment(&world, order, &format!("{order}/1")).await.unwrap();
+    }
+
+    let open = "select trade_no from refunds where state = 'needs_person'";
+    assert_rows(&world, open, &["cancelled/2", "revised/2"]).await;
+    let named = "select transaction_id from orders where id = 'accepted-before'";
+    assert_rows(&world, named, &["accepted-before/2"]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn returning_a_payment_that_is_certainly_surplus_does_not_write_its_order() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a", "paid", "0").await;
+    insert_entry(&world, "a", "t-1", "other_payment").await;
+    let row_version = "select xmin from orders";
+    let before = query_strings(&world, row_version).await;
+
+    return_payment(&world, "a", "t-1").await.unwrap();
+
+    assert_eq!(query_strings(&world, row_version).await, before);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn returning_the_payment_of_a_deleted_order_closes_only_the_trades_of_other_orders() {
+    let world = World::without_broker().await;
+    insert_entry(&world, "deleted", "joint", "unknown_order").await;
+    let trades = "insert into payments (order_id, gateway, trade_no)
+                  values ('deleted', 'wechat', 'joint'), ('other', 'wechat', 'joint')";
+    arrange(&world, trades).await;
+
+    return_payment(&world, "deleted", "joint").await.unwrap();
+
+    assert_rows(
+        &world,
+        "select order_id from payments where state = 'closed'",
+        &["other"],
+    )
+    .await;
     world.close().await;
 }

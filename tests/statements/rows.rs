@@ -4,15 +4,29 @@ use std::time::Duration;
 
 use order::{Deadline, Money, OrderId};
 use sqlx::AssertSqlSafe;
-use tests::World;
+use tests::{World, read};
 
 /// Longer than any test runs.
 pub const HOUR: Duration = Duration::from_hours(1);
+
+/// Inserts an open entry about the payment `{order}/1` of each order.
+pub const ENTRIES: &str = "
+    insert into refunds (refund_no, order_id, trade_no, transaction_id, gateway, amount_minor, currency,
+                         kind, cause, reason, state)
+    select id, id, id || '/1', id || '/1', 'wechat', 1999, 'CNY', 'unmatched', 'missed_by_shop', 'x', 'needs_person'
+    from orders";
 
 /// Runs statements in one transaction without triggers and foreign keys, so that the rows are exactly as written.
 pub async fn arrange(world: &World, statements: &str) {
     let statements = format!("begin; set local session_replication_role = replica; {statements}; commit");
     world.execute(&statements).await;
+}
+
+/// Runs the statement in a file of `crates/store/src`, with arguments that are written as SQL.
+pub async fn execute_file(world: &World, file: &str, arguments: &str) {
+    let statement = read(&format!("crates/store/src/{file}"));
+    let call = format!("prepare file as {statement}; execute file({arguments}); deallocate file");
+    world.execute(&call).await;
 }
 
 /// Returns the first column of a query as sorted strings. SQL nulls become `"null"`.

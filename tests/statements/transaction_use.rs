@@ -82,17 +82,18 @@ async fn a_transaction_is_refunded_or_partly_returned_only_by_its_own_refunds() 
         ) cases (order_id, refund_no, gateway, transaction_id, went_back)";
     arrange(&world, rows).await;
 
-    let of_joint_order = "
-        select trade_no from refunds, overdue_transaction_use('other', 'wechat', trade_no, 't-1', true)
-        where is_refunded";
-    assert_rows(&world, of_joint_order, &["refunded", "refunded-at-replaced-account"]).await;
+    // A row is found by its order, and for another order of a joint payment by its trade.
+    for arguments in [
+        "order_id, 'wechat', 'trade', 't-1', false",
+        "'other', 'wechat', trade_no, 't-1', true",
+    ] {
+        let uses = format!("select order_id from refunds, overdue_transaction_use({arguments})");
+        let refunded = format!("{uses} where is_refunded");
+        assert_rows(&world, &refunded, &["refunded", "refunded-at-replaced-account"]).await;
 
-    let uses = "select order_id from refunds, overdue_transaction_use(order_id, 'wechat', 'trade', 't-1', false)";
-    let refunded = format!("{uses} where is_refunded");
-    assert_rows(&world, &refunded, &["refunded", "refunded-at-replaced-account"]).await;
-
-    let partly_returned = format!("{uses} where is_partly_returned");
-    assert_rows(&world, &partly_returned, &["returned", "returned-at-replaced-account"]).await;
+        let partly_returned = format!("{uses} where is_partly_returned");
+        assert_rows(&world, &partly_returned, &["returned", "returned-at-replaced-account"]).await;
+    }
     world.close().await;
 }
 

@@ -7,7 +7,7 @@ use store::{Actor, OrderStock, Payment, RemoteOrderTable};
 use tests::World;
 
 use crate::payment_helpers::{insert_aged_order, joint_payment, payment, reasons, record_local, record_remote};
-use crate::rows::{arrange, assert_rows, id, insert_orders};
+use crate::rows::{ENTRIES, arrange, assert_rows, id, insert_orders};
 
 /// Asserts that exactly these orders' payments are withheld from a shop, and that the others pay their orders.
 async fn assert_withheld(world: &World, payments: &[Payment], expected: &[&str]) {
@@ -22,13 +22,6 @@ async fn assert_withheld(world: &World, payments: &[Payment], expected: &[&str])
         assert_eq!(is_paid, !expected.contains(&payment.id.as_str()), "{}", payment.id);
     }
 }
-
-/// Inserts an open entry about the payment `{order}/1` of each order.
-const ENTRIES: &str = "
-    insert into refunds (refund_no, order_id, trade_no, transaction_id, gateway, amount_minor, currency,
-                         kind, cause, reason, state)
-    select id, id, id || '/1', id || '/1', 'wechat', 1999, 'CNY', 'unmatched', 'missed_by_shop', 'x', 'needs_person'
-    from orders";
 
 #[tokio::test]
 async fn a_resolved_payment_pays_no_waiting_order() {
