@@ -45,7 +45,7 @@ const STALL_TIMEOUT: Duration = Duration::from_mins(3);
 const PRINTED_MAX: usize = 40;
 
 /// Headings of the summary table, in the order of the cells in [`summary`].
-const COLUMNS: [&str; 14] = [
+const COLUMNS: [&str; 15] = [
     "orders",
     "detours",
     "interventions",
@@ -55,7 +55,8 @@ const COLUMNS: [&str; 14] = [
     "cancelled",
     "paid after the close",
     "refunded",
-    "operator",
+    "entries",
+    "still open",
     "kills of Overdue",
     "database",
     "broker",
@@ -188,6 +189,9 @@ async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> St
         .iter()
         .filter(has_ended)
         .filter(|sale| matches!(sale.action, Action::Paid | Action::PaidUnrecorded));
+    let query =
+        "select count(*) from refunds where kind <> 'refund' or state = 'needs_person' or resolution is not null";
+    let entries = stage.world.query_i64(query).await;
     let query = "select count(*) from refunds where state = 'needs_person'";
     let needing_operator = stage.world.query_i64(query).await;
     let age_max_s = ages_at_close_s.iter().copied().max().unwrap_or_default();
@@ -202,6 +206,7 @@ async fn summary<S: ShopCode>(stage: &Stage, sales: &[Sale], kills: Kills) -> St
         count(Action::Cancelled),
         paid_late.count(),
         stage.gateway.ledger().refunds().len(),
+        entries as usize,
         needing_operator as usize,
         kills.overdue,
         kills.database,
