@@ -17,6 +17,10 @@ use crate::rows::{arrange, assert_rows, assert_table, id, insert_orders};
 const OPEN: &str =
     "select order_id, overdue_entry_reason(kind, cause, obstacle) from refunds where state = 'needs_person'";
 
+const IN_SHOP_TABLE: &str = "
+    delete from order_book;
+    insert into order_book (is_elsewhere, place, registered_at) values (true, 'x', '2020-01-01Z')";
+
 fn refunds(world: &World) -> Refunds {
     Refunds::new(world.client(1, Purpose::Settle))
 }
@@ -171,9 +175,7 @@ async fn a_joint_payment_can_be_returned_once_each_order_has_an_accepted_one() {
         "insert into payments (order_id, gateway, trade_no) select id, 'wechat', 'a/42' from orders",
     )
     .await;
-    let in_table = "delete from order_book;
-                    insert into order_book (is_elsewhere, place, registered_at) values (true, 'x', '2020-01-01Z')";
-    arrange(&world, in_table).await;
+    arrange(&world, IN_SHOP_TABLE).await;
 
     for order in ["a-1", "a-2"] {
         record_remote(&world, &joint_payment(order, 42), Paid, Unknown).await;
@@ -189,6 +191,41 @@ async fn a_joint_payment_can_be_returned_once_each_order_has_an_accepted_one() {
 
     return_payment(&world, "a-1", "a/42").await.unwrap();
     assert_rows(&world, "select id from orders where transaction_id = 'a/42'", &[]).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn the_payment_that_remained_after_a_return_is_listed_again_when_another_one_is_accepted() {
+    let world = World::without_broker().await;
+    insert_aged_order(&world, "a", Paid).await;
+    arrange(&world, IN_SHOP_TABLE).await;
+    for minutes_ago in [42, 41] {
+        record_remote(&world, &payment("a", minutes_ago), Paid, Unknown).await;
+    }
+    return_payment(&world, "a", "a/42").await.unwrap();
+    review(&world).await;
+    assert_table::<2>(&world, OPEN, &[]).await;
+
+    record_remote(&world, &payment("a", 40), Paid, Unknown).await;
+    arrange(
+        &world,
+        "update refunds set cause = 'wrong_amount' where trade_no = 'a/40'",
+    )
+    .await;
+    shop::keep_payment(&mut *world.connection().await, &id("a"), &decision(), None)
+        .await
+        .unwrap();
+    review(&world).await;
+
+    let open_trades = "select trade_no from refunds where state = 'needs_person'";
+    assert_rows(&world, open_trades, &["a/41"]).await;
+
+    // The operator may keep both.
+    shop::keep_payment(&mut *world.connection().await, &id("a"), &decision(), None)
+        .await
+        .unwrap();
+    review(&world).await;
+    assert_rows(&world, open_trades, &[]).await;
     world.close().await;
 }
 

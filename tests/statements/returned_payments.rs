@@ -231,3 +231,19 @@ async fn returning_the_payment_of_a_deleted_order_closes_only_the_trades_of_othe
     .await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn an_order_is_not_named_after_an_earlier_entry_of_the_returned_payment() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a", "paid", "0").await;
+    for number in ["earlier", "t-1"] {
+        insert_entry(&world, "a", number, "unclear_surplus").await;
+    }
+    let earlier = "update refunds set transaction_id = 't-1'; select overdue_end_entry('earlier', 'accepted', 'x')";
+    arrange(&world, earlier).await;
+
+    return_payment(&world, "a", "t-1").await.unwrap();
+
+    assert_rows(&world, "select transaction_id from orders", &["null"]).await;
+    world.close().await;
+}

@@ -24,7 +24,8 @@ remaining as materialized (
     select min(r.refund_no) as refund_no, min(r.transaction_id) as transaction_id,
            bool_and(r.state = 'needs_person' and r.obstacle is null and e.is_order_paid) as is_kept
     from entry e join refunds r on r.order_id = e.order_id and r.cause = e.cause
-    where e.cause = 'unclear_surplus' and r.refund_no <> $1 and coalesce(r.resolution, 'accepted') = 'accepted'
+    where e.cause = 'unclear_surplus' and r.transaction_id <> e.transaction_id
+      and coalesce(r.resolution, 'accepted') = 'accepted'
       and not exists (select from refunds other
                       where other.order_id = e.order_id and other.resolution = 'accepted' and other.cause <> e.cause)
     having count(*) = 1

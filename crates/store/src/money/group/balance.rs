@@ -167,7 +167,8 @@ impl Group {
     fn is_displaced(&self, order: &GroupOrder, payment: &GroupPayment) -> bool {
         // With `KeptPaymentChanged`, the operator has seen the other payment.
         let is_accepted = |other: &GroupPayment| {
-            other.standing() == Standing::Accepted
+            other != payment
+                && other.standing() == Standing::Accepted
                 && other.funds != Funds::Returned
                 && other.entry.as_ref().is_none_or(|entry| !entry.predates_groups)
                 && other
@@ -177,9 +178,14 @@ impl Group {
                 && (other.entry.is_some() || order.names(other))
         };
 
+        let lacks_decision = match payment.standing() {
+            Standing::Accepted => payment.entry.as_ref().is_some_and(|entry| entry.is_kept_by_overdue),
+            standing => standing == Standing::Ordinary,
+        };
+
         order.is_paid()
             && !order.names(payment)
-            && payment.standing() == Standing::Ordinary
+            && lacks_decision
             && payment.funds != Funds::Returned
             && self.payments_of(order).any(is_accepted)
     }

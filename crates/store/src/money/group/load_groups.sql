@@ -79,6 +79,7 @@ payments_of_group as (
         'entry', case when entry.refund_no is not null then json_build_object(
             'row', entry.common, 'first_reason', entry.cause, 'known_funds', entry.funds,
             'awaits_shop', entry.accepted_at is not null, 'is_passing', entry.recheck_at is not null,
+            'is_kept_by_overdue', (entry.resolution = 'accepted' and entry.problem not like '%accepted by hand%') is true,
             'predates_groups',
             (entry.succeeded_at < (select groups_reviewed_since from order_book where is_only)) is true) end,
         'refund', case when refund.refund_no is not null then json_build_object(

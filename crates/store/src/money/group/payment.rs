@@ -116,6 +116,8 @@ pub struct Entry {
     pub awaits_shop: bool,
     /// True if it is accepted, and a worker is about to pass the payment to the shop.
     pub is_passing: bool,
+    /// True if Overdue has accepted it without an operator, because the order had no other payment.
+    pub is_kept_by_overdue: bool,
     /// True if it had ended before the upgrade that introduced groups.
     pub predates_groups: bool,
 }

@@ -123,3 +123,14 @@ fn an_accepted_payment_makes_an_unnamed_one_surplus() {
     }
     assert_eq!(differences(&both(UnclearSurplus).changed(before_upgrade)), "");
 }
+
+#[test]
+fn a_payment_that_overdue_has_kept_becomes_surplus_but_not_one_that_an_operator_has_accepted() {
+    let accepted = |name| payment(name).ended(Accepted, UnclearSurplus);
+    let by_overdue = |group: &mut Group| group.payments[0].entry.as_mut().unwrap().is_kept_by_overdue = true;
+    let both = || group(&[PAID], [accepted("a"), accepted("b")]);
+
+    assert_eq!(differences(&group(&[PAID], [accepted("a")]).changed(by_overdue)), "");
+    assert_eq!(differences(&both().changed(by_overdue)), "surplus 1 a");
+    assert_eq!(differences(&both()), "");
+}
