@@ -230,6 +230,25 @@ async fn the_payment_that_remained_after_a_return_is_listed_again_when_another_o
 }
 
 #[tokio::test]
+async fn the_paid_order_of_a_resolved_payment_is_listed_when_a_review_for_another_order_finds_its_refund() {
+    let world = World::without_broker().await;
+    insert_missed_joint(&world).await;
+    let changes = "select overdue_end_entry(refund_no, 'resolved', 'x') from refunds;
+                   update orders set status = 'paid', paid_at = now() where id = 'a-2';
+                   update payments set state = 'closed';
+                   delete from group_reviews";
+    arrange(&world, changes).await;
+
+    let groups = refunds(&world).groups();
+    let entry = groups.load("a-1").await.unwrap().payments.remove(0).entry.unwrap();
+    groups.note_paid_back(&entry.row).await.unwrap();
+
+    review(&world).await;
+    assert_table(&world, OPEN, &[["a-2", "paid_after_refund"]]).await;
+    world.close().await;
+}
+
+#[tokio::test]
 async fn a_payment_from_a_statement_keeps_its_order_open_once_an_operator_has_decided() {
     let world = World::without_broker().await;
     let ids = "accepted resolved matched foreign refunded notice";

@@ -184,7 +184,7 @@ impl MoneyGate {
                     tracing::info!(order, entry, ?change, "an entry for an operator has changed");
                 }
             }
-            GroupChange::PaidBack(row) => self.refunds.groups().note_paid_back(&row.number).await?,
+            GroupChange::PaidBack(row) => self.refunds.groups().note_paid_back(row).await?,
             GroupChange::Decide(order, payment) => self.refunds.groups().request_decision(order, payment).await?,
             GroupChange::Refunded(row) => {
                 let success = RefundProgress::Succeeded(None);

@@ -8,7 +8,7 @@ use tokio_postgres::Transaction;
 
 use super::payment::Standing;
 use super::stored::parse_group;
-use super::{Difference, Funds, Group, GroupOrder, GroupPayment};
+use super::{Difference, Funds, Group, GroupOrder, GroupPayment, Row};
 use crate::sql::{accepted_clock_range, bigint};
 use crate::{CurrentOrder, Entries, EntryChange, OperatorReason, PaidWith, StoreError};
 
@@ -103,8 +103,11 @@ impl Groups {
     }
 
     /// Records that nothing is left of the payment of an entry that has ended.
-    pub async fn note_paid_back(&self, number: &str) -> Result<(), StoreError> {
-        self.execute("select overdue_reduce_entry($1, 0)", &[&number]).await
+    ///
+    /// This requests another review, because the payment then stops counting for its other orders too.
+    pub async fn note_paid_back(&self, entry: &Row) -> Result<(), StoreError> {
+        let note = "select overdue_reduce_entry($1, 0), overdue_review_group($2)";
+        self.execute(note, &[&entry.number, &entry.order_id]).await
     }
 
     /// Has the trade of an order queried now, and its payment passed to the decision table. Early queries do that only
