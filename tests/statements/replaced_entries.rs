@@ -26,25 +26,35 @@ async fn the_entry_of_a_partly_refunded_payment_stays_when_the_shop_records_it()
 }
 
 #[tokio::test]
-async fn a_joint_payment_ends_the_entry_of_its_other_order_unless_that_is_unclassified() {
+async fn a_joint_payment_ends_the_entry_of_its_other_order_unless_no_later_decision_would_list_it() {
     let world = World::without_broker().await;
-    insert_orders(&world, "hold-1 paid-1", "pending", "1 hour").await;
+    let pairs = ["accepted", "hold", "paid", "recorded", "waiting"];
+    insert_orders(
+        &world,
+        &pairs.map(|pair| format!("{pair}-1")).join(" "),
+        "pending",
+        "1 hour",
+    )
+    .await;
+    insert_orders(&world, "accepted-2 recorded-2 waiting-2", "pending", "1 hour").await;
     insert_orders(&world, "hold-2", "cancelled", "1 hour").await;
     insert_orders(&world, "paid-2", "paid", "1 hour").await;
     let rows = format!(
         "{ENTRIES} where id like '%-2';
-         update refunds set trade_no = left(order_id, 4) || '/1', transaction_id = left(order_id, 4) || '/1';
-         insert into payments (order_id, gateway, trade_no) select id, 'wechat', left(id, 4) || '/1' from orders;
+         update refunds set trade_no = replace(order_id, '-2', '/1'), transaction_id = replace(order_id, '-2', '/1');
+         insert into payments (order_id, gateway, trade_no) select id, 'wechat', split_part(id, '-', 1) || '/1' from orders;
+         update refunds set accepted_at = now() where order_id = 'accepted-2';
+         update payments set state = 'paid', transaction_id = trade_no, combined = true where order_id = 'recorded-2';
          insert into order_log (order_id, from_status, to_status, reason, actor, idempotency_key)
          values ('hold-2', 'pending', 'pending', 'x', 'shop', 'unclassified:hold-2')"
     );
     arrange(&world, &rows).await;
 
-    for order in ["hold-1", "paid-1"] {
-        record_local(&world, &joint_payment(order, 1)).await;
+    for pair in pairs {
+        record_local(&world, &joint_payment(&format!("{pair}-1"), 1)).await;
     }
 
-    assert_rows(&world, OPEN, &["hold-2"]).await;
+    assert_rows(&world, OPEN, &["accepted-2", "hold-2", "recorded-2"]).await;
     world.close().await;
 }
 

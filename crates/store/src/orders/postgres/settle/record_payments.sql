@@ -308,11 +308,17 @@ matched as (
       -- Money without a known order has the trade number in place of the order ID.
       and coalesce(r.transaction_id = j.transaction_id, r.order_id in (j.id, j.trade_no))
       and r.refund_no not in (select number from entries)
-      -- No later decision may list the payment for another order that is unclassified.
+      -- No later decision would list the payment for another order that is unclassified, or that still waits although
+      -- an operator has accepted the payment.
       and (r.order_id = j.id or not exists (
           select from orders o
           where o.id = (select r.order_id collate "default")
-            and overdue_shop_status(r.order_id, o.status::text) = 'unclassified' offset 0))
+            and case overdue_shop_status(r.order_id, o.status::text)
+                when 'unclassified' then true
+                when 'pending' then r.accepted_at is not null or exists (
+                    select from payments p
+                    where (p.order_id, p.gateway, p.trade_no) = (r.order_id, r.gateway, r.trade_no) and p.state = 'paid')
+                end offset 0))
 ),
 
 -- The entry of a payment replaces the one that remote/paid_after_close.sql has created for its order.
