@@ -54,7 +54,7 @@ returns table (decision text, is_of_old_order boolean) language sql stable as $$
                select
                from order_book b,
                     lateral (select greatest(b.released_before, nullif(b.held_before, 'infinity'), b.old_before) as at) cut
-               where b.is_only and cut.at is not null
+               where b.is_only
                  -- The same limit as for the timing `before_start`.
                  and coalesce($5, '-infinity')
                      < greatest(date_trunc('second', b.switched_at), b.registered_at - interval '5 minutes')

@@ -93,3 +93,18 @@ async fn a_payment_is_missed_only_at_its_own_gateway() {
     assert_rows(&world, missed, &["due-fresh"]).await;
     world.close().await;
 }
+
+#[tokio::test]
+async fn only_the_trade_of_a_missed_payment_is_scheduled_for_another_decision() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "a", "pending", "1 hour").await;
+    let trades = "insert into payments (order_id, gateway, trade_no)
+                  values ('a', 'wechat', 'a/2'), ('a', 'alipay', 'a/2'), ('a', 'wechat', 'other')";
+    arrange(&world, trades).await;
+
+    record_remote(&world, &payment("a", 2), OrderStatus::Pending, ShopRecord::Unsupported).await;
+
+    let scheduled = "select gateway, trade_no from payments where ask_at = early_at";
+    assert_table(&world, scheduled, &[["wechat", "a/2"]]).await;
+    world.close().await;
+}
