@@ -1,5 +1,6 @@
 -- oldest program: 18
--- Orders and payments are reviewed as a group after each change, and an operator's decision is checked before it applies.
+-- Orders and payments are reviewed as a group after each change, and an operator's decision is checked before it
+-- applies.
 
 create table group_reviews (
     id         bigint generated always as identity primary key,

@@ -2,8 +2,8 @@
 
 -- Returns one row for each payment whose order exists. The arguments are columns, which record_payments.sql describes.
 -- The last five results are the inputs of the table. PostgreSQL inlines this function, because it has no settings.
-create or replace function overdue_payment_facts(text[], text[], timestamptz[], text[], text[], text[], bigint[], text[],
-    text[], boolean[], text[], text[], text[])
+create or replace function overdue_payment_facts(text[], text[], timestamptz[], text[], text[], text[], bigint[],
+    text[], text[], boolean[], text[], text[], text[])
 returns table (
     id text, transaction_id text, paid_at timestamptz, key text, gateway text, trade_no text, amount_minor bigint,
     currency text, refund_no text, shop_record text, shop_detail text,
@@ -86,7 +86,8 @@ dated as materialized (
         select p.transaction_id as kept, p.gateway as kept_gateway, p.trade_no as kept_trade_no, p.paid_at as kept_at,
                not p.combined and not p.is_accepted as may_return_kept
         -- An accepted payment may have no paid trade.
-        from (select order_id, gateway, trade_no, transaction_id, null as paid_at, false as combined, true as is_accepted
+        from (select order_id, gateway, trade_no, transaction_id, null as paid_at, false as combined,
+                     true as is_accepted
               from refunds
               where order_id = found.id and transaction_id <> found.transaction_id
                 and (kind = 'unmatched' and resolution = 'accepted') is true
@@ -126,8 +127,8 @@ select id, transaction_id, paid_at, key, gateway, trade_no, amount_minor, curren
        is_remote, status, order_transaction_id, created_at::timestamptz, payment_deadline::timestamptz,
        kept, kept_gateway, kept_trade_no, may_return_kept, order_state,
 
-       -- `history`: the payment is `new`, was `settled` before, was `released` by an operator, or was `resolved` and its
-       -- order waits.
+       -- `history`: the payment is `new`, was `settled` before, was `released` by an operator, or was `resolved` and
+       -- its order waits.
        case
            when decision = 'resolved' and order_state in ('pending', 'missed') then 'resolved'
            when is_refunded or (is_counted and order_state = 'paid') then 'settled'

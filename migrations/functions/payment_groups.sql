@@ -26,7 +26,8 @@ begin
         and new.cause in ('found_in_statement', 'assigned_by_operator', 'wrong_amount')
         and new.amount_minor > 0
         and exists (select from orders o
-                    where o.id = id_of_order and overdue_shop_status(id_of_order, o.status::text) in ('pending', 'unclassified'))
+                    where o.id = id_of_order
+                      and overdue_shop_status(id_of_order, o.status::text) in ('pending', 'unclassified'))
     then
         insert into payments (order_id, gateway, trade_no, prepay)
         values (id_of_order, new.gateway, new.trade_no, 'created')
@@ -43,8 +44,8 @@ $$;
 -- settled it long ago.
 --
 -- PostgreSQL inlines this function.
-create or replace function overdue_payment_past(wanted_order text, gateway_name text, trade text, wanted_transaction text,
-    paid_at timestamptz)
+create or replace function overdue_payment_past(wanted_order text, gateway_name text, trade text,
+    wanted_transaction text, paid_at timestamptz)
 returns table (decision text, is_of_old_order boolean) language sql stable as $$
     select (select min(r.resolution) from refunds r
             where r.trade_no = trade and r.transaction_id = wanted_transaction and r.kind <> 'notice'
@@ -53,7 +54,8 @@ returns table (decision text, is_of_old_order boolean) language sql stable as $$
            exists (
                select
                from order_book b,
-                    lateral (select greatest(b.released_before, nullif(b.held_before, 'infinity'), b.old_before) as at) cut
+                    lateral (select greatest(b.released_before, nullif(b.held_before, 'infinity'),
+                                             b.old_before) as at) cut
                where b.is_only
                  -- The same limit as for the timing `before_start`.
                  and coalesce($5, '-infinity')
@@ -64,7 +66,8 @@ returns table (decision text, is_of_old_order boolean) language sql stable as $$
                  -- Overdue's own orders are not on hold if they have a log.
                  and (b.is_elsewhere or not exists (
                      select from order_log l
-                     where l.order_id = wanted_order collate "C" and l.at >= coalesce(b.switched_at, '-infinity') offset 0)))
+                     where l.order_id = wanted_order collate "C"
+                       and l.at >= coalesce(b.switched_at, '-infinity') offset 0)))
 $$;
 
 -- Returns true if a payment cannot keep its order open, because it is refunded or its refund is under way. Resolving an
@@ -73,14 +76,16 @@ create or replace function overdue_is_paid_back(wanted_order text, gateway_name 
 returns boolean language sql stable as $$
     select exists (
         select from refunds r
-        where r.order_id = wanted_order collate "C" and r.gateway = gateway_name and r.transaction_id = wanted_transaction
+        where r.order_id = wanted_order collate "C" and r.gateway = gateway_name
+          and r.transaction_id = wanted_transaction
           and r.state <> 'needs_person' and r.kind in ('refund', 'disputed')
           and (r.resolution is null or (r.went_back and r.amount_minor = 0)))
 $$;
 
 -- Returns true if a joint payment pays an order other than `wanted_order`. Such an order is paid, does not name another
 -- payment, and has none that an operator has accepted.
-create or replace function overdue_pays_other_order(wanted_order text, gateway_name text, trade text, wanted_transaction text)
+create or replace function overdue_pays_other_order(wanted_order text, gateway_name text, trade text,
+    wanted_transaction text)
 returns boolean language sql stable as $$
     select exists (
         select from payments p join orders o on o.id = (select p.order_id collate "default")

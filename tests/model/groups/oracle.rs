@@ -89,7 +89,8 @@ pub(super) fn note_refund(world: &mut World, at: usize) {
     world.has_refunded_last |= has_emptied && !world.ledger[at].is_warned;
 }
 
-/// Records that an operator who returns the only payment as `other_payment` says that the order was paid in another way.
+/// Records that an operator who returns the only payment as `other_payment` says that the order was paid in another
+/// way.
 pub(super) fn note_return(world: &mut World, at: usize) {
     let row = world.group.payments[at].open_row().unwrap();
     let payments = world.group.payments.iter();

@@ -1,7 +1,7 @@
 //! An operator's decision applies only after the shop and the gateway have confirmed what the operator saw.
 
 use gateway_sim::{Call, InjectedFault};
-use tests::World;
+use tests::{Process, World};
 
 use super::entries::place_missed;
 use super::stage::Stage;
@@ -11,6 +11,20 @@ async fn decide_without_settings(stage: &Stage, action: &str, id: &str) -> (Opti
     let output = stage.world.run_cli(&["order", action, id, "--reason", "x"]).await;
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     (output.status.code(), text)
+}
+
+/// Starts Overdue for a shop with joint payments, and waits until it knows the unpaid orders 1 and 2.
+async fn run_with_two_orders(names_payments: bool) -> (Stage, Process) {
+    let stage = Stage::open(World::new().await).await;
+    stage.use_joint_payments(names_payments, false).await;
+    let process = stage.run().await;
+    stage.wait_for_row("order_book where seen_until is not null").await;
+
+    stage
+        .execute(r#"insert into "Order" (id, minutes) values (1, 600), (2, 600)"#)
+        .await;
+    stage.wait_for_row("(select from orders offset 1) both_orders").await;
+    (stage, process)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -152,14 +166,7 @@ async fn an_order_that_cannot_close_because_of_another_one_still_counts_as_waiti
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_order_on_hold_of_a_joint_payment_is_listed_after_the_other_one_is_paid() {
-    let stage = Stage::open(World::new().await).await;
-    stage.use_joint_payments(true, false).await;
-    let process = stage.run().await;
-    stage.wait_for_row("order_book where seen_until is not null").await;
-    stage
-        .execute(r#"insert into "Order" (id, minutes) values (1, 600), (2, 600)"#)
-        .await;
-    stage.wait_for_row("(select from orders offset 1) both_orders").await;
+    let (stage, process) = run_with_two_orders(true).await;
 
     stage.ledger().open("pi_1", 3998, "CNY");
     assert!(stage.ledger().pay("pi_1"));
@@ -190,14 +197,7 @@ async fn the_order_on_hold_of_a_joint_payment_is_listed_after_the_other_one_is_p
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_accepted_joint_payment_makes_a_further_payment_of_each_order_surplus() {
-    let stage = Stage::open(World::new().await).await;
-    stage.use_joint_payments(false, false).await;
-    let process = stage.run().await;
-    stage.wait_for_row("order_book where seen_until is not null").await;
-    stage
-        .execute(r#"insert into "Order" (id, minutes) values (1, 600), (2, 600)"#)
-        .await;
-    stage.wait_for_row("(select from orders offset 1) both_orders").await;
+    let (stage, process) = run_with_two_orders(false).await;
 
     // The second payment is older than the marking of its order, so its time proves nothing.
     for (trade_no, amount_minor) in [("pi_joint", 3498), ("pi_further", 1999)] {

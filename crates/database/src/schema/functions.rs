@@ -107,7 +107,7 @@ mod tests {
         "a440be7be3e41564",
         "c0766570bbeffc79",
         "e3818d4b736f764e",
-        "c3f3fdb1043a189f",
+        "d09f080de2dbbea6",
     ];
 
     #[test]

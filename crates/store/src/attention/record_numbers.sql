@@ -7,7 +7,8 @@ with candidates as not materialized (
     select * from refunds
     where ($1::timestamptz is null or (created_at, refund_no) > ($1, $2))
       and ($4::text is null or order_id = $4
-           or (kind <> 'notice' and (trade_no, gateway) in (select trade_no, gateway from payments where order_id = $4)))
+           or (kind <> 'notice'
+               and (trade_no, gateway) in (select trade_no, gateway from payments where order_id = $4)))
 ),
 
 entries as (

@@ -214,7 +214,8 @@ impl OrderChecks {
             .await?)
     }
 
-    /// Returns true if the order has payments, and an operator has resolved the entry of each, so that none will pay it.
+    /// Returns true if the order has payments, and an operator has resolved the entry of each, so that none will pay
+    /// it.
     pub async fn has_only_resolved_payments(&self, id: &OrderId) -> Result<bool, StoreError> {
         let find = "select bool_and(past.decision is not distinct from 'resolved') is true
                     from payments p join received_payments m using (trade_no),

@@ -1,6 +1,6 @@
 //! Handles money that arrives without a query: `notifications` records payments that a gateway reports, and the
-//! `refunder` returns those that are surplus. The `gate` reads the current facts before each refund and each decision of
-//! an operator, and `entry_review` keeps the entries current.
+//! `refunder` returns those that are surplus. The `gate` reads the current facts before each refund and each decision
+//! of an operator, and `entry_review` keeps the entries current.
 
 mod changed_trades;
 mod entry_review;

@@ -14,8 +14,8 @@ use store::{
 use crate::gateway::trade_response::{NO_SUCH_ORDER, payment_of};
 use crate::resolve::shared_store::SharedStore;
 
-/// `PaymentFollower` hands undecided payments to an operator, passes accepted ones to the shop, and requests a review if
-/// the shop marks an order as paid after its refund.
+/// `PaymentFollower` hands undecided payments to an operator, passes accepted ones to the shop, and requests a review
+/// if the shop marks an order as paid after its refund.
 pub(super) struct PaymentFollower {
     pub(super) follow_ups: FollowUps,
     pub(super) groups: Groups,

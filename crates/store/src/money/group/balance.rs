@@ -109,8 +109,8 @@ impl Group {
         with_rows.last().filter(|payment| !self.is_excused(order, payment))
     }
 
-    /// Returns true if an operator has been asked about the order's money. A refund by the shop is then no ordinary one,
-    /// also if the operator has resolved the entry before it showed that refund.
+    /// Returns true if an operator has been asked about the order's money. A refund by the shop is then no ordinary
+    /// one, also if the operator has resolved the entry before it showed that refund.
     pub(super) fn is_in_doubt(&self, order: &GroupOrder) -> bool {
         let is_about_money =
             |notice: &Notice| matches!(notice.first_reason, Some(PaidAfterRefund | ResolvedButWaiting));

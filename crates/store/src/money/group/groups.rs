@@ -102,9 +102,8 @@ impl Groups {
             .await
     }
 
-    /// Records that nothing is left of the payment of an entry that has ended.
-    ///
-    /// This requests another review, because the payment then stops counting for its other orders too.
+    /// Records that nothing is left of the payment of an entry that has ended. The group gets another review,
+    /// because the payment then stops counting for its other orders too.
     pub async fn note_paid_back(&self, entry: &Row) -> Result<(), StoreError> {
         let note = "select overdue_reduce_entry($1, 0), overdue_review_group($2)";
         self.execute(note, &[&entry.number, &entry.order_id]).await

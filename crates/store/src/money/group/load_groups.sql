@@ -19,12 +19,14 @@ with recursive members (id) as (
 ),
 
 trades as materialized (
-    select p.* from members, lateral (select * from payments where order_id = members.id and gateway <> 'none' offset 0) p
+    select p.*
+    from members, lateral (select * from payments where order_id = members.id and gateway <> 'none' offset 0) p
 ),
 
 -- `common` is a `Row`. `funds` is the state of the money as the row has it.
 records as materialized (
-    select r.*, split_part(r.gateway, '@', 1) as gateway_name, overdue_transaction_key(r.transaction_id) as transaction_key,
+    select r.*, split_part(r.gateway, '@', 1) as gateway_name,
+           overdue_transaction_key(r.transaction_id) as transaction_key,
            json_build_object(
                'number', refund_no, 'order_id', order_id, 'revision', updated_at, 'problem', problem,
                'state', coalesce(resolution, state), 'reason', overdue_entry_reason(kind, cause, obstacle)) as common,
@@ -79,7 +81,8 @@ payments_of_group as (
         'entry', case when entry.refund_no is not null then json_build_object(
             'row', entry.common, 'first_reason', entry.cause, 'known_funds', entry.funds,
             'awaits_shop', entry.accepted_at is not null, 'is_passing', entry.recheck_at is not null,
-            'is_kept_by_overdue', (entry.resolution = 'accepted' and entry.problem not like '%accepted by hand%') is true,
+            'is_kept_by_overdue',
+            (entry.resolution = 'accepted' and entry.problem not like '%accepted by hand%') is true,
             'predates_groups',
             (entry.succeeded_at < (select groups_reviewed_since from order_book where is_only)) is true) end,
         'refund', case when refund.refund_no is not null then json_build_object(
@@ -125,12 +128,14 @@ orders_of_group as (
         'id', members.id, 'amount_minor', o.amount_minor::bigint, 'currency', o.currency::text,
         'status', overdue_shop_status(members.id, o.status),
         'stored_name', case when not is_in_shop_table
-                                 or exists (select from trades t where t.order_id = members.id and t.is_applied_by_overdue)
+                                 or exists (select from trades t
+                                            where t.order_id = members.id and t.is_applied_by_overdue)
                             then overdue_transaction_named(members.id, o.transaction_id) end,
         'shop_paid_with', (select min(t.shop_paid_with) from trades t where t.order_id = members.id),
         'has_ended_before', o.status is not distinct from 'closed' or exists (
             select from order_log l
-            where l.order_id = members.id and (l.to_status = 'closed' or (l.from_status, l.to_status) = ('cancelled', 'paid'))),
+            where l.order_id = members.id
+              and (l.to_status = 'closed' or (l.from_status, l.to_status) = ('cancelled', 'paid'))),
         'has_unqueried_trade', exists (
             select from trades t
             where t.order_id = members.id and t.state = 'open' and t.not_found_at is null and t.under_way_at is null

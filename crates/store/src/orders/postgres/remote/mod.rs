@@ -203,7 +203,8 @@ impl RemoteOrderTable {
         self.execute(SET_STATUSES, &[&ids, &statuses, &reason, &expected]).await
     }
 
-    /// Returns the orders of those payments that cannot pay a waiting order, for the reasons in `withheld_payments.sql`.
+    /// Returns the orders of those payments that cannot pay a waiting order, for the reasons in
+    /// `withheld_payments.sql`.
     pub async fn withheld_payments(&self, payments: &[Payment]) -> Result<HashSet<OrderId>, StoreError> {
         let ids = array_of(payments, |payment| payment.id.as_str());
         let gateways = array_of(payments, |payment| &payment.gateway);

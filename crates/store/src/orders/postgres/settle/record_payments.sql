@@ -317,7 +317,8 @@ matched as (
                 when 'unclassified' then true
                 when 'pending' then r.accepted_at is not null or exists (
                     select from payments p
-                    where (p.order_id, p.gateway, p.trade_no) = (r.order_id, r.gateway, r.trade_no) and p.state = 'paid')
+                    where (p.order_id, p.gateway, p.trade_no) = (r.order_id, r.gateway, r.trade_no)
+                      and p.state = 'paid')
                 end offset 0))
 ),
 
