@@ -8,7 +8,7 @@ use store::{EarlySchedule, ReceivedPayment};
 use tests::World;
 use time::OffsetDateTime;
 
-use crate::rows::{arrange, assert_rows, cny, id, insert_orders};
+use crate::rows::{ENTRIES, arrange, assert_rows, cny, id, insert_orders};
 
 const NEXT_AGE_S: &str = "select extract(epoch from ask_at - attempt_at)::bigint from payments where ask_at = early_at";
 
@@ -303,5 +303,23 @@ async fn a_found_payment_schedules_no_trade_that_is_closed_and_none_if_it_is_rec
         &["open"],
     )
     .await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_missed_payment_is_claimed_again_if_the_decision_for_another_order_has_ended_its_entry() {
+    let world = world_with_attempts("matched resolved", "1 hour").await;
+    for order in ["matched", "resolved"] {
+        store_found(&world, order, Some(60)).await;
+    }
+    let decisions = format!(
+        "update received_payments set outcome = 'operator', reason = 'missed_by_shop';
+         {ENTRIES};
+         update refunds set trade_no = order_id;
+         select overdue_end_entry(id, id, 'x') from orders"
+    );
+    arrange(&world, &decisions).await;
+
+    assert_eq!(claim(&world).await, ["matched!"]);
     world.close().await;
 }
