@@ -31,7 +31,7 @@ pub fn shop_tables(name: &str) -> String {
 
     // The tables of mall are defined in its simulator, which the demo uses.
     if name == "mall" {
-        read("crates/mall-sim/src/tables.sql") + &sql
+        read("crates/simulation/mall-sim/src/tables.sql") + &sql
     } else {
         sql
     }

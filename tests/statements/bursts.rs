@@ -2,7 +2,7 @@
 
 use tests::World;
 
-const NEWEST_BURST: &str = include_str!("../../crates/relay/src/newest_burst.sql");
+const NEWEST_BURST: &str = include_str!("../../crates/engine/relay/src/newest_burst.sql");
 
 /// Inserts rows with this many events each, and returns the ID of the last.
 async fn insert_batches(world: &World, rows: u32, events: u32) -> i64 {

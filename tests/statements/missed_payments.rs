@@ -57,7 +57,7 @@ async fn the_entry_waits_ten_minutes_before_the_deadline_and_one_after_it() {
 #[tokio::test]
 async fn the_order_is_overdue_only_if_it_outlasts_its_entry() {
     let world = world_with_missed_payments().await;
-    let overdue = read("crates/store/src/sql/overdue_orders.sql") + "select id from overdue_orders";
+    let overdue = read("crates/engine/store/src/sql/overdue_orders.sql") + "select id from overdue_orders";
     assert_rows(&world, &overdue, &[]).await;
 
     world

@@ -26,7 +26,7 @@ async fn world_with_all_cases() -> World {
 async fn a_pending_order_past_its_deadline_is_overdue_unless_it_waits_on_purpose() {
     let world = world_with_all_cases().await;
 
-    let query = read("crates/store/src/sql/overdue_orders.sql") + "select id, has_trade from overdue_orders";
+    let query = read("crates/engine/store/src/sql/overdue_orders.sql") + "select id, has_trade from overdue_orders";
 
     let expected = [
         ["just-due", "false"],

@@ -78,7 +78,7 @@ async fn a_joint_payment_counts_once_in_a_batch_and_in_a_race() {
 
     // Another process has counted the payment for its first order, and commits while this one waits for the row.
     let mut other = world.pool.begin().await.unwrap();
-    let statement = include_str!("../../crates/store/src/orders/postgres/payments/recovered_payments.sql");
+    let statement = include_str!("../../crates/engine/store/src/orders/postgres/payments/recovered_payments.sql");
     let count_for = |order| sqlx::query(statement).bind([order]).bind(["wechat"]).bind(["race/0"]);
     count_for("race-1").execute(&mut *other).await.unwrap();
 

@@ -22,9 +22,9 @@ pub async fn arrange(world: &World, statements: &str) {
     world.execute(&statements).await;
 }
 
-/// Runs the statement in a file of `crates/store/src`, with arguments that are written as SQL.
+/// Runs the statement in a file of `crates/engine/store/src`, with arguments that are written as SQL.
 pub async fn execute_file(world: &World, file: &str, arguments: &str) {
-    let statement = read(&format!("crates/store/src/{file}"));
+    let statement = read(&format!("crates/engine/store/src/{file}"));
     let call = format!("prepare file as {statement}; execute file({arguments}); deallocate file");
     world.execute(&call).await;
 }

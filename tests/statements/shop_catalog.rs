@@ -6,7 +6,7 @@ use crate::rows::{assert_rows, assert_table};
 
 /// Returns a query of the driver as a subquery about one table.
 fn catalog_query(file: &str, table: &str) -> String {
-    let query = read(&format!("crates/connector-postgres/src/catalog/{file}"));
+    let query = read(&format!("crates/existing-shops/connector-postgres/src/catalog/{file}"));
     format!(
         "(with target as (select *, 'public' as nspname from pg_class where relname = '{table}'),
                shop_tables as (select *, null as qualifier from target)

@@ -82,7 +82,7 @@ async fn the_trial_close_prefers_an_order_with_a_deadline_and_reserved_stock() {
         insert into unreserved_orders (order_id) values ('unreserved')";
     arrange(&world, differences).await;
 
-    let choice = read("crates/store/src/check/trial_order.sql");
+    let choice = read("crates/engine/store/src/check/trial_order.sql");
 
     assert_table(&world, &choice, &[["reserved", "true"]]).await;
     world.close().await;

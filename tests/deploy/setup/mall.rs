@@ -9,7 +9,7 @@ pub(super) const WITHOUT_GATEWAY: &str = "sed -i 's/^# unqueried_gateways/unquer
 
 /// Installs the shop, and stores its file as `shop.toml`, which only root can read. Orders are due after a minute.
 pub(super) async fn install(machine: &Machine, shop_file: &str) {
-    machine.copy(&repository("crates/mall-sim/src/tables.sql"), "tables.sql");
+    machine.copy(&repository("crates/simulation/mall-sim/src/tables.sql"), "tables.sql");
     machine.copy(&repository(shop_file), "shop.toml");
 
     let script = r#"apt install mariadb-server

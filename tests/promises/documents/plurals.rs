@@ -14,7 +14,7 @@ fn no_format_string_has_a_fixed_plural_after_a_count() {
     let mut found = Vec::new();
     for (path, text) in text_files(&repository("crates")) {
         // The console's labels have separate entries for the singular.
-        let is_label = path.starts_with(repository("crates/console/src/text"));
+        let is_label = path.starts_with(repository("crates/operations/console/src/text"));
         if is_label || path.extension().is_none_or(|extension| extension != "rs") {
             continue;
         }

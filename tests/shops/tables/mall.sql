@@ -1,4 +1,4 @@
--- Sample rows of macrozheng/mall. crates/mall-sim/src/tables.sql creates its tables.
+-- Sample rows of macrozheng/mall. crates/simulation/mall-sim/src/tables.sql creates its tables.
 insert into oms_order_setting values (1, 60, 120);
 insert into ums_member values (1, 'li', 900), (2, 'wang', 50);
 insert into pms_sku_stock values (201, 21, 'tea-100g', 10, 4), (202, 21, 'tea-250g', 5, 1);

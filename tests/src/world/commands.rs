@@ -19,7 +19,7 @@ impl World {
 
         // Loading the system's CA certificates would take longer than most commands. No test server uses this CA.
         command
-            .env("SSL_CERT_FILE", repository("crates/network/samples/authority.pem"))
+            .env("SSL_CERT_FILE", repository("crates/base/network/samples/authority.pem"))
             .env_remove("SSL_CERT_DIR");
         command
     }

@@ -10,12 +10,12 @@ use crate::guard::{Collector, Guard};
 
 /// Folders of the Rust code that decides about orders, money and requests.
 pub const INSTRUMENTED_FOLDERS: &[&str] = &[
-    "crates/api/src/",
+    "crates/operations/api/src/",
     "crates/order/src/",
-    "crates/payment/src/",
-    "crates/signed/src/",
-    "crates/webhook/src/",
-    "crates/worker/src/resolve/",
+    "crates/gateways/gateway-clients/src/",
+    "crates/base/signed-http/src/",
+    "crates/engine/webhook/src/",
+    "crates/engine/worker/src/resolve/",
 ];
 
 /// Returns the guards of a file and its text with their switches, or nothing if the file stays as it is.
