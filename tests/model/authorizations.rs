@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
+use gateway_clients::{LastRequest, Phase, PhaseAction, TradeReport};
 use order::{
     CloseRules, Deadline, Decision, GatewayAnswer, GatewayReport, OrderFacts, OrderStatus, PaymentFacts, PaymentState,
     Prepay, Step, Trade, TradeState, Verdict, decide, next_step,
 };
-use payment::{LastRequest, Phase, PhaseAction, TradeReport};
 use stateright::{Checker, Model, Property};
 
 use crate::world::{now, price};

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::Purpose;
+use gateway_clients::{PaymentGateway, SignedHttp, SignedHttpSettings};
 use gateway_sim::{SERVICE_KEY, Simulator, State};
 use order::OrderId;
-use payment::{PaymentGateway, SignedHttp, SignedHttpSettings};
 use shop::NewOrder;
-use signed::Environment;
+use signed_http::Environment;
 use tests::{
     EndpointFile, Process, Receiver, World, endpoint, eventually, fast_gateway_command, fast_gateway_settings,
     simulator,

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use data_encoding::BASE64;
+use gateway_clients::{Alipay, GatewayError, Notification, PaymentGateway, RefundRequest, RefundState};
 use gateway_sim::{InjectedFault, Signer};
 use http::{HeaderMap, Response};
 use order::{CloseOutcome, Money, OrderId, Trade, TradeState};
-use payment::{Alipay, GatewayError, Notification, PaymentGateway, RefundRequest, RefundState};
 use shop::{NewOrder, Order};
-use signed::Environment;
+use signed_http::Environment;
 use tests::{World, alipay_settings, keys, simulator};
 use url::form_urlencoded::parse;
 

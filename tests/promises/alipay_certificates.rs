@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use gateway_clients::{Alipay, AlipayCertificates, AlipaySettings, GatewayError, Notification, PaymentGateway};
 use gateway_sim::{InjectedFault, Simulator};
 use order::TradeState;
-use payment::{Alipay, AlipayCertificates, AlipaySettings, GatewayError, Notification, PaymentGateway};
-use signed::Environment;
+use signed_http::Environment;
 use tests::{alipay_settings, key_file, simulator};
 
 /// Returns a gateway with the paid trade `trade_1`, and its client.

@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::TryStreamExt;
+use gateway_clients::{
+    GatewayError, Notification, PaymentGateway, RefundRequest, RefundState, SignedHttp, SignedHttpSettings,
+};
 use gateway_sim::{Call, InjectedFault, SERVICE_KEY, Simulator};
 use http::{HeaderMap, Method, Request, Response};
 use order::{CloseOutcome, Money, TradeState};
 use parking_lot::Mutex;
-use payment::{GatewayError, Notification, PaymentGateway, RefundRequest, RefundState, SignedHttp, SignedHttpSettings};
 use serde_json::{Value, json};
-use signed::{Environment, HttpTransport, Transport, TransportError, TransportErrorKind, hmac_signature};
+use signed_http::{Environment, HttpTransport, Transport, TransportError, TransportErrorKind, hmac_signature};
 use tests::{World, read, service_settings, simulator};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpListener;

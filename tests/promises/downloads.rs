@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use gateway_sim::{Gateway, InjectedFault, Simulator, statement_day};
+use gateway_statements::{Period, Row, RowKind};
 use reconcile::{Account, StatementError};
-use statement::{Period, Row, RowKind};
 use tests::{fast_gateway_settings, gateways, simulator, wechat_v2_gateways};
 use time::macros::offset;
 use time::{Duration, OffsetDateTime};

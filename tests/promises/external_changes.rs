@@ -5,10 +5,10 @@ mod http_notifications;
 
 use std::time::Duration;
 
+use gateway_clients::{PaymentGateway as _, RefundRequest};
 use gateway_sim::Call::{Close, Query, Refund};
 use gateway_sim::{InjectedFault, Simulator, State};
 use order::{Money, OrderId};
-use payment::{PaymentGateway as _, RefundRequest};
 use shop::{NewOrder, Order};
 use store::PaymentOutcome;
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator, wechat};
@@ -231,7 +231,7 @@ async fn a_refund_lost_in_a_database_restore_is_not_repeated() {
     world.cancel(&order.id).await.unwrap();
     assert!(simulator.ledger().pay(order.id.as_str()));
     let notification = simulator.notification(order.id.as_str());
-    let earlier = refund_request(&simulator, &order, payment::legacy_refund_no(&order.id));
+    let earlier = refund_request(&simulator, &order, gateway_clients::legacy_refund_no(&order.id));
     wechat(&simulator).refund(&earlier).await.unwrap();
 
     let gateways = gateways(&simulator, fast_gateway_settings());

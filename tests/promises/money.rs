@@ -90,7 +90,7 @@ pub(crate) fn signed_trade_notification(trade: Value) -> (HeaderMap, Vec<u8>) {
     let body = json!({ "event": "trade", "data": trade }).to_string().into_bytes();
     let timestamp = time::OffsetDateTime::now_utc().unix_timestamp().to_string();
     let nonce = uuid::Uuid::now_v7().simple().to_string();
-    let signature = signed::hmac_signature(SERVICE_KEY.1.as_bytes(), "NOTIFICATION", &timestamp, &nonce, &body);
+    let signature = signed_http::hmac_signature(SERVICE_KEY.1.as_bytes(), "NOTIFICATION", &timestamp, &nonce, &body);
 
     let mut headers = HeaderMap::new();
     for (name, value) in [

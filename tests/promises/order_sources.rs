@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use database::Purpose;
+use gateway_statements::Period;
 use reconcile::{OrderSource as _, ServiceOrders, StoredOrders};
-use statement::Period;
 use tests::order_sources::{current, listed, recent_and_older};
 use tests::{DatabaseRoles, ShopService, World};
 use time::{Duration, OffsetDateTime};
@@ -98,7 +98,7 @@ async fn a_service_corrects_outdated_copies_and_supplies_the_orders_of_a_dry_run
     shop.add_order("watched", 60);
     shop.add_order("a", 60);
     shop.change("a", |order| order.status = "cancelled".to_owned());
-    let service = remote::ShopService::new(&settings(), environment(&shop)).unwrap();
+    let service = shop_orders::ShopService::new(&settings(), environment(&shop)).unwrap();
     let source = ServiceOrders::new(Arc::new(service), &world.client(1, Purpose::Replica));
 
     assert_eq!(current(&source, &["a", "deleted"]).await, ["a Cancelled wechat:a"]);

@@ -10,10 +10,10 @@ use database::{Client, Purpose};
 use lapin::BasicProperties;
 use order::OrderId;
 use periodic::Runner;
-use remote::{RemoteStore, ShopServiceSettings};
 use secrecy::SecretString;
 use serde_json::{Value, json};
-use signed::{Environment, RandomNonce, SystemClock};
+use shop_orders::{RemoteStore, ShopServiceSettings};
+use signed_http::{Environment, RandomNonce, SystemClock};
 use store::{CloseRequest, ItemReply, OrderStore, RemoteOrderTable};
 use tests::{AmqpClient, Fault, Receiver, Roles, SHOP_KEY, ShopExchange, ShopService, Stock, World, eventually, read};
 use tokio::process::Command;
@@ -56,7 +56,7 @@ pub(crate) fn new_remote_store(world: &World, shop: &ShopService) -> Arc<RemoteS
 
 /// Creates a store for the shop's orders that uses this database client.
 pub(crate) fn remote_store_with_client(client: Client, shop: &ShopService) -> Arc<RemoteStore> {
-    let service = remote::ShopService::new(&settings(), environment(shop)).unwrap();
+    let service = shop_orders::ShopService::new(&settings(), environment(shop)).unwrap();
     Arc::new(RemoteStore::new(Arc::new(service), RemoteOrderTable::new(client)))
 }
 

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
+use gateway_clients::PaymentGateway as _;
 use gateway_sim::Call::Refund;
 use gateway_sim::{InjectedFault, Simulator, State};
 use order::OrderId;
-use payment::PaymentGateway as _;
 use shop::{NewOrder, Order};
 use store::PaymentOutcome;
 use tests::{Roles, World, eventually, fast_gateway_settings, gateways, simulator, wechat};
@@ -232,9 +232,9 @@ async fn an_order_closes_if_a_restored_database_has_lost_the_refund_of_its_payme
         assert!(simulator.ledger().pay(order.id.as_str()));
 
         let refund_no = if uses_legacy_number {
-            payment::legacy_refund_no(&order.id)
+            gateway_clients::legacy_refund_no(&order.id)
         } else {
-            payment::refund_no(&order.id, "wechat", &transaction_id(&simulator, &order))
+            gateway_clients::refund_no(&order.id, "wechat", &transaction_id(&simulator, &order))
         };
         wechat(&simulator)
             .refund(&refund_request(&simulator, &order, refund_no))

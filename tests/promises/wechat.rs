@@ -6,12 +6,12 @@ use std::sync::{Arc, LazyLock};
 
 use async_trait::async_trait;
 use data_encoding::BASE64;
+use gateway_clients::{GatewayError, PaymentGateway, VerificationKey, WeChatPay};
 use gateway_sim::{InjectedFault, PUBLIC_KEY_ID, Signer};
 use http::{Request, Response, StatusCode};
 use order::{CloseOutcome, TradeState};
 use parking_lot::Mutex;
-use payment::{GatewayError, PaymentGateway, VerificationKey, WeChatPay};
-use signed::{Clock, Environment, Nonce, Transport, TransportError, TransportErrorKind};
+use signed_http::{Clock, Environment, Nonce, Transport, TransportError, TransportErrorKind};
 use tests::{key_file, keys, simulator, wechat, wechat_settings};
 use time::OffsetDateTime;
 

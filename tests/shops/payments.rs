@@ -6,10 +6,10 @@ use std::time::Duration;
 use database::Purpose;
 use gateway_sim::{Simulator, State};
 use order::{Money, OrderStatus, Receipt};
-use remote::{RemoteStore, ShopServiceSettings, TableBackend};
 use secrecy::SecretString;
 use serde_json::Value;
-use signed::{Environment, RandomNonce, SystemClock};
+use shop_orders::{RemoteStore, ShopServiceSettings, TableBackend};
+use signed_http::{Environment, RandomNonce, SystemClock};
 use store::{ItemReply, Orders as _, Payment, PaymentOutcome, RemoteOrderTable};
 use tests::{SHOP_KEY, World, eventually, eventually_within, simulator};
 
@@ -131,7 +131,7 @@ fn store_with_service(world: &World, shop: &Shop, service: &tests::ShopService) 
         clock: Arc::new(SystemClock),
         nonce: Arc::new(RandomNonce::default()),
     };
-    let service_client = Arc::new(remote::ShopService::new(&settings, environment).unwrap());
+    let service_client = Arc::new(shop_orders::ShopService::new(&settings, environment).unwrap());
 
     let client = world.client(4, Purpose::Settle);
     let tables = TableBackend::new(shop.connector(), client.clone()).with_payment_service(Some(service_client));

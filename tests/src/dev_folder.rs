@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::time::Duration;
 
-use local::{Profile, Servers};
+use local_servers::{Profile, Servers};
 use tempfile::TempDir;
 use tokio::process::Command;
 

@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use gateway_clients::{
+    Alipay, AlipaySettings, KeyFile, Language, PaymentGateway, PrivateKey, SignType, SignedHttp, SignedHttpSettings,
+    Stripe, StripeSettings, V2Credentials, V3Credentials, VerificationKey, WeChatPay, WeChatSettings,
+};
 use gateway_sim::{
     ALIPAY_APP_ID, API_V2_KEY, API_V3_KEY, APPID, Call, InjectedFault, Keys, MCHID, MERCHANT_SERIAL,
     MINI_PROGRAM_APPID, SERVICE_KEY, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_WEBHOOK_SECRET, Signer, Simulator,
 };
 use order::{CloseRules, OrderId};
-use payment::{
-    Alipay, AlipaySettings, KeyFile, Language, PaymentGateway, PrivateKey, SignType, SignedHttp, SignedHttpSettings,
-    Stripe, StripeSettings, V2Credentials, V3Credentials, VerificationKey, WeChatPay, WeChatSettings,
-};
 use shop::{NewOrder, Order};
-use signed::Environment;
+use signed_http::Environment;
 use support::retry::Policy;
 use tokio::process::Command;
 use tokio::sync::OnceCell;

@@ -77,7 +77,7 @@ fn is_left_over(name: &str) -> bool {
     };
     process
         .parse()
-        .is_ok_and(|id: u32| id == std::process::id() || (owns_leftovers() && !local::is_running(id)))
+        .is_ok_and(|id: u32| id == std::process::id() || (owns_leftovers() && !local_servers::is_running(id)))
 }
 
 /// Deletes the worlds of earlier runs and creates the template, once for the process.

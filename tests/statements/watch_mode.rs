@@ -1,10 +1,10 @@
 //! `functions/watch.sql`: starting and ending a dry run, and the guard that rejects Overdue's writes during it.
 
 use database::Purpose;
+use dry_run::{OrderReader, WatchingStore};
 use sqlx::AssertSqlSafe;
 use store::{Mode, Orders as _, StoreError, WatchLog};
 use tests::World;
-use watch::{OrderReader, WatchingStore};
 
 use crate::rows::{HOUR, OrderLocation, arrange, assert_rows, insert_orders, query_strings, set_order_location};
 

@@ -1,11 +1,11 @@
 //! Test vectors of `docs/vectors/signatures.json`: valid and invalid signatures of calls and webhooks.
 //!
-//! The JSON field `first` is the first line of the signed text (`signed::hmac_signature`): `METHOD /path` for a
+//! The JSON field `first` is the first line of the signed text (`signed_http::hmac_signature`): `METHOD /path` for a
 //! request, the HTTP status and the request's nonce for a response, and `NOTIFICATION` for a notification.
 
 use secrecy::SecretString;
 use serde_json::{Value, json};
-use signed::hmac_signature;
+use signed_http::hmac_signature;
 use webhook::{Key, Signer};
 
 use crate::group::{Group, Test};

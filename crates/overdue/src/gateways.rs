@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::Client;
-use payment::config::{build_alipay, build_stripe, build_wechat};
-use payment::{Alipay, PaymentGateway, RenewedGateway, SignedHttp, SignedHttpSettings, Stripe, WeChatPay};
-use signed::Environment;
+use gateway_clients::config::{build_alipay, build_stripe, build_wechat};
+use gateway_clients::{Alipay, PaymentGateway, RenewedGateway, SignedHttp, SignedHttpSettings, Stripe, WeChatPay};
+use signed_http::Environment;
 use store::Mode;
 use worker::Gateways;
 

@@ -3,7 +3,7 @@
 use clap::Args;
 use database::Client;
 use helpdesk::Helpdesk;
-use remote::ShopHooks;
+use shop_orders::ShopHooks;
 
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use connector::{Connector, Hooks};
 use database::Client;
 use doctor::copied_database::register_services;
+use dry_run::OrderReader;
 use helpdesk::{Helpdesk, ShopAccess};
 use order::LatePayments;
 use reconcile::{OrderSource, ServiceOrders, ShopOrders, StoredOrders};
-use remote::{OrderBackend, RemoteStore, ShopHooks, ShopService, ShopServiceSettings, TableBackend};
-use signed::Environment;
+use shop_orders::{OrderBackend, RemoteStore, ShopHooks, ShopService, ShopServiceSettings, TableBackend};
+use signed_http::Environment;
 use store::{OrderStore, PostgresStore, RemoteOrderTable, ServiceKind};
-use watch::OrderReader;
 
 use crate::failure::Failure;
 use crate::servers;

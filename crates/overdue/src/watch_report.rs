@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use dry_run::{Report, ReportRequest};
 use futures_util::FutureExt as _;
 use store::{Mode, WatchRecords};
 use support::finding::{Code, Evidence, Finding};
-use watch::{Report, ReportRequest};
 
 use crate::diagnosis::{self, BrokerCheck, Scope};
 use crate::failure::Failure;
@@ -63,7 +63,7 @@ pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>
         within: extent.within,
         orders_max: extent.orders_max,
     };
-    let mut report = watch::report(period, request).boxed().await?;
+    let mut report = dry_run::report(period, request).boxed().await?;
 
     if report.period.mode() == Mode::Watching {
         let (diagnosis, pings) = diagnosis::examine_in_parts(scope, BrokerCheck::IfConfigured)

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use connector::{Hook, HookAction, HookResponse, Hooks};
 use database::Purpose;
 use order::{Money, OrderId, Receipt};
-use remote::{RemoteStore, ShopHooks, TableBackend};
+use shop_orders::{RemoteStore, ShopHooks, TableBackend};
 use store::{Actor, CloseRequest, HookCalls, ItemReply, Orders as _, Payment, PaymentOutcome, RemoteOrderTable};
 use support::finding::Evidence;
 use tests::World;

@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use connector::{CloseGuard, ErrorKind};
 use database::Purpose;
 use order::OrderId;
-use remote::{RemoteStore, TableBackend};
+use shop_orders::{RemoteStore, TableBackend};
 use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Orders as _, RemoteOrderTable};
 use tests::{World, eventually};
 

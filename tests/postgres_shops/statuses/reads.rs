@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use database::Purpose;
-use remote::{RemoteStore, TableBackend};
+use shop_orders::{RemoteStore, TableBackend};
 use sqlx::postgres::PgListener;
 use store::{Orders as _, RemoteOrderTable};
 use tests::World;

@@ -113,7 +113,7 @@ async fn an_order_service_is_searched_by_id() {
     let world = World::without_broker().await;
     let shop = ShopService::default();
     shop.add_order("order-1", 60);
-    let service = remote::ShopService::new(&settings(), environment(&shop)).unwrap();
+    let service = shop_orders::ShopService::new(&settings(), environment(&shop)).unwrap();
     let helpdesk = Helpdesk {
         shop: ShopAccess::Service(Arc::new(service)),
         ..helpdesk(&world)

@@ -2,7 +2,7 @@
 
 use std::net::{TcpListener, TcpStream};
 
-use local::{Ports, Profile, Server, Servers};
+use local_servers::{Ports, Profile, Server, Servers};
 use tests::{DevFolder, Process, eventually};
 
 use crate::commands::assert_fails_with;

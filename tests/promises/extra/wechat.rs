@@ -51,5 +51,5 @@ async fn assert_rejected(world: &World, flags: &[&str], expected_error: &str) {
 #[test]
 fn legacy_refund_number_is_the_prefixed_order_id() {
     let order_id = OrderId::new("842317").unwrap();
-    assert_eq!(payment::legacy_refund_no(&order_id), "overdue-842317");
+    assert_eq!(gateway_clients::legacy_refund_no(&order_id), "overdue-842317");
 }

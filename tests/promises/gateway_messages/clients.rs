@@ -3,15 +3,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use gateway_clients::{
+    Alipay, AlipaySettings, GatewayError, Language, Notification, PaymentGateway, V3Credentials, WeChatPay,
+    WeChatSettings,
+};
 use gateway_sim::Call::Query;
 use gateway_sim::{ALIPAY_APP_ID, APPID, InjectedFault, MINI_PROGRAM_APPID, PUBLIC_KEY_ID, Signer, Simulator};
 use http::Response;
 use order::TradeState;
-use payment::{
-    Alipay, AlipaySettings, GatewayError, Language, Notification, PaymentGateway, V3Credentials, WeChatPay,
-    WeChatSettings,
-};
-use signed::Environment;
+use signed_http::Environment;
 use tests::{alipay_settings, simulator, v3_credentials, wechat, wechat_settings};
 use time::format_description::well_known::Rfc2822;
 

@@ -1,8 +1,8 @@
 //! A refund is requested only while its payment is surplus, or after an operator's decision about it.
 
+use gateway_clients::{PaymentGateway as _, RefundRequest};
 use gateway_sim::{Ledger, Simulator};
 use order::{Money, OrderId};
-use payment::{PaymentGateway as _, RefundRequest};
 use serde_json::Value;
 use store::{Actor, ItemReply, Payment};
 use tests::{Roles, World, eventually, fast_gateway_settings, gateways};
@@ -45,7 +45,7 @@ impl PaidTwice {
             id: id.clone(),
             gateway: gateway.into(),
             trade_no: trade_no.into(),
-            refund_no: payment::refund_no(&id, gateway, &transaction_id),
+            refund_no: gateway_clients::refund_no(&id, gateway, &transaction_id),
             receipt: order::Receipt {
                 transaction_id,
                 paid_at: None,
@@ -115,7 +115,7 @@ fn price() -> Money {
 }
 
 fn refund_no(order: &str) -> String {
-    payment::refund_no(&OrderId::new(order).unwrap(), "stripe", &format!("pi_{order}_2"))
+    gateway_clients::refund_no(&OrderId::new(order).unwrap(), "stripe", &format!("pi_{order}_2"))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -94,7 +94,7 @@ async fn a_payment_that_the_shop_has_recorded_and_refunded_needs_no_operator() {
         simulator.ledger().pay(&trade_no);
         let transaction = simulator.ledger().trade(&trade_no).unwrap().transaction_id.unwrap();
 
-        let refund = payment::RefundRequest {
+        let refund = gateway_clients::RefundRequest {
             trade_no,
             transaction_id: transaction.clone(),
             refund_no: format!("shops-own-{name}"),
@@ -104,7 +104,7 @@ async fn a_payment_that_the_shop_has_recorded_and_refunded_needs_no_operator() {
             },
             reason: "cancelled".to_owned(),
         };
-        payment::PaymentGateway::refund(&tests::wechat(&simulator), &refund)
+        gateway_clients::PaymentGateway::refund(&tests::wechat(&simulator), &refund)
             .await
             .unwrap();
         fixture.shop.record_transaction(name, &transaction);

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
+use gateway_clients::Stripe;
 use gateway_sim::{STRIPE_KEY, Simulator};
-use payment::Stripe;
 use reqwest::Method;
 use serde_json::Value;
 use tests::simulator;

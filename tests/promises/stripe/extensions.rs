@@ -18,7 +18,7 @@ async fn a_session_has_an_expiry_and_an_intent_has_none() {
     let store = SharedStore::new(shop.world.store());
     let gateways = gateways(&shop.simulator, fast_gateway_settings());
     let passive = PassiveClose::new(&store, &gateways, CancellationToken::new());
-    let reader = Arc::new(watch::OrderReader::new(&client, None));
+    let reader = Arc::new(dry_run::OrderReader::new(&client, None));
     let checker = OrderChecker::new(&passive, &store, &gateways, reader, OrderChecks::new(client));
 
     for (trade_no, expires) in [("cs_1", true), ("pi_2", false)] {

@@ -13,7 +13,7 @@ async fn api_version_matches_the_sdk() {
 
     assert_eq!(
         shop.merchant.call("api_version", &json!([])).await,
-        payment::Stripe::API_VERSION
+        gateway_clients::Stripe::API_VERSION
     );
 
     shop.finish().await;

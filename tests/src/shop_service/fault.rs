@@ -2,7 +2,7 @@
 
 use http::{HeaderValue, Response};
 use serde_json::{Value, json};
-use signed::{TransportError, TransportErrorKind};
+use signed_http::{TransportError, TransportErrorKind};
 
 use super::signing::{MULTI_STATUS, signed_response, unsigned_response};
 

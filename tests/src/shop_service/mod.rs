@@ -13,7 +13,7 @@ use async_trait::async_trait;
 use http::Request;
 use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Value, json};
-use signed::Transport;
+use signed_http::Transport;
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 

@@ -4,7 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
-use local::{Profile, Search, Server, Servers, State};
+use local_servers::{Profile, Search, Server, Servers, State};
 use sqlx::PgPool;
 use tempfile::TempDir;
 

@@ -1,4 +1,4 @@
-//! `overdue-local DIRECTORY COMMAND`: manages the servers for tests. `scripts/local` calls it, and describes the
+//! `overdue-local-servers DIRECTORY COMMAND`: manages the servers for tests. `scripts/local` calls it, and describes the
 //! commands. It is a separate program so that `make up` need not wait for the build of Overdue.
 
 #![expect(clippy::print_stdout, reason = "scripts read the output")]
@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use anyhow::{Context as _, Result, bail};
-use overdue_local::{Ports, Profile, Search, Server, Servers, State, shell_quote, write_private};
+use overdue_local_servers::{Ports, Profile, Search, Server, Servers, State, shell_quote, write_private};
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

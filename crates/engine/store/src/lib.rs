@@ -1,5 +1,5 @@
 //! Loads orders, closes them at their deadline and records their payments, in PostgreSQL. The worker does this through
-//! the interface [`OrderStore`], which the crate `remote` also implements for orders in the shop's own database or
+//! the interface [`OrderStore`], which the crate `shop-orders` also implements for orders in the shop's own database or
 //! service. Everything else that Overdue stores in its database is here, too.
 //!
 //! Start with `orders/order_store.rs`, the interface. Then read `orders/postgres/settle`, which closes orders.

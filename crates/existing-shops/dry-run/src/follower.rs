@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use order::{Deadline, OrderId};
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use remote::RemoteStore;
+use shop_orders::RemoteStore;
 use store::{
     Blocker, BlockerKind, EarlySchedule, Mode, Orders as _, PendingOrder, PostgresStore, RemoteOrderTable, StoreError,
     WatchLog, WatchPeriod, sync_apart, watch_period,
@@ -30,7 +30,7 @@ pub struct Follower {
 pub enum OrderDiscovery {
     /// The follower lists them itself.
     Follower,
-    /// [`remote::OrderSearch`] runs alongside the follower and finds them.
+    /// [`shop_orders::OrderSearch`] runs alongside the follower and finds them.
     Search,
 }
 

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use connector::{Lookup, PaymentAttempt, ShopOrder, Trade};
 use database::Client;
 use order::{OrderId, PaymentFacts, PaymentState};
-use remote::{OrderBackend, reply_to, take_result};
+use shop_orders::{OrderBackend, reply_to, take_result};
 use store::{
     CurrentOrder, ItemReply, LoadedOrder, OrderChecks, OrderPreview, PendingOrder, PostgresStore, Reply, ServerTime,
     ShopSearch, StoreError, StoreResult, WatchLog,

@@ -1,6 +1,6 @@
 //! Times without an offset, which Alipay and WeChat Pay v2 give in Beijing's time zone.
 
-use statement::BEIJING;
+use gateway_statements::BEIJING;
 use time::format_description::StaticFormatDescription;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime, UtcOffset};

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use gateway_statements::{BEIJING, Period, Row, Summary};
 use http::{Request, Response};
 use order::Money;
 use parking_lot::Mutex;
 use serde_json::Value;
-use signed::{Clock, Environment, Nonce, RandomNonce, Transport, TransportError, hmac_signature};
-use statement::{BEIJING, Period, Row, Summary};
+use signed_http::{Clock, Environment, Nonce, RandomNonce, Transport, TransportError, hmac_signature};
 use time::OffsetDateTime;
 use time::macros::{date, datetime};
 

@@ -7,9 +7,9 @@ pub(crate) mod parse;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 use http::HeaderMap;
 use order::{CloseOutcome, Money, Trade};
-use statement::{Period, RowSender, Schedule, Summary};
 use support::finding::Evidence;
 use time::OffsetDateTime;
 

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 use http::HeaderMap;
 use order::{CloseOutcome, Trade};
-use statement::{Period, RowSender, Schedule, Summary};
 use support::finding::Evidence;
 use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 

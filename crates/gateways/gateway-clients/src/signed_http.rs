@@ -10,7 +10,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use secrecy::SecretString;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use signed::{Environment, ReplayGuard, Secrets, json_request};
+use signed_http::{Environment, ReplayGuard, Secrets, json_request};
 use time::OffsetDateTime;
 use url::Url;
 

@@ -4,8 +4,8 @@
 mod service;
 
 use http::Method;
-use signed::Environment;
-use signed::conformance::{Check, Verdict, every_path_check, signature_checks};
+use signed_http::Environment;
+use signed_http::conformance::{Check, Verdict, every_path_check, signature_checks};
 use support::boxed;
 
 use self::service::Service;

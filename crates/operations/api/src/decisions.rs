@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use axum::response::Response;
-use deadlines::{DecisionKind, DecisionRequest, DecisionState};
 use http::{HeaderValue, StatusCode};
+use order_actions::{DecisionKind, DecisionRequest, DecisionState};
 use shop::{PaymentDecision, PgConnection};
 
 use crate::body::DecidePayment;

@@ -2,10 +2,10 @@
 
 use axum::response::{IntoResponse, Response};
 use database::{DatabaseError, means_busy};
-use deadlines::ChangeError;
 use helpdesk::ActionError;
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER, WWW_AUTHENTICATE};
+use order_actions::ChangeError;
 use serde::Serialize;
 use shop::{OrderError, SqlError};
 use store::StoreError;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::SqlxPool;
-use deadlines::{Deadlines, Decisions};
 use http::HeaderMap;
 use order::OrderId;
+use order_actions::{Deadlines, Decisions};
 use shop::{OrderError, PgConnection};
 use store::{Mode, WATCHING};
 use trace::Throttle;

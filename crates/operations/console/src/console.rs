@@ -7,11 +7,11 @@ use async_trait::async_trait;
 use axum::extract::State;
 use broker::{Broker, Management, Topology};
 use database::{Client, SqlxPool};
-use deadlines::{Deadlines, Decisions};
 use helpdesk::{AttentionPage, Helpdesk};
 use order::Lanes;
+use order_actions::{Deadlines, Decisions};
 use reconcile::OrderSource;
-use remote::ShopService;
+use shop_orders::ShopService;
 use store::{Results, StatementProgress, Totals};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -76,7 +76,7 @@ pub trait CheckRunner: Send + Sync {
     async fn audit(&self) -> Result<String, String>;
 
     /// Returns the report of `overdue watch`, or `None` if the deployment has never watched.
-    async fn watch(&self) -> Result<Option<watch::Report>, String>;
+    async fn watch(&self) -> Result<Option<dry_run::Report>, String>;
 }
 
 /// Extractor of the [`Console`], for handlers.

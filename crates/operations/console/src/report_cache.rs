@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use dry_run::Report;
 use tokio::sync::Mutex;
-use watch::Report;
 
 /// Report, or the reason why there is none. `None` means that the deployment has never watched.
 pub(crate) type LastReport = Result<Option<Arc<Report>>, String>;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use connector::{Connector, GatewayName};
 use database::{Client, DatabaseError, DatabaseUrl, PoolSettings, Purpose, SqlxConnection, SqlxPool};
-use remote::ShopService;
+use shop_orders::ShopService;
 use store::{LatePaymentRule, OrderLocation, OrderStore};
 use worker::Gateways;
 

@@ -19,7 +19,7 @@ pub(crate) async fn examine(
 
     // During a dry run, its report covers the paid orders.
     if !in_use.is_empty() && Mode::of(client).await? == Mode::Closing {
-        evidence = watch::recorded_payments(client, tables, None)
+        evidence = dry_run::recorded_payments(client, tables, None)
             .await?
             .evidence(&in_use, "overdue doctor");
     }

@@ -4,11 +4,11 @@ use std::time::Instant;
 
 use connector::{Connector, ErrorKind, OrderKey, SkipReason};
 use database::Client;
+use dry_run::StrayOrders;
 use order::LatePayments;
-use remote::{Feature, ServiceError, ShopService};
+use shop_orders::{Feature, ServiceError, ShopService};
 use store::{StoreError, TradeCloses};
 use support::finding::{Code, Finding};
-use watch::StrayOrders;
 
 use crate::escape::escaped;
 

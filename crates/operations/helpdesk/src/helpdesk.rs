@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use connector::Connector;
 use database::Client;
-use remote::ShopService;
+use shop_orders::ShopService;
 
 /// Read access to Overdue's records and to the shop's orders.
 #[derive(Clone)]

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use payment::{GatewayError, Refund, RefundRequest, StatementError, TradeReport};
-use statement::{Period, RowSender, Schedule, Summary};
+use gateway_clients::{GatewayError, Refund, RefundRequest, StatementError, TradeReport};
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 use worker::{AccountReader, Gateways};
 
 use crate::inputs::Account;

@@ -12,7 +12,7 @@ pub enum ReconcileError {
         /// Path as it was given.
         path: PathBuf,
         /// Cause.
-        error: statement::FileError,
+        error: gateway_statements::FileError,
     },
     /// The shop's database cannot be read.
     #[error(transparent)]

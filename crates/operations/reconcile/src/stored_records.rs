@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use async_trait::async_trait;
 use database::Client;
+use gateway_statements::Period;
 use order::Money;
-use statement::Period;
 use store::{AcceptedRefund, DifferenceKey, DifferenceKind, Differences, StoredHandling};
 
 use crate::error::ReconcileError;

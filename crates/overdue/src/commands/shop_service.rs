@@ -2,8 +2,8 @@
 //! resets the location of orders that is registered in the database.
 
 use clap::Subcommand;
-use signed::Environment;
-use signed::conformance::{Check, Verdict};
+use signed_http::Environment;
+use signed_http::conformance::{Check, Verdict};
 use store::{LocationReset, OrderLocation};
 use support::plural::{counted, counted_as, plural};
 
@@ -88,7 +88,7 @@ async fn verify(shop: &ShopSettings, json: bool) -> Result<(), Failure> {
     let missing = || Failure::settings("this command needs --shop-url (OVERDUE_SHOP_URL) and OVERDUE_SHOP_SECRET");
     let settings = shop.service()?.ok_or_else(missing)?;
     let environment = Environment::system(settings.call_timeout).map_err(Failure::settings)?;
-    report_checks(&remote::verify(&settings, &environment).await, json)
+    report_checks(&shop_orders::verify(&settings, &environment).await, json)
 }
 
 /// Prints the results of `overdue shop verify` or `overdue gateway verify`. Fails if a check failed or was skipped, but

@@ -111,7 +111,7 @@ async fn watch_orders(shop: MallShop, arrivals: Arrivals, deployment: Deployment
     Ok(Report { lines, ..verification }.followed_by(reconciled))
 }
 
-async fn report_of_watch(deployment: &Deployment, orders_max: u32) -> Result<watch::Report, Failure> {
+async fn report_of_watch(deployment: &Deployment, orders_max: u32) -> Result<dry_run::Report, Failure> {
     let extent = Extent {
         orders_max,
         ..Extent::default()

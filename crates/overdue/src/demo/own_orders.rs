@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use demo::OrderIds;
+use gateway_statements::Period;
 use reconcile::{
     CreationRange, Handling, ListedOrder, OrderPage, OrderSource, ReconcileError, RecordedRefund, Records,
     StoredRecords, Subject,
 };
-use statement::Period;
 
 /// Orders and records of one demo.
 pub(super) struct OwnOrders<'a> {

@@ -72,7 +72,7 @@ impl DataDirectory {
             process: std::process::id(),
             ready,
         };
-        local::write_private(&self.path.join(INSTANCE_FILE), serde_json::to_vec(&instance)?)
+        local_servers::write_private(&self.path.join(INSTANCE_FILE), serde_json::to_vec(&instance)?)
     }
 }
 
@@ -88,7 +88,7 @@ pub(super) async fn wait_until_ready(path: &Path) -> Result<Ready, Failure> {
                 process,
                 ready: Some(ready),
             }) = instance
-                && local::is_running(process)
+                && local_servers::is_running(process)
             {
                 return Ok(ready);
             }
@@ -111,7 +111,7 @@ fn create(path: &Path) -> io::Result<File> {
 
     // Under `sudo`, the files would change their owner, and the user could not start again.
     let lock = File::options().create(true).append(true).open(path.join(LOCK_FILE))?;
-    if Some(lock.metadata()?.uid()) != local::user_id() {
+    if Some(lock.metadata()?.uid()) != local_servers::user_id() {
         return Err(io::Error::other("it belongs to another user"));
     }
 

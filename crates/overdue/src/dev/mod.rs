@@ -8,7 +8,7 @@ mod variables;
 
 use anyhow::Context as _;
 use doctor::ownership;
-use local::{Profile, Servers, State};
+use local_servers::{Profile, Servers, State};
 use tokio_util::sync::CancellationToken;
 
 use self::args::Action;

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 
-use local::{Ports, shell_quote};
+use local_servers::{Ports, shell_quote};
 use store::Mode;
 
 use super::args::{Args, DEFAULT_DIRECTORY};

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
-use local::{State, shell_quote};
+use local_servers::{State, shell_quote};
 
 use crate::failure::Failure;
 use crate::output::print_to_stderr;

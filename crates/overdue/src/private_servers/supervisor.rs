@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
-use local::{Profile, Programs, Servers};
+use local_servers::{Profile, Programs, Servers};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::output::print;
@@ -70,7 +70,7 @@ impl Data {
         }
 
         // A graceful shutdown of RabbitMQ takes seconds, to save data that is deleted next.
-        servers.kill(local::Server::RabbitMq);
+        servers.kill(local_servers::Server::RabbitMq);
         servers.stop_all()?;
         std::fs::remove_dir_all(&self.directory).with_context(|| format!("cannot delete {}", self.directory.display()))
     }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use api::Listener;
 use broker::{Broker, BrokerRole, Topology};
 use database::Client;
+use dry_run::{OrderReader, WatchingStore};
 use order::Lanes;
 use periodic::Runner;
 use store::{Mode, OrderStore};
 use tokio_util::sync::CancellationToken;
-use watch::{OrderReader, WatchingStore};
 use webhook::Endpoint;
 use worker::Gateways;
 

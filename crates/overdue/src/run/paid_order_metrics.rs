@@ -7,12 +7,12 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use database::Client;
+use dry_run::{PaymentTally, recorded_payments};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use store::StoreError;
-use watch::{PaymentTally, recorded_payments};
 
 use crate::order_location::OrderLocation;
 

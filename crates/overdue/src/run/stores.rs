@@ -1,9 +1,9 @@
 //! Opens the order store and the timers for the roles of a process, and computes how many connections they need.
 
 use database::{Client, Purpose, SqlxPool};
-use deadlines::Decisions;
+use dry_run::WatchingStore;
+use order_actions::Decisions;
 use store::{Mode, Refunds, Timers};
-use watch::WatchingStore;
 use worker::{MoneyGate, PipelineSettings, SharedStore, SharedTimers};
 
 use super::context::Context;
@@ -29,10 +29,10 @@ const WORKER_CONNECTIONS: usize = 3;
 /// Connections of the sweep: one for its rounds, and one for the gateway queries that run concurrently.
 const SWEEP_CONNECTIONS: usize = 2;
 
-/// Connections of the search for orders in the shop's tables: one per loop in `remote/src/search`.
+/// Connections of the search for orders in the shop's tables: one per loop in `shop-orders/src/search`.
 const SEARCH_CONNECTIONS: usize = 3;
 
-/// Connections of [`watch::Follower`]: one lists the pending orders, and the other reloads overdue ones.
+/// Connections of [`dry_run::Follower`]: one lists the pending orders, and the other reloads overdue ones.
 const WATCH_CONNECTIONS: usize = 2;
 
 impl Stores {

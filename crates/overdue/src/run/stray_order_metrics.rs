@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use database::Client;
+use dry_run::StrayOrders;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use store::StoreError;
-use watch::StrayOrders;
 
 use crate::order_location::OrderLocation;
 

@@ -1,11 +1,11 @@
 //! Credentials and URLs of the merchant's accounts at payment gateways. `env.rs` describes the variables, and
-//! [`payment::config`] validates them and builds the clients.
+//! [`gateway_clients::config`] validates them and builds the clients.
 
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use payment::config::{AlipayConfig, StripeConfig, WeChatConfig};
-use payment::{Alipay, Language, SignType, Stripe, WeChatPay};
+use gateway_clients::config::{AlipayConfig, StripeConfig, WeChatConfig};
+use gateway_clients::{Alipay, Language, SignType, Stripe, WeChatPay};
 use secrecy::SecretString;
 use url::Url;
 

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use local::{Programs, Search};
+use local_servers::{Programs, Search};
 
 use super::env::{self, ArgExt as _};
 use crate::failure::Failure;

@@ -3,7 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use payment::config::check_is_path;
+use gateway_clients::config::check_is_path;
 use secrecy::{ExposeSecret, SecretString};
 use support::text;
 

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use clap::Args;
 use connector::Connector;
-use remote::ShopServiceSettings;
 use secrecy::SecretString;
+use shop_orders::ShopServiceSettings;
 use url::Url;
 
 use super::command_line::defaults;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use connector::{Hook, Hooks, Profile};
-use payment::config::check_is_path;
+use gateway_clients::config::check_is_path;
 use secrecy::SecretString;
 use webhook::{HookClient, HookKeys};
 

@@ -70,7 +70,7 @@ fn create_user(steps: &Steps) -> Result<String> {
     let mut login = format!("{USER}, whose first password is in {PASSWORD_FILE}");
 
     if !layout::exists(CONSOLE_USERS)? {
-        let password = local::random_hex()?;
+        let password = local_servers::random_hex()?;
         let hash = console::hash_password(&password).map_err(|error| anyhow!("cannot hash the password: {error}"))?;
 
         steps.write(Path::new(PASSWORD_FILE), format!("{password}\n"), 0o600)?;

@@ -69,7 +69,7 @@ impl Server {
             Some(url) => url,
             None => format!(
                 "{scheme}://{user}:{}@127.0.0.1:{port}/{DEPLOYMENT}",
-                local::random_hex()?
+                local_servers::random_hex()?
             ),
         };
         let password = generated_password(&url).with_context(|| {

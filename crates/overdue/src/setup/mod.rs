@@ -36,7 +36,7 @@ use crate::installed::Invocation;
 use crate::output::print;
 
 pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
-    if local::user_id() != Some(0) {
+    if local_servers::user_id() != Some(0) {
         return Err(Failure::settings("overdue setup needs root: run it with sudo"));
     }
 

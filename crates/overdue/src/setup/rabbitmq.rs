@@ -250,7 +250,7 @@ async fn can_log_in(login: &str) -> Result<bool, Failure> {
 /// Imports definitions from a private file, because RabbitMQ 4.0.5 hangs if it reads them from standard input.
 fn import(definitions: &Value) -> Result<String> {
     const FILE: &str = "/run/overdue-setup.json";
-    local::write_private(Path::new(FILE), definitions.to_string())?;
+    local_servers::write_private(Path::new(FILE), definitions.to_string())?;
 
     let result = program::run("chown", &["rabbitmq", FILE])
         .and_then(|_| program::run("rabbitmqctl", &["import_definitions", FILE]));

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Args as _, Command};
-use payment::config::check_is_path;
+use gateway_clients::config::check_is_path;
 use url::form_urlencoded;
 
 use super::layout::CREDENTIALS;

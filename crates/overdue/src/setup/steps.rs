@@ -149,7 +149,7 @@ fn write(path: &Path, content: &[u8], mode: u32) -> Result<()> {
     }
 
     let draft = path.with_added_extension("draft");
-    local::write_private(&draft, content)?;
+    local_servers::write_private(&draft, content)?;
     fs::set_permissions(&draft, Permissions::from_mode(mode))?;
     Ok(fs::rename(draft, path)?)
 }

@@ -1,4 +1,4 @@
-//! Records of a dry run (`watched_orders`, `watched_trades`), which the crate `watch` writes instead of changing
+//! Records of a dry run (`watched_orders`, `watched_trades`), which the crate `dry-run` writes instead of changing
 //! orders: each order as it was read, what Overdue would have done with it, and the responses of its gateways.
 
 use std::collections::HashMap;

@@ -1,4 +1,4 @@
-//! Records of the dry run, during which Overdue notes what it would do with orders and changes none. The crate `watch`
+//! Records of the dry run, during which Overdue notes what it would do with orders and changes none. The crate `dry-run`
 //! writes them. Triggers in `migrations/functions/watch.sql` reject all other changes.
 //!
 //! | file | topic |

@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use gateway_clients::{GatewayError, Notification, PaymentGateway, Refund, RefundRequest};
 use http::HeaderMap;
 use order::{CloseOutcome, Trade, TradeState};
-use payment::{GatewayError, Notification, PaymentGateway, Refund, RefundRequest};
 use tokio_util::sync::CancellationToken;
 
 use super::cny;

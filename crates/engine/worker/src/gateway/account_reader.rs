@@ -4,9 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use gateway_clients::{
+    GatewayError, LastRequest, Pacer, Refund, RefundRequest, StatementError, TradeReport, call_paced,
+};
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 use order::{Trade, TradeState};
-use payment::{GatewayError, LastRequest, Pacer, Refund, RefundRequest, StatementError, TradeReport, call_paced};
-use statement::{Period, RowSender, Schedule, Summary};
 
 use super::gateway_client::GatewayClient;
 

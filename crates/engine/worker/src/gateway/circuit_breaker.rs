@@ -1,8 +1,8 @@
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
+use gateway_clients::GatewayError;
 use parking_lot::Mutex;
-use payment::GatewayError;
 use prometheus_client::metrics::gauge::Gauge;
 use store::{CircuitState, CircuitTarget};
 use support::retry::{Delays, Policy};

@@ -4,11 +4,11 @@
 
 use std::time::{Duration, Instant};
 
+use gateway_clients::{CloseReport, GatewayError, LastRequest, Phase, PhaseAction, TradeReport};
 use order::{
     CloseOutcome, GatewayAnswer, OrderId, ParkReason, PaymentFacts, Prepay, RetryReason, Step, Trade, TradeState,
     Verdict, next_step,
 };
-use payment::{CloseReport, GatewayError, LastRequest, Phase, PhaseAction, TradeReport};
 use store::{OrderStep, PauseGate, ServerTime};
 use support::retry::Policy;
 

@@ -5,8 +5,8 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_clients::{GatewayError, PaymentGateway};
 use order::{CloseRules, OrderId};
-use payment::{GatewayError, PaymentGateway};
 use store::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
 use tokio::sync::SemaphorePermit;

@@ -2,9 +2,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use gateway_clients::PaymentGateway;
 use order::{ParkReason, Verdict};
 use parking_lot::RwLock;
-use payment::PaymentGateway;
 use store::{CircuitState, DeploymentIdentity, GatewayEntry, RegisteredGateway, StepLog, gateway_of, replaced_gateway};
 
 use super::account_reader::AccountReader;

@@ -4,9 +4,9 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_clients::GatewayError;
 use governor::{DefaultDirectRateLimiter, Quota, RateLimiter};
 use parking_lot::Mutex;
-use payment::GatewayError;
 use support::retry::{Delays, Policy};
 
 /// Back-off for a gateway that limits requests.

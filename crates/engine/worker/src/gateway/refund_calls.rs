@@ -5,8 +5,8 @@
 //!
 //! Both are queried, because a database that was restored from a backup may lack a refund that the gateway has made.
 
+use gateway_clients::{GatewayError, Refund, RefundRequest, RefundState, legacy_refund_no, refund_no};
 use order::{OrderId, Trade, TradeState};
-use payment::{GatewayError, Refund, RefundRequest, RefundState, legacy_refund_no, refund_no};
 use store::gateway_of;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};

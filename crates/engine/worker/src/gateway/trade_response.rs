@@ -3,11 +3,11 @@
 
 use std::collections::{HashMap, HashSet};
 
+use gateway_clients::refund_no;
 use order::{
     Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt,
     ReportedPayment, TradeState, Verdict,
 };
-use payment::refund_no;
 use store::{
     Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, RecordedTrade, TradeClose, TradeFinding, TradeNote,
     UnmatchedPayment, gateway_of,

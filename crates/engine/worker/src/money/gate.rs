@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
+use gateway_clients::RefundState;
 use order::OrderId;
-use payment::RefundState;
 use store::group::{Clearance, Decision, Funds, Group, GroupChange, GroupPayment, Row, RowState, Shown};
 use store::{CurrentOrder, EntryChange, RefundProgress, Refunds, StoreError};
 use support::boxed;

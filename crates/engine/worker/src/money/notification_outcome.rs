@@ -1,5 +1,5 @@
+use gateway_clients::GatewayError;
 use order::OrderId;
-use payment::GatewayError;
 use store::{PaymentOutcome, StoreError};
 
 /// Result of a notification that was accepted. The gateway must get a success response, or it sends the notification

@@ -7,9 +7,9 @@
 
 use std::time::{Duration, Instant};
 
+use gateway_clients::{Acknowledgement, Notification, NotifiedTrade, Refund};
 use http::HeaderMap;
 use order::{GatewayAnswer, OrderId, OrderStatus, PaymentFacts, PaymentState, Step, TradeState, Verdict, next_step};
-use payment::{Acknowledgement, Notification, NotifiedTrade, Refund};
 use store::{
     Actor, ItemReply, LoadedOrder, Mismatch, OrderStep, Payment, PaymentOutcome, Refunds, Reply, TradeFinding,
     TradeNote, Trades, UnmatchedPayment,

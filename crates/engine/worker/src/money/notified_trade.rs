@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use gateway_clients::NotifiedTrade;
 use order::{OrderId, PaymentFacts, PaymentState, Trade, TradeState};
-use payment::NotifiedTrade;
 use store::{Mismatch, ReceivedPayment, gateway_of};
 use time::OffsetDateTime;
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use gateway_clients::{GatewayError, Notification};
 use http::HeaderMap;
-use payment::{GatewayError, Notification};
 
 use crate::gateway::gateway_client::GatewayClient;
 

@@ -1,8 +1,8 @@
 //! Notifications about the end of a refund. They may be repeated in any order, and a refund may fail after it has
 //! succeeded. So the gateway is queried if a notification contradicts a recorded success or reversal, or has no state.
 
+use gateway_clients::{Refund, RefundRequest, RefundState};
 use order::OrderId;
-use payment::{Refund, RefundRequest, RefundState};
 use store::{OperatorReason, RefundProgress, RefundRecord, Refunds, StoreError};
 
 use crate::gateway::gateway_client::{CallError, GatewayClient};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::{OptionFuture, join_all, join3};
-use payment::{GatewayError, Refund, RefundRequest, RefundState};
+use gateway_clients::{GatewayError, Refund, RefundRequest, RefundState};
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use store::group::Clearance;
 use store::{DueRefund, OperatorReason, OrderStep, RefundProgress, RefundStep, Refunds, StoreError};

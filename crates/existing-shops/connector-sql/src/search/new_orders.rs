@@ -1,4 +1,4 @@
-//! Polls the shop's table for new orders, for the search in the crate `remote`: by ID if the server generates ascending
+//! Polls the shop's table for new orders, for the search in the crate `shop-orders`: by ID if the server generates ascending
 //! IDs, otherwise by time of creation.
 
 use std::ops::Range;

@@ -39,7 +39,10 @@ pub struct StrayOrders {
 impl StrayOrders {
     /// Returns the run with which the shop's table ends, unless the earlier orders explain it.
     pub async fn find(client: &Client, shop: &dyn Connector) -> Result<Option<Self>, StoreError> {
-        let sample = shop.sample(SampleDetail::Statuses).await.map_err(remote::store_error)?;
+        let sample = shop
+            .sample(SampleDetail::Statuses)
+            .await
+            .map_err(shop_orders::store_error)?;
         let ids: Vec<&OrderId> = sample.orders.iter().map(|order| &order.id).collect();
 
         Ok(Self::of(&sample, &known_orders(client, &ids).await?))

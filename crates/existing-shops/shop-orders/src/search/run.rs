@@ -13,7 +13,7 @@ impl OrderSearch {
     /// Searches while this process leads the sweep, until shutdown.
     #[boxed]
     pub async fn run(self, runner: &Runner) {
-        // During a dry run, orders are not read again here, because `watch/src/follower.rs` reloads them.
+        // During a dry run, orders are not read again here, because `dry-run/src/follower.rs` reloads them.
         let recheck = async {
             if self.intake.watch.is_none() {
                 runner.run(Rechecks(&self)).await;

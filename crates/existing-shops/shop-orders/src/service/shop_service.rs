@@ -11,7 +11,7 @@ use order::OrderId;
 use secrecy::SecretString;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use signed::{Environment, SKEW_MAX};
+use signed_http::{Environment, SKEW_MAX};
 use store::StoreError;
 use time::OffsetDateTime;
 use tokio::sync::{Mutex, Semaphore};

@@ -8,7 +8,7 @@ use http::Method;
 use secrecy::{ExposeSecret, SecretString};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use signed::{Environment, ReplayGuard, Secrets, TransportErrorKind, json_request};
+use signed_http::{Environment, ReplayGuard, Secrets, TransportErrorKind, json_request};
 use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 use time::OffsetDateTime;
 use url::Url;

@@ -9,7 +9,7 @@ use parking_lot::RwLock;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use signed::Environment;
+use signed_http::Environment;
 use url::Url;
 
 use super::certificates::AlipayCertificates;

@@ -15,12 +15,12 @@ mod notification;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 use http::HeaderMap;
 use order::{CloseOutcome, Money, Trade, TradeState};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use signed::Environment;
-use statement::{Period, RowSender, Schedule, Summary};
+use signed_http::Environment;
 use support::finding::{Code, Evidence, Finding};
 
 use self::bill::BILLS;

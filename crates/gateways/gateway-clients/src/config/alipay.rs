@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use signed::Environment;
+use signed_http::Environment;
 use url::Url;
 
 use super::credential_file::CredentialFile;

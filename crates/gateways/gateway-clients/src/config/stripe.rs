@@ -3,7 +3,7 @@
 use std::num::NonZeroU32;
 
 use secrecy::{ExposeSecret, SecretString};
-use signed::Environment;
+use signed_http::Environment;
 use support::text;
 use url::Url;
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use secrecy::{ExposeSecret as _, SecretString};
-use signed::{Environment, HttpTransport, Transport};
+use signed_http::{Environment, HttpTransport, Transport};
 use support::plural::counted;
 use support::text;
 use url::Url;

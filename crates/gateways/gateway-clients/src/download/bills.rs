@@ -1,6 +1,6 @@
 //! Statements that a gateway offers as one file per day, which WeChat Pay and Alipay call bills.
 
-use statement::{BEIJING, Contents, Period, RowSender, Schedule, Summary};
+use gateway_statements::{BEIJING, Contents, Period, RowSender, Schedule, Summary};
 use time::{Date, Duration, OffsetDateTime};
 use tokio::fs::File;
 
@@ -52,7 +52,7 @@ impl Bills {
             Err(error) => return Err(error),
         };
 
-        let parts = statement::read_file(file, rows)
+        let parts = gateway_statements::read_file(file, rows)
             .await
             .map_err(|error| StatementError::Invalid(error.for_download()))?;
         if let Some(problem) = self.mismatch(day, &parts) {

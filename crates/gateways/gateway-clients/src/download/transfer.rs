@@ -4,10 +4,10 @@ use std::io;
 use std::time::Duration;
 
 use futures_util::TryStreamExt;
+use gateway_statements::FILE_BYTES_MAX;
 use http::header::CONTENT_LENGTH;
 use http::{Request, Response, StatusCode};
-use signed::{BodyStream, Transport, TransportError};
-use statement::FILE_BYTES_MAX;
+use signed_http::{BodyStream, Transport, TransportError};
 use tokio::fs::File;
 use tokio::io::{AsyncSeekExt, AsyncWrite, AsyncWriteExt};
 

@@ -2,7 +2,7 @@
 
 use http::header::DATE;
 use http::{HeaderMap, StatusCode};
-use signed::{TransportError, TransportErrorKind};
+use signed_http::{TransportError, TransportErrorKind};
 use support::rejection::Rejection;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc2822;

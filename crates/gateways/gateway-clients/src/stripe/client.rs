@@ -5,7 +5,7 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use signed::Environment;
+use signed_http::Environment;
 use url::{Url, form_urlencoded};
 
 use crate::download::transfer;

@@ -17,11 +17,11 @@ use std::num::NonZeroU32;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 use http::{HeaderMap, StatusCode};
 use order::{CloseOutcome, Trade, TradeState};
 use secrecy::{ExposeSecret, SecretString};
-use signed::Environment;
-use statement::{Period, RowSender, Schedule, Summary};
+use signed_http::Environment;
 use support::finding::{Code, Evidence, Finding};
 use url::Url;
 

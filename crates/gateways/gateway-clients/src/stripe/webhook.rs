@@ -53,7 +53,7 @@ pub(super) fn verify(secret: &str, headers: &HeaderMap, body: &[u8], now: Offset
     if !signatures.any(|signature| signature.ct_eq(expected.as_ref()).into()) {
         return Err(invalid("its signature does not match OVERDUE_STRIPE_WEBHOOK_SECRET"));
     }
-    if !signed::is_fresh(timestamp, now) {
+    if !signed_http::is_fresh(timestamp, now) {
         return Err(invalid("its time differs from this machine's by five minutes or more"));
     }
 

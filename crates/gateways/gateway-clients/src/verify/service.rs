@@ -6,8 +6,8 @@ use http::Method;
 use order::{TradeState, is_currency, is_transaction_id};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
-use signed::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
-use signed::{Environment, ReplayGuard};
+use signed_http::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
+use signed_http::{Environment, ReplayGuard};
 
 use crate::SignedHttpSettings;
 use crate::signed_http::{CloseBody, ErrorBody, RefundBody, TradeBody, escape, has_code, trade_state};

@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 use http::HeaderMap;
 use order::{CloseOutcome, Trade, TradeState};
-use signed::{Clock, Environment};
-use statement::{Period, RowSender, Schedule, Summary};
+use signed_http::{Clock, Environment};
 use support::finding::{Code, Evidence, Finding};
 use url::Url;
 

@@ -1,7 +1,7 @@
 //! Classification of the errors that actions return.
 
-use deadlines::ChangeError;
 use helpdesk::ActionError;
+use order_actions::ChangeError;
 use shop::OrderError;
 use worker::CheckError;
 

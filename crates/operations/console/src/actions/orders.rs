@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use deadlines::deadline_after;
 use helpdesk::{ActionError, ActionResult, TradeWarning};
 use order::{Deadline, OrderId};
+use order_actions::deadline_after;
 use shop::{OrderError, OrderView};
 use store::{Actor, CheckedPayment, NewAction};
 use worker::CheckError;

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use deadlines::{DecisionKind, DecisionRequest, DecisionState};
 use helpdesk::{Action, ActionError, ActionResult};
 use order::{Deadline, OrderId};
+use order_actions::{DecisionKind, DecisionRequest, DecisionState};
 use shop::PaymentDecision;
 use store::{NewAction, OpenProblems, Refunds};
 

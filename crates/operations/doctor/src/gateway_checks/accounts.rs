@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use gateway_clients::{GatewayError, LastRequest, PaymentGateway, Phase, TradeReport};
 use order::{Trade, TradeState};
-use payment::{GatewayError, LastRequest, PaymentGateway, Phase, TradeReport};
 use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 use uuid::Uuid;

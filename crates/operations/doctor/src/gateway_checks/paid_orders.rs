@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 
 use connector::{Connector, ConnectorError, GatewayName, Lookup, Profile, ShopOrder, Trade};
+use dry_run::{PaymentLookup, PaymentTally};
 use order::{Money, OrderId};
 use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 use support::plural::plural;
-use watch::{PaymentLookup, PaymentTally};
 
 use super::accounts::Accounts;
 

@@ -3,8 +3,8 @@
 //! Gateways such as Stripe issue the trade numbers themselves, so every trade that the shop has recorded exists there.
 //! Credentials that find none of these trades belong to another account, or to the other mode (test or live).
 
+use gateway_clients::{GatewayError, PaymentGateway};
 use order::TradeState;
-use payment::{GatewayError, PaymentGateway};
 use store::{StoreError, Trades};
 use support::boxed;
 use support::finding::{Code, Evidence, Finding};

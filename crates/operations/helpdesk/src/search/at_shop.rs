@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use connector::{KeyMatches, OrderError, OrderKey, SkipReason};
 use order::OrderId;
-use remote::{OrderBackend as _, ShopService};
+use shop_orders::{OrderBackend as _, ShopService};
 use store::StoreError;
 use tokio::time::timeout;
 

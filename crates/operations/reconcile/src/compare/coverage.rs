@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use statement::{Contents, Period, Summary};
+use gateway_statements::{Contents, Period, Summary};
 use time::{Duration, OffsetDateTime};
 
 /// Allowance for different clocks of shop and gateway.

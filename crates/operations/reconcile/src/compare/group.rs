@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
+use gateway_statements::{Row, RowKind};
 use serde::{Deserialize, Serialize};
-use statement::{Row, RowKind};
 
 use crate::inputs::{Handling, ListedOrder, ListedTrade, RecordedRefund, Subject, TradeKey};
 use crate::report::{Item, ItemOrder, Total};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use statement::Period;
+use gateway_statements::Period;
 use time::Duration;
 
 use super::coverage::{Coverage, Rows};

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use statement::Period;
+use gateway_statements::Period;
 use time::{Duration, OffsetDateTime};
 
 use crate::inputs::{Account, OrderSource, Records};

@@ -1,6 +1,6 @@
 //! The days of the daily reconciliation, which all accounts share.
 
-use statement::{Period, Schedule};
+use gateway_statements::{Period, Schedule};
 use time::{Date, Duration, OffsetDateTime, UtcOffset};
 
 /// Minimum wait after the end of a day, in which the shop records its last payments.

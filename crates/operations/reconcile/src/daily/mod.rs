@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::Client;
+use gateway_statements::Period;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use statement::Period;
 use store::{StatementDays, StoreError};
 use time::{Date, OffsetDateTime};
 

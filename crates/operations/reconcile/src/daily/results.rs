@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use statement::Period;
+use gateway_statements::Period;
 use store::{DayResult, gateway_of};
 
 use crate::report::{GapKind, Report};

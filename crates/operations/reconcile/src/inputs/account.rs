@@ -1,8 +1,8 @@
 //! Read access to a merchant account.
 
 use async_trait::async_trait;
-use payment::{GatewayError, Refund, RefundRequest, StatementError, TradeReport};
-use statement::{Period, RowSender, Schedule, Summary};
+use gateway_clients::{GatewayError, Refund, RefundRequest, StatementError, TradeReport};
+use gateway_statements::{Period, RowSender, Schedule, Summary};
 
 /// Merchant account at a gateway. Implementations keep to the rate limit, and retry temporary failures.
 #[async_trait]

@@ -5,7 +5,7 @@ mod orders;
 mod records;
 
 pub use account::Account;
+pub use gateway_clients::StatementError;
 pub use orders::{CreationRange, ListedOrder, ListedTrade, OrderPage, OrderSource, OrderState};
 pub(crate) use orders::{TradeKey, trade_key};
-pub use payment::StatementError;
 pub use records::{Handling, RecordedRefund, Records, Subject};

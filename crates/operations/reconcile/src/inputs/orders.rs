@@ -2,10 +2,10 @@
 
 use async_trait::async_trait;
 pub use connector::CreationRange;
+use gateway_clients::WeChatPay;
+use gateway_statements::{MoneyFields, Period};
 use order::Money;
-use payment::WeChatPay;
 use serde::{Deserialize, Serialize};
-use statement::{MoneyFields, Period};
 use time::OffsetDateTime;
 
 use crate::error::ReconcileError;

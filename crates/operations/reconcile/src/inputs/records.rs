@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 
 use async_trait::async_trait;
+use gateway_statements::{MoneyFields, Period};
 use order::Money;
 use serde::{Deserialize, Serialize};
-use statement::{MoneyFields, Period};
 
 use crate::error::ReconcileError;
 

@@ -1,8 +1,8 @@
 //! Combines a shop's orders and Overdue's records into listed orders.
 
 use connector::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
+use gateway_statements::Period;
 use order::{Deadline, OrderId};
-use statement::Period;
 use store::{CopiedOrder, OrderRecord};
 use time::{Duration, OffsetDateTime};
 
@@ -74,7 +74,7 @@ pub(super) fn default_trade(record: &OrderRecord) -> Option<Trade> {
 /// Adds the trades that Overdue remembers to an order, except those of an earlier order with the same ID. Returns false
 /// if the record's copy may be of such an order.
 pub(super) fn add_remembered_trades(order: &mut ShopOrder, record: &OrderRecord) -> bool {
-    let is_copied = copy(record).is_none_or(|copy| remote::is_copy_of(&copy, order));
+    let is_copied = copy(record).is_none_or(|copy| shop_orders::is_copy_of(&copy, order));
     let is_watched = match (order.created_at, record.watched_since) {
         (Some(created_at), Some(seen_at)) => created_at <= seen_at + CLOCK_TOLERANCE,
         _ => true,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{OrderError, PaymentAttempt, ShopOrder, ShopStatus};
 use database::Client;
+use gateway_statements::Period;
 use order::OrderId;
-use remote::{OrderBackend, take_result};
-use statement::Period;
+use shop_orders::{OrderBackend, take_result};
 use store::{OrderHistory, OrderRecord, StoreError};
 
 use super::conversion::{add_remembered_trades, default_trade, of_records, of_shop, order_ids};

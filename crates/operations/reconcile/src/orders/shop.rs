@@ -6,8 +6,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{Connector, Listing, ShopOrder, ShopStatus};
 use database::Client;
+use gateway_statements::Period;
 use order::Deadline;
-use statement::Period;
 use store::{KnownOrder, OrderHistory, OrderRecord};
 
 use super::conversion::{add_remembered_trades, of_shop, order_ids};
@@ -85,7 +85,9 @@ impl ShopOrders {
             is_closed: record.status == Some(ShopStatus::Closed),
             ..KnownOrder::default()
         };
-        if order.status == ShopStatus::Unclassified && remote::is_own_close(order, &known, self.connector.profile()) {
+        if order.status == ShopStatus::Unclassified
+            && shop_orders::is_own_close(order, &known, self.connector.profile())
+        {
             order.status = ShopStatus::Closed;
         }
     }

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use database::Client;
-use statement::Period;
+use gateway_statements::Period;
 use store::OrderHistory;
 
 use super::conversion::of_records;

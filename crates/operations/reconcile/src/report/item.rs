@@ -1,8 +1,8 @@
 //! One row of the report.
 
+use gateway_statements::MoneyFields;
 use order::Money;
 use serde::{Deserialize, Serialize};
-use statement::MoneyFields;
 use time::OffsetDateTime;
 
 use crate::inputs::{Handling, ListedOrder, OrderState, Subject};

@@ -5,7 +5,7 @@ mod items;
 
 use std::collections::BTreeMap;
 
-use statement::Period;
+use gateway_statements::Period;
 
 pub use self::item::{Candidate, CandidateReason, Certainty, Item, ItemKind, ItemOrder};
 pub use self::items::{ItemTotal, Items, Tally};

@@ -7,8 +7,8 @@ mod check;
 use std::time::Duration;
 
 use clap::Subcommand;
-use payment::ProbeTrades;
-use signed::Environment;
+use gateway_clients::ProbeTrades;
+use signed_http::Environment;
 use store::RegisteredGateway;
 use time::format_description::well_known::Rfc3339;
 
@@ -117,7 +117,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
                 paid: paid.as_deref(),
                 refund: refund.as_deref(),
             };
-            let checks = payment::verify(&settings, &environment, &trades).await;
+            let checks = gateway_clients::verify(&settings, &environment, &trades).await;
             report_checks(&checks, json)?;
         }
         Args::Forget { database, name, trades } => {

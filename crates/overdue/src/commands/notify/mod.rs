@@ -84,7 +84,7 @@ fn write_with_folder(file: &Path, state: String) -> anyhow::Result<()> {
     if let Some(folder) = file.parent() {
         std::fs::create_dir_all(folder)?;
     }
-    local::write_private(file, state)
+    local_servers::write_private(file, state)
 }
 
 async fn send(command: &[OsString], message: &str) -> anyhow::Result<()> {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use database::Purpose;
-use deadlines::{Deadlines, deadline_after};
 use helpdesk::{Language, Situation, TradeWarning};
 use order::{Operator, OrderId};
+use order_actions::{Deadlines, deadline_after};
 use store::{Actor, Mode};
 use time::OffsetDateTime;
 

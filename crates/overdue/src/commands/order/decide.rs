@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use database::Purpose;
-use deadlines::{DecisionKind, DecisionRequest, DecisionState, Decisions};
 use order::{Operator, OrderId, OrderStatus};
+use order_actions::{DecisionKind, DecisionRequest, DecisionState, Decisions};
 use shop::{OrderError, PaymentDecision};
 use store::{RecordStatus, Refunds};
 use worker::{MoneyGate, SharedStore};

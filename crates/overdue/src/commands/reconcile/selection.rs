@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use gateway_statements::Schedule;
 use reconcile::Statements;
-use statement::Schedule;
 use time::{OffsetDateTime, UtcOffset};
 
 use crate::failure::Failure;

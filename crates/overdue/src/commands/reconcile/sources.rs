@@ -5,7 +5,7 @@ use std::sync::Arc;
 use connector::Connector;
 use database::Client;
 use reconcile::{Account, OrderSource, Records, ShopOrders, StoredRecords};
-use remote::ShopHooks;
+use shop_orders::ShopHooks;
 use store::ServiceKind;
 
 use crate::failure::Failure;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use gateway_statements::Period;
 use reconcile::{Gap, ItemKind, ItemTotal, Report, Verdict};
-use statement::Period;
 use support::plural::counted;
 use time::macros::format_description;
 use time::{Duration, OffsetDateTime, Time};

@@ -198,8 +198,8 @@ fn handling_text(handling: Handling) -> &'static str {
 
 #[cfg(test)]
 mod tests {
+    use gateway_statements::Period;
     use reconcile::{Candidate, OrderState, Subject};
-    use statement::Period;
     use time::{OffsetDateTime, UtcOffset};
 
     use super::*;

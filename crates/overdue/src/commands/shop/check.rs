@@ -69,7 +69,7 @@ pub(super) async fn run(
 async fn examine_statuses(shop: &dyn Connector, accounts: &Accounts) -> Evidence {
     let sample = match shop.sample(SampleDetail::Full).await {
         Ok(sample) => sample,
-        Err(error) => return watch::unreadable_sample(&error),
+        Err(error) => return dry_run::unreadable_sample(&error),
     };
 
     if !sample.orders.is_empty() {
@@ -79,7 +79,7 @@ async fn examine_statuses(shop: &dyn Connector, accounts: &Accounts) -> Evidence
         ));
     }
 
-    let mut evidence = watch::examine_sample(&sample, shop.profile());
+    let mut evidence = dry_run::examine_sample(&sample, shop.profile());
     evidence.merge(find_unrecorded_payments(&sample, shop.profile(), accounts).await);
     evidence
 }

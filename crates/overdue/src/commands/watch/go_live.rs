@@ -51,7 +51,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
 
     if !report.blockers.is_empty() && !args.force {
         let mut advice = "the dry run continues: fix the findings above, or accept them with --force".to_owned();
-        if watch::has_order_blockers(&report.comparison, &report.paid_orders) {
+        if dry_run::has_order_blockers(&report.comparison, &report.paid_orders) {
             advice = format!("{advice}\n{}", since_advice(&client, &orders).await);
         }
         return Err(Failure::negative(advice));
@@ -86,7 +86,7 @@ async fn processes_with_watch_flag(client: &Client) -> Result<Vec<Finding>, Fail
 
 /// Explains how to leave out the orders that block, with a value for `--since` if there is one that does so.
 async fn since_advice(client: &Client, orders: &OrderLocation) -> String {
-    let action = match watch::period_without_order_blockers(client, orders.tables()).await {
+    let action = match dry_run::period_without_order_blockers(client, orders.tables()).await {
         Ok(Some(period)) => format!(
             "leave them out with `overdue go-live --since {}`",
             HumanDuration(period)

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use console::{duration, number};
+use dry_run::{PendingOrders, Report, StockSample};
 use order::Deadline;
 use store::{Comparison, Delays, MissedByShop, OrderGroup, WatchedOrder};
 use support::finding::Evidence;
 use support::plural::{counted, plural};
 use time::OffsetDateTime;
-use watch::{PendingOrders, Report, StockSample};
 
 use crate::evidence_text;
 use crate::output::{escape, plain_table};

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::{OrderService, Replica};
 use database::{Purpose, SqlxPool};
-use deadlines::Deadlines;
+use order_actions::Deadlines;
 use store::{OrderChecks, Refunds, Trades};
 use worker::{Notifications, OrderChecker, PassiveClose};
 

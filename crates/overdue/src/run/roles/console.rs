@@ -7,15 +7,15 @@ use async_trait::async_trait;
 use broker::Topology;
 use console::{Access, CheckRunner};
 use database::Purpose;
-use deadlines::{Deadlines, Decisions};
+use order_actions::{Deadlines, Decisions};
 use tokio_util::task::TaskTracker;
 
 use crate::commands::audit::GRACE;
 use crate::diagnosis::{self, BrokerCheck, Scope};
 use crate::failure::Failure;
 use crate::run::context::Context;
-use crate::watch_report::Extent;
-use crate::{servers, watch_report};
+use crate::servers;
+use crate::watch_report::{self, Extent};
 
 /// Connections of the console per database driver.
 const CONNECTIONS: usize = 2;
@@ -100,7 +100,7 @@ impl CheckRunner for Checks {
         serde_json::to_string(&audit).map_err(|error| error.to_string())
     }
 
-    async fn watch(&self) -> Result<Option<watch::Report>, String> {
+    async fn watch(&self) -> Result<Option<dry_run::Report>, String> {
         watch_report::make(&self.0, Extent::default())
             .await
             .map_err(|failure| failure.to_string())

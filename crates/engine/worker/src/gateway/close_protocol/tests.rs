@@ -1,7 +1,7 @@
 //! Rejected closes, against a gateway in memory.
 
+use gateway_clients::GatewayError;
 use order::{TradeState, Verdict};
-use payment::GatewayError;
 use store::ServerTime;
 
 use super::run_close_protocol;

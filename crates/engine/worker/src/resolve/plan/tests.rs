@@ -138,7 +138,7 @@ fn a_payment_of_the_right_amount_is_recorded() {
     assert_eq!(payment.receipt.transaction_id.as_str(), "4200");
     assert_eq!(payment.trade_no.as_str(), "842317");
 
-    let refund_no = payment::refund_no(&id("1"), "wechat", "4200");
+    let refund_no = gateway_clients::refund_no(&id("1"), "wechat", "4200");
     assert_eq!(
         payment.refund_no, refund_no,
         "the refund number is needed if the payment is late"

@@ -6,8 +6,8 @@ mod skipped_loads;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use gateway_clients::{GatewayError, PaymentGateway};
 use order::{OrderStatus, RetryReason, TradeState};
-use payment::{GatewayError, PaymentGateway};
 use prometheus_client::metrics::counter::Counter;
 use store::TradeFinding;
 use tokio_util::sync::CancellationToken;

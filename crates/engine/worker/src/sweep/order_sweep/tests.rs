@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
+use gateway_clients::GatewayError;
 use order::{Deadline, OrderFacts, OrderStatus, TradeState};
-use payment::GatewayError;
 
 use super::*;
 use crate::fakes::{FakeGateway, FakeStore, gateways, id, now, overdue, overdue_at_gateway};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use order::Deadline;
 use serde_json::{Value, json};
-use signed::conformance::expect_one_of;
+use signed_http::conformance::expect_one_of;
 use support::plural::{counted, counted_as};
 
 use super::probes::{Probes, close, expect_released, pay, with_other_key};

@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use http::Method;
 use order::Money;
 use serde_json::{Value, json};
-use signed::conformance::{Defect, expect_one_of};
+use signed_http::conformance::{Defect, expect_one_of};
 
 use super::batch_checks::{
     batch, close_and_pay_at_once, closes_at_once, cut_off, duplicate, note, one_bad, overdue, same_close_at_once,

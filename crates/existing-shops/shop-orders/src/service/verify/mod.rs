@@ -8,8 +8,8 @@ mod response_body;
 
 use http::Method;
 use serde_json::json;
-use signed::conformance::{Caller, Check, Defect, Verdict, every_path_check, signature_checks};
-use signed::{Environment, ReplayGuard};
+use signed_http::conformance::{Caller, Check, Defect, Verdict, every_path_check, signature_checks};
+use signed_http::{Environment, ReplayGuard};
 use support::boxed;
 
 use self::checks::Entry;

@@ -3,7 +3,7 @@
 
 use http::Method;
 use serde_json::{Value, json};
-use signed::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
+use signed_http::conformance::{Caller, Defect, ProbeResponse, expect_one_of};
 use support::plural::counted;
 use time::OffsetDateTime;
 

@@ -3,7 +3,7 @@
 use connector::OrderError;
 use serde::Deserialize;
 use serde_json::Value;
-use signed::SKEW_MAX;
+use signed_http::SKEW_MAX;
 use time::OffsetDateTime;
 
 use crate::service::contract::{BatchResponse, OverdueItem};

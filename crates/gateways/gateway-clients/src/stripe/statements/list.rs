@@ -2,9 +2,9 @@
 
 use std::collections::HashSet;
 
+use gateway_statements::Period;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use statement::Period;
 use time::OffsetDateTime;
 
 use crate::gateway::{Pacer, StatementError, call_paced};

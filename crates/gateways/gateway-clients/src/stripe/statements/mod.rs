@@ -7,7 +7,7 @@ mod sessions;
 #[cfg(test)]
 mod tests;
 
-use statement::{Contents, Period, Row, RowKind, RowSender, Summary};
+use gateway_statements::{Contents, Period, Row, RowKind, RowSender, Summary};
 
 use self::list::{List, Listed};
 use self::objects::{Charge, ChargeState, Refund};

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
+use gateway_statements::Period;
 use serde::Deserialize;
-use statement::Period;
 use time::Duration;
 
 use super::hints::{OrderHints, is_order_number};

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use gateway_statements::{Row, RowKind, Summary};
 use http::Response;
 use serde_json::{Value, json};
-use statement::{Row, RowKind, Summary};
 
 use crate::fakes::{FakeGateway, FakePacer, read_statement, yesterday};
 use crate::stripe::tests::{client, error_response, response};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use http::header::CONTENT_TYPE;
 use http::{Request, Response, StatusCode};
 use secrecy::{ExposeSecret, SecretString};
-use signed::{Environment, ReplayGuard, Transport};
+use signed_http::{Environment, ReplayGuard, Transport};
 
 use super::message::{Message, SignType};
 use crate::GatewayError;

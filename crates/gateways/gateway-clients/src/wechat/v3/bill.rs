@@ -5,10 +5,10 @@ use std::io::{self, BufRead, BufReader, Read, Seek};
 
 use data_encoding::HEXLOWER;
 use flate2::bufread::MultiGzDecoder;
+use gateway_statements::UNPACKED_BYTES_MAX;
 use http::Method;
 use ring::digest::{Context, SHA1_FOR_LEGACY_USE_ONLY};
 use serde::Deserialize;
-use statement::UNPACKED_BYTES_MAX;
 use time::Date;
 use url::Position;
 

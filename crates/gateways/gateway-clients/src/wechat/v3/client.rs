@@ -5,7 +5,7 @@ use http::{HeaderMap, Method, Request, Response, StatusCode};
 use order::Trade;
 use secrecy::{ExposeSecret, SecretString};
 use serde_json::Value;
-use signed::{Environment, ReplayGuard, is_fresh};
+use signed_http::{Environment, ReplayGuard, is_fresh};
 use time::OffsetDateTime;
 
 use super::bodies::{ErrorBody, Transaction};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use connector::{OrderError, ShopStatus};
 use database::Client;
 use order::{Deadline, OrderId, ParkReason};
-use remote::OrderBackend as _;
+use shop_orders::OrderBackend as _;
 use store::group::Groups;
 use store::{
     CircuitTarget, CopiedOrder, HookCalls, ItemReply, OrderChecks, OrderStep, ParkedTable, Pauses, PostgresStore,
@@ -66,7 +66,7 @@ impl OrderFacts {
             self.shop = reading;
             return;
         };
-        if self.copy().is_some_and(|copy| !remote::is_copy_of(&copy, &order)) {
+        if self.copy().is_some_and(|copy| !shop_orders::is_copy_of(&copy, &order)) {
             self.shop = ShopReading::ReusedId(order);
             return;
         }

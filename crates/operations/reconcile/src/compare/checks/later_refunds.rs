@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 
-use statement::{Row, Schedule};
+use gateway_statements::{Row, Schedule};
 
 use crate::compare::coverage::{Coverage, Rows};
 use crate::compare::group::{Group, Source, payment_key, refund_no};

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_clients::{GatewayError, RefundRequest, RefundState, TradeReport};
+use gateway_statements::{Row, RowKind};
 use order::TradeState;
 use parking_lot::Mutex;
-use payment::{GatewayError, RefundRequest, RefundState, TradeReport};
-use statement::{Row, RowKind};
 
 use crate::compare::coverage::Coverage;
 use crate::compare::group::{Group, Payment, RefundEvidence, Source, trade_keys};

@@ -9,7 +9,7 @@ mod sets;
 
 use std::io;
 
-use statement::{Row, RowKind};
+use gateway_statements::{Row, RowKind};
 use time::OffsetDateTime;
 
 use self::index::HashIndex;

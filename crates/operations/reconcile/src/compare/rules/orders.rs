@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use statement::Period;
+use gateway_statements::Period;
 
 use crate::compare::coverage::{Coverage, Rows};
 use crate::compare::group::{Group, Source};

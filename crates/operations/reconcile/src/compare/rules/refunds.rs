@@ -1,6 +1,6 @@
 //! Finds refunds of Overdue's that the gateway lacks.
 
-use statement::Row;
+use gateway_statements::Row;
 
 use crate::compare::coverage::{Coverage, Rows};
 use crate::compare::group::{Group, OwnRefund, RefundEvidence, refund_no};

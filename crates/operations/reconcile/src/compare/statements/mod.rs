@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use statement::{Period, Row, RowSender, Summary};
+use gateway_statements::{Period, Row, RowSender, Summary};
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
 
@@ -77,7 +77,7 @@ struct Reader<'a> {
 
 impl Reader<'_> {
     async fn read_file(&mut self, path: &Path) -> Result<(), ReconcileError> {
-        let source = |rows| async move { statement::read_file(File::open(path)?, rows).await };
+        let source = |rows| async move { gateway_statements::read_file(File::open(path)?, rows).await };
         let summaries = receive(source, |rows| self.add_rows(rows, None)).await?;
         let summaries = summaries.map_err(|error| ReconcileError::File {
             path: path.to_owned(),

@@ -2,7 +2,7 @@
 
 use std::iter::successors;
 
-use statement::{Period, Schedule};
+use gateway_statements::{Period, Schedule};
 use time::{Duration, OffsetDateTime};
 
 /// Statements to download, and the requested times that they leave out.

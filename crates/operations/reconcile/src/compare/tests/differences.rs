@@ -2,8 +2,8 @@
 
 use std::sync::atomic::Ordering;
 
+use gateway_statements::RowKind;
 use proptest::prelude::{Just, Strategy, proptest};
-use statement::RowKind;
 
 use super::world::{DAY, NOON, World};
 use crate::inputs::Handling;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use statement::Period;
+use gateway_statements::Period;
 
 use super::world::{DAY, NOON, NOW, World, time};
 use crate::inputs::OrderState::{Cancelled, Paid, Unpaid};

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
+use gateway_clients::{GatewayError, Refund, RefundRequest, RefundState, TradeReport};
+use gateway_statements::{Contents, Period, Row, RowKind, RowSender, Schedule, Summary};
 use order::{Money, Trade, TradeState};
-use payment::{GatewayError, Refund, RefundRequest, RefundState, TradeReport};
-use statement::{Contents, Period, Row, RowKind, RowSender, Schedule, Summary};
 use time::macros::{datetime, offset};
 use time::{Duration, OffsetDateTime};
 

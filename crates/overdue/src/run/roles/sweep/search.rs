@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::Client;
+use dry_run::{Follower, OrderDiscovery};
 use futures_util::future::OptionFuture;
 use periodic::Runner;
-use remote::{OrderSearch, UpcomingOrders};
+use shop_orders::{OrderSearch, UpcomingOrders};
 use store::{Mode, WatchLog};
-use watch::{Follower, OrderDiscovery};
 
 use super::held_orders::HeldOrders;
 use crate::order_location::OrderLocation;
