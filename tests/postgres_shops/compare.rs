@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use connector::{Agreement, CompareRequest, CompareSubject, Comparison, MissedPayment, Trade};
+use connector::{Agreement, CompareRequest, CompareSubject, Comparison};
+use shop_types::{MissedPayment, Trade};
 use tokio::sync::Notify;
 
 use crate::shop::{Shop, id, trigger_function};

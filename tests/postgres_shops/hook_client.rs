@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use connector::{Hook as _, HookAction, HookResponse};
+use hook_client::{HookClient, HookKeys};
 use serde_json::json;
 use support::finding::{Code, Finding};
 use tempfile::NamedTempFile;
 use tests::{ENDPOINT_KEY, HOOK_KEY, Receiver, Reply, eventually, is_signed_with};
 use tokio::net::{TcpListener, TcpSocket};
-use webhook::{HookClient, HookKeys};
 
 use crate::shop::id;
 

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use connector::{Agreement, CompareRequest, CompareSubject, MissedPayment, ShopStatus, Trade};
+use connector::{Agreement, CompareRequest, CompareSubject};
+use shop_types::{MissedPayment, ShopStatus, Trade};
 use tests::{WatchReport, World};
 use tokio::net::TcpSocket;
 

@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
-use connector::{CloseResult, Connector, ConnectorError, Report, ShopOrder};
+use connector::{CloseResult, Connector, ConnectorError, Report};
 use connector_postgres::PostgresUrl;
 use order::OrderId;
 use shop_file::ShopFile;
+use shop_types::ShopOrder;
 use sqlx::{AssertSqlSafe, Connection as _, PgConnection, Row as _};
 use tempfile::NamedTempFile;
 use tests::{Process, World, eventually};

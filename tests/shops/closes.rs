@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use connector::ShopStatus;
 use order::OrderId;
+use shop_types::ShopStatus;
 use store::ItemReply;
 use tests::{World, read};
 

@@ -1,8 +1,8 @@
 //! The work for an order does not grow with the number of other orders or customers.
 
-use connector::{PaymentAttempt, ShopOrder, Trade};
 use database::Purpose;
 use order::{Deadline, Money};
+use shop_types::{PaymentAttempt, ShopOrder, Trade};
 use sqlx::Row as _;
 use store::ShopSearch;
 use tests::{WatchReport, World, eventually, read_by};

@@ -1,6 +1,7 @@
 //! A shop file's SQL has the same effect in a batch of orders as for a single order.
 
-use connector::{Closed, MissedPayment, Trade};
+use connector::Closed;
+use shop_types::{MissedPayment, Trade};
 use tests::{World, eventually};
 
 use crate::shop::Shop;

@@ -1,8 +1,8 @@
 //! `count_backlog.sql`: the progress of released old orders, and when they are reported as late.
 
-use connector::ShopOrder;
 use database::Purpose;
 use order::{Deadline, Money};
+use shop_types::ShopOrder;
 use store::{Backlog, REPORTING_GRACE, ShopSearch};
 use tests::World;
 use time::{Duration, OffsetDateTime};

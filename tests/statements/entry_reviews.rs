@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use order::OrderStatus::{Cancelled, Paid, Pending};
-use store::ShopRecord::{Other, This, Unknown, Unsupported};
+use shop_types::ShopRecord::{Other, This, Unknown, Unsupported};
 use store::{EntryChange, Refunds};
 use tests::World;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use database::Purpose;
 use order::OrderStatus::{Paid, Pending};
 use shop::PaymentDecision;
-use store::ShopRecord::{Unknown, Unsupported};
+use shop_types::ShopRecord::{Unknown, Unsupported};
 use store::group::GroupChange;
 use store::{RefundProgress, Refunds, RemoteOrderTable, RemoteTrade};
 use tests::World;

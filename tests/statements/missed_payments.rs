@@ -1,7 +1,7 @@
 //! `record_payments.sql` for a payment whose order stays pending at the shop.
 
 use order::OrderStatus;
-use store::ShopRecord;
+use shop_types::ShopRecord;
 use tests::{World, read};
 
 use crate::payment_helpers::{payment, record_remote};

@@ -5,8 +5,9 @@
 
 use database::Purpose;
 use order::OrderStatus::{Cancelled, Paid, Pending};
-use store::ShopRecord::{self, Accepted, Failed, Other, This, Unknown, Unsupported};
-use store::{Actor, ItemReply, Payment, PaymentOutcome, RefundProgress, Refunds, RemoteOrderTable, ShopView};
+use shop_types::ShopRecord::{self, Accepted, Failed, Other, This, Unknown, Unsupported};
+use shop_types::ShopView;
+use store::{Actor, ItemReply, Payment, PaymentOutcome, RefundProgress, Refunds, RemoteOrderTable};
 use tests::{World, eventually};
 
 use crate::payment_helpers::{

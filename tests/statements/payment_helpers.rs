@@ -3,7 +3,8 @@
 use database::Purpose;
 use order::{OrderStatus, Receipt};
 use shop::{OrderError, PaymentDecision};
-use store::{Actor, ItemReply, Orders as _, Payment, RemoteOrderTable, ShopRecord, ShopView, StoreError};
+use shop_types::{ShopRecord, ShopView};
+use store::{Actor, ItemReply, Orders as _, Payment, RemoteOrderTable, StoreError};
 use tests::{World, eventually};
 use time::{Duration, OffsetDateTime};
 

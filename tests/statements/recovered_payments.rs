@@ -2,8 +2,8 @@
 
 use order::Money;
 use order::OrderStatus::Paid;
+use shop_types::ShopRecord::{Accepted, This, Unknown};
 use store::Payment;
-use store::ShopRecord::{Accepted, This, Unknown};
 use tests::{World, eventually};
 
 use crate::payment_helpers::{joint_payment, payment, record_local, record_remote};

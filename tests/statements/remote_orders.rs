@@ -2,9 +2,9 @@
 //!
 //! A row's `xmin` changes with every write, so the tests use it to detect unnecessary writes.
 
-use connector::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
 use database::Purpose;
 use order::{Deadline, Money, Prepay};
+use shop_types::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
 use store::RemoteOrderTable;
 use tests::World;
 use time::OffsetDateTime;

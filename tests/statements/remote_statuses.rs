@@ -2,8 +2,9 @@
 
 use database::Purpose;
 use order::Receipt;
-use store::ShopStatus::{self, Cancelled, Closed, Paid, Pending};
-use store::{Actor, ItemReply, Payment, RemoteOrderTable, ShopRecord, ShopView, StatusChange};
+use shop_types::ShopStatus::{self, Cancelled, Closed, Paid, Pending};
+use shop_types::{ShopRecord, ShopView};
+use store::{Actor, ItemReply, Payment, RemoteOrderTable, StatusChange};
 use tests::{World, eventually};
 
 use crate::rows::{arrange, assert_rows, assert_table, cny, id, insert_orders};

@@ -2,8 +2,8 @@
 
 use database::Purpose;
 use order::OrderStatus::{Paid, Pending};
+use shop_types::ShopRecord::{This, Unknown, Unsupported};
 use store::ShopRechecks;
-use store::ShopRecord::{This, Unknown, Unsupported};
 use tests::World;
 
 use crate::payment_helpers::{joint_payment, payment, record_local, record_remote};

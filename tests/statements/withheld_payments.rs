@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use order::OrderStatus::Paid;
-use store::ShopRecord::{Unknown, Unnamed};
+use shop_types::ShopRecord::{Unknown, Unnamed};
 use store::{Actor, OrderStock, Payment, RemoteOrderTable};
 use tests::World;
 

@@ -1,7 +1,7 @@
 //! Orders that are neither waiting, paid nor cancelled.
 
-use connector::ShopStatus;
 use gateway_sim::State;
+use shop_types::ShopStatus;
 use tests::World;
 
 use super::stage::{CANCELLED, Stage};

@@ -1,6 +1,7 @@
 //! `overdue shop compare --payment`. SQL simulates the shop's payment callback.
 
-use connector::{Agreement, CompareSubject, Comparison, MissedPayment, RowChange, Trade};
+use connector::{Agreement, CompareSubject, Comparison, RowChange};
+use shop_types::{MissedPayment, Trade};
 use tests::World;
 
 use super::command::run_compare;

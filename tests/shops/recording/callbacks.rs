@@ -1,6 +1,7 @@
 //! For each known shop, the payment of a sample order, and the transaction with which its own callback records it.
 
-use connector::{ConnectorError, ErrorKind, MissedPayment, Recording, Trade};
+use connector::{ConnectorError, ErrorKind};
+use shop_types::{MissedPayment, Recording, Trade};
 use sqlx::{AssertSqlSafe, MySqlConnection};
 
 use crate::shop::Shop;

@@ -1,6 +1,6 @@
 //! Orders that do not meet `only` stay unchanged.
 
-use connector::Recording;
+use shop_types::Recording;
 use tests::World;
 
 use super::callbacks::{LITEMALL, MALL4J, MALL4J_AT_OLD_ACCOUNT, finish};

@@ -1,6 +1,7 @@
 //! Whenever the shop's callback arrives, one side records the payment, and all rows are as after the callback alone.
 
-use connector::{ConnectorError, ErrorKind, Recording};
+use connector::{ConnectorError, ErrorKind};
+use shop_types::Recording;
 use tests::{World, eventually, shop_tables};
 
 use super::callbacks::{Callback, LITEMALL, MALL, MALL4J, YUDAO, finish, write};

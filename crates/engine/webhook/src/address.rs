@@ -8,8 +8,10 @@ use url::{Host, Url};
 
 /// Addresses to which a client may connect. No rule allows link-local ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum AddressRule {
+pub enum AddressRule {
+    /// Every address.
     Public,
+    /// Only public addresses.
     PublicOrPrivate,
     /// Addresses of this machine and of private networks, for a hook without TLS.
     Private,
@@ -27,7 +29,7 @@ impl AddressRule {
 }
 
 /// Checks the parts of a URL other than its scheme. [`CheckedResolver`] checks the addresses of a host name.
-pub(crate) fn check_target(url: &Url, rule: AddressRule) -> Result<(), String> {
+pub fn check_target(url: &Url, rule: AddressRule) -> Result<(), String> {
     if !url.username().is_empty() || url.password().is_some() {
         return Err("it contains a user name or password; receivers verify the signature instead".to_owned());
     }

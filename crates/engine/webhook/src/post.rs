@@ -13,17 +13,19 @@ use url::Url;
 use crate::address::{AddressRule, CheckedResolver};
 
 /// URL that receives signed requests. Its client follows no redirects and uses no proxy.
-pub(crate) struct Target {
+pub struct Target {
     client: Client,
     url: Url,
 }
 
 /// Response without its body.
-pub(crate) struct ResponseHead {
-    pub(crate) status: StatusCode,
-    pub(crate) headers: HeaderMap,
+pub struct ResponseHead {
+    /// Status code.
+    pub status: StatusCode,
+    /// All headers.
+    pub headers: HeaderMap,
     /// True if the server was still sending the body at the time limit.
-    pub(crate) is_unfinished: bool,
+    pub is_unfinished: bool,
 }
 
 /// Maximum number of bytes that are read of a response.
@@ -31,7 +33,7 @@ const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 
 impl Target {
     /// Creates a target. `rule` applies to the addresses of a host name; the caller checks an address in the URL.
-    pub(crate) fn new(
+    pub fn new(
         url: Url,
         rule: AddressRule,
         timeout: Duration,
@@ -52,12 +54,13 @@ impl Target {
         Ok(Self { client, url })
     }
 
-    pub(crate) fn url(&self) -> &Url {
+    /// Returns the URL.
+    pub fn url(&self) -> &Url {
         &self.url
     }
 
     /// Returns a request with the headers of Standard Webhooks. `sign` returns the signature for a timestamp.
-    pub(crate) fn request(&self, id: &str, body: &[u8], sign: impl FnOnce(i64) -> Option<String>) -> RequestBuilder {
+    pub fn request(&self, id: &str, body: &[u8], sign: impl FnOnce(i64) -> Option<String>) -> RequestBuilder {
         let timestamp = OffsetDateTime::now_utc().unix_timestamp();
         let request = self
             .client
@@ -74,7 +77,7 @@ impl Target {
 }
 
 /// Sends a request. An error does not contain the URL, whose query may hold a secret.
-pub(crate) async fn send(request: RequestBuilder) -> reqwest::Result<ResponseHead> {
+pub async fn send(request: RequestBuilder) -> reqwest::Result<ResponseHead> {
     let mut response = request.send().await.map_err(reqwest::Error::without_url)?;
 
     Ok(ResponseHead {

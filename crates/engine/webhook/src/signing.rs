@@ -50,7 +50,7 @@ pub fn message_id(event_id: &str, source: Option<&str>) -> String {
 }
 
 /// Returns the part of an ID that follows its prefix.
-pub(crate) fn short_hash(input: &str) -> String {
+pub fn short_hash(input: &str) -> String {
     HEXLOWER.encode(&Sha256::digest(input.as_bytes())[..ID_BYTES])
 }
 

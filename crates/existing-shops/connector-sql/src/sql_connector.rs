@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::{
-    CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, CreationRange, FoundOrders,
-    HookTestReport, HookTestRequest, KeyMatches, Listing, Lookup, MissedPayment, OrderFeed, Profile, Recording, Report,
-    Revision, Sample, SampleDetail, TablePart, Trade,
+    CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, FoundOrders, HookTestReport,
+    HookTestRequest, KeyMatches, Lookup, OrderFeed, Profile, Report, Sample, SampleDetail, TablePart,
 };
 use order::OrderId;
 use shop_file::{PaymentRecord, ShopFile, TimeZone};
+use shop_types::{CreationRange, Listing, MissedPayment, Recording, Revision, Trade};
 use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
 

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use async_trait::async_trait;
 use order::OrderId;
+use shop_types::{CreationRange, Listing, MissedPayment, Recording, Revision, Trade};
 use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
 
@@ -11,13 +12,10 @@ use crate::comparison::{CompareRequest, Comparison};
 use crate::error::ConnectorError;
 use crate::hook_test::{HookTestReport, HookTestRequest};
 use crate::key_search::KeyMatches;
-use crate::listing::{CreationRange, Listing};
-use crate::payments::{MissedPayment, Recording, Trade};
 use crate::report::Report;
 use crate::results::{CloseResult, Lookup};
 use crate::sample::{Sample, SampleDetail};
 use crate::search::{FoundOrders, OrderFeed, TablePart};
-use crate::shop_order::Revision;
 
 /// Access to the orders in a shop's database. Every returned time is from the clock of that database.
 #[async_trait]

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use order::{Deadline, OrderId, Receipt};
+use shop_types::Trade;
 use support::finding::Evidence;
-
-use crate::payments::Trade;
 
 /// Client of one hook.
 #[async_trait]

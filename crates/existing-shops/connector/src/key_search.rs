@@ -1,8 +1,7 @@
 //! Search for the orders that have a number.
 
 use order::OrderId;
-
-use crate::shop_order::ShopOrder;
+use shop_types::ShopOrder;
 
 /// Kind of number by which a shop's tables can be searched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,11 +3,11 @@
 use std::fmt::Display;
 
 use order::OrderId;
+use shop_types::ShopOrder;
 use support::finding::{Code, Evidence, Finding};
 use time::OffsetDateTime;
 
 use crate::row_change::RowChange;
-use crate::shop_order::ShopOrder;
 
 /// Result of testing a shop file against its database, as `overdue shop check` prints it.
 #[derive(Debug, Clone, Default)]

@@ -1,9 +1,7 @@
 //! Results of looking up, closing and paying one order. A shop's tables and its service return the same types.
 
+use shop_types::{ShopOrder, ShopView};
 use time::OffsetDateTime;
-
-use crate::shop_order::ShopOrder;
-use crate::shop_view::ShopView;
 
 /// Result of looking up an order.
 pub type Lookup = Result<ShopOrder, OrderError>;

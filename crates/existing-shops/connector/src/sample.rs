@@ -1,10 +1,8 @@
 //! The newest rows of the shop's table, with the class that the shop file gives each.
 
 use order::OrderId;
+use shop_types::{ShopStatus, Trade};
 use time::OffsetDateTime;
-
-use crate::payments::Trade;
-use crate::shop_status::ShopStatus;
 
 /// Extent of a sample.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +46,7 @@ pub struct SampledOrder {
     pub status: ShopStatus,
     /// Two classes whose conditions both match the row.
     pub overlap: Option<[ShopStatus; 2]>,
-    /// See [`RowFacts::may_be_closed`](crate::RowFacts::may_be_closed).
+    /// See [`RowFacts::may_be_closed`](shop_types::RowFacts::may_be_closed).
     pub may_be_closed: bool,
     /// Value of each status column. Times and other values that differ from order to order appear as `set`.
     pub values: Vec<String>,

@@ -2,10 +2,10 @@
 
 use async_trait::async_trait;
 use order::{Money, OrderId};
+use shop_types::OrderTimes;
 use time::OffsetDateTime;
 
 use crate::error::ConnectorError;
-use crate::shop_order::OrderTimes;
 
 /// Cursor over the orders that are added to the shop's table.
 #[async_trait]

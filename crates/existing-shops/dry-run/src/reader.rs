@@ -5,10 +5,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use connector::{Lookup, PaymentAttempt, ShopOrder, Trade};
+use connector::Lookup;
 use database::Client;
 use order::{OrderId, PaymentFacts, PaymentState};
 use shop_orders::{OrderBackend, reply_to, take_result};
+use shop_types::{PaymentAttempt, ShopOrder, Trade};
 use store::{
     CurrentOrder, ItemReply, LoadedOrder, OrderChecks, OrderPreview, PendingOrder, PostgresStore, Reply, ServerTime,
     ShopSearch, StoreError, StoreResult, WatchLog,

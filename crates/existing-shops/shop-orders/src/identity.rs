@@ -3,9 +3,9 @@
 
 use std::collections::HashMap;
 
-use connector::ShopOrder;
 use order::OrderId;
-use store::{CopiedOrder, ItemReply, LoadedOrder, ReusedIds, ShopStatus, StoreError};
+use shop_types::{ShopOrder, ShopStatus};
+use store::{CopiedOrder, ItemReply, LoadedOrder, ReusedIds, StoreError};
 use time::{Duration, OffsetDateTime};
 
 use crate::backend::OrderBackend;
@@ -124,9 +124,9 @@ fn identity(copy: &CopiedOrder, order: &ShopOrder, created_at: OffsetDateTime) -
 
 #[cfg(test)]
 mod tests {
-    use connector::{PaymentAttempt, Trade};
     use order::{Deadline, Money};
-    use store::ShopStatus::{Closed, Paid, Pending, Unclassified};
+    use shop_types::ShopStatus::{Closed, Paid, Pending, Unclassified};
+    use shop_types::{PaymentAttempt, Trade};
 
     use super::Identity::{New, Same, Unclear};
     use super::*;

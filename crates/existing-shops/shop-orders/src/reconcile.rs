@@ -4,11 +4,12 @@
 
 use std::collections::HashMap;
 
-use connector::{OrderError, ShopOrder};
+use connector::OrderError;
 use order::OrderId;
+use shop_types::{ShopOrder, ShopStatus};
 use store::{
-    Actor, BegunClose, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, ShopRechecks, ShopStatus, StatusChange,
-    StoreError, unclassified_among,
+    Actor, BegunClose, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, ShopRechecks, StatusChange, StoreError,
+    unclassified_among,
 };
 
 use crate::backend::OrderBackend;

@@ -4,8 +4,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use connector::{OrderError, ShopOrder};
+use connector::OrderError;
 use order::OrderId;
+use shop_types::ShopOrder;
 use store::{CloseRequest, ItemReply};
 
 /// Delay before an order is handled again if the service has responded for others, but not for this one.

@@ -144,7 +144,7 @@ impl Console {
         let unclassified = store::unclassified_among(&self.context.client, &ids).await?;
 
         for (_, status) in orders.into_iter().filter(|(id, _)| unclassified.contains(*id)) {
-            store::ShopStatus::Unclassified.as_str().clone_into(status);
+            shop_types::ShopStatus::Unclassified.as_str().clone_into(status);
         }
         Ok(())
     }

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use connector::GatewayName;
 use database::{Client, SqlxConnection};
 use order::Deadline;
+use shop_types::GatewayName;
 use store::{
     GatewayConflict, HookCalls, MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings,
     StoppedEndpoint, StoppedEndpoints, StoreError, TimeoutRecords, WebhooksRole,

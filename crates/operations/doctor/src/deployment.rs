@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use connector::{Connector, GatewayName};
+use connector::Connector;
 use database::{Client, DatabaseError, DatabaseUrl, PoolSettings, Purpose, SqlxConnection, SqlxPool};
 use shop_orders::ShopService;
+use shop_types::GatewayName;
 use store::{LatePaymentRule, OrderLocation, OrderStore};
 use worker::Gateways;
 

@@ -1,9 +1,9 @@
 //! Advice on parked messages. [`ParkReason::advice`] covers every deployment at once; these texts name only the
 //! gateways, files and commands that apply to this one.
 
-use connector::GatewayName;
 use database::Client;
 use order::ParkReason;
+use shop_types::GatewayName;
 use store::{Mode, OrderLocation, StoreError};
 
 use crate::language::Language;

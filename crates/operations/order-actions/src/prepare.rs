@@ -5,7 +5,8 @@ use std::time::Duration;
 use helpdesk::{ActionError, Delay, ShopAccess, Situation};
 use order::{Deadline, OrderId};
 use shop::OrderError;
-use store::{Mode, ShopStatus};
+use shop_types::ShopStatus;
+use store::Mode;
 use support::boxed;
 use worker::CheckError;
 

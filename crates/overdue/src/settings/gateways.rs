@@ -1,5 +1,5 @@
 use clap::Args;
-pub(crate) use connector::GatewayName;
+pub(crate) use shop_types::GatewayName;
 
 use super::env::{self, ArgExt as _};
 use super::gateway_accounts::AccountSettings;

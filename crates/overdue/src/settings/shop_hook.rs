@@ -7,8 +7,8 @@ use std::time::Duration;
 use clap::Args;
 use connector::{Hook, Hooks, Profile};
 use gateway_clients::config::check_is_path;
+use hook_client::{HookClient, HookKeys};
 use secrecy::SecretString;
-use webhook::{HookClient, HookKeys};
 
 use super::duration::HumanDuration;
 use super::env::{self, ArgExt as _};

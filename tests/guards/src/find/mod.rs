@@ -15,6 +15,7 @@ pub const INSTRUMENTED_FOLDERS: &[&str] = &[
     "crates/gateways/gateway-clients/src/",
     "crates/base/signed-http/src/",
     "crates/engine/webhook/src/",
+    "crates/existing-shops/hook-client/src/",
     "crates/engine/worker/src/resolve/",
 ];
 

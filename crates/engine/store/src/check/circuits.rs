@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use connector::GatewayName;
+use shop_types::GatewayName;
 use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 

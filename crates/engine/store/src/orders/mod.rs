@@ -34,8 +34,8 @@ pub use self::order_store::{
     Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, Creation, CurrentOrder, DirectClose,
     EarlyQuery, EarlyTimeout, Hold, ItemReply, LoadedOrder, Mismatch, OrderCopies, OrderStore, Orders, OverduePage,
     PageCursor, PageRequest, PaidWith, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, RecordedTrade, Reply,
-    Revision, ShopRecord, ShopStatus, ShopView, StoreCapabilities, StoreResult, TimeoutRecords, TradeClose,
-    TradeCloseLog, TradeFinding, TradeNote, UnmatchedPayment,
+    StoreCapabilities, StoreResult, TimeoutRecords, TradeClose, TradeCloseLog, TradeFinding, TradeNote,
+    UnmatchedPayment,
 };
 pub(crate) use self::postgres::pending_orders;
 pub use self::postgres::{

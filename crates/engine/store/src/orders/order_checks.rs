@@ -7,9 +7,10 @@ use async_trait::async_trait;
 use database::Client;
 use order::{Deadline, OrderId};
 use postgres_from_row::FromRow;
+use shop_types::ShopStatus;
 use time::OffsetDateTime;
 
-use super::order_store::{LoadedOrder, Reply, ShopStatus, StoreResult};
+use super::order_store::{LoadedOrder, Reply, StoreResult};
 use crate::StoreError;
 
 /// Read access to orders that a check must not sync. A sync copies a remote order, and the sweep then closes it or

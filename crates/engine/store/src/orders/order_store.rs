@@ -16,8 +16,6 @@ mod records;
 mod reply;
 mod trade_close;
 
-pub use connector::{Revision, ShopRecord, ShopStatus, ShopView};
-
 pub use self::blocker::{Blocker, BlockerKind, BlockerLog};
 pub use self::capabilities::{DirectClose, OrderCopies, StoreCapabilities};
 pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade};

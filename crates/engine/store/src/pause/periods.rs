@@ -1,10 +1,10 @@
 //! Applies pauses to remote orders. Overdue may first see such an order long after a pause, so its deadline is derived
 //! from the shop's times with each reading.
 
-use connector::{ShopOrder, ShopStatus};
 use database::Client;
 use order::Deadline;
 use postgres_from_row::FromRow;
+use shop_types::{ShopOrder, ShopStatus};
 use time::{Duration, OffsetDateTime};
 
 use crate::StoreError;

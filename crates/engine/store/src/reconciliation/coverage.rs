@@ -1,9 +1,9 @@
 //! The days on which each gateway's statements agree with the orders, for `overdue audit` and `overdue doctor`.
 
-use connector::GatewayName;
 use database::{Client, Transaction};
 use postgres_from_row::FromRow;
 use serde::Serialize;
+use shop_types::GatewayName;
 use support::plural::counted;
 use time::Date;
 

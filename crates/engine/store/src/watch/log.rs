@@ -5,10 +5,11 @@ use std::collections::HashMap;
 
 use database::{Arguments, Client};
 use order::{Deadline, OrderId, OrderStatus};
+use shop_types::ShopStatus;
 use time::OffsetDateTime;
 
 use crate::sql::{array_of, order_ids};
-use crate::{Blocker, BlockerKind, Payment, ShopStatus, StoreError, TradeFinding, TradeNote};
+use crate::{Blocker, BlockerKind, Payment, StoreError, TradeFinding, TradeNote};
 
 /// Tables of the dry run. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
 /// the shop, because that clock decides about deadlines.

@@ -11,9 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use order::{OrderId, OrderStatus, PaymentState, Verdict};
-use store::{
-    CheckedPayment, ItemReply, LoadedOrder, OrderChecks, OrderPreview, QueryClaim, ServerTime, ShopStatus, StoreError,
-};
+use shop_types::ShopStatus;
+use store::{CheckedPayment, ItemReply, LoadedOrder, OrderChecks, OrderPreview, QueryClaim, ServerTime, StoreError};
 use support::boxed;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;

@@ -1,7 +1,8 @@
 //! Derives the state of an order's payment from the responses of gateways, and from the order's records.
 
 use order::{PaymentState, RetryReason, Verdict};
-use store::{CheckedPayment, LoadedOrder, ShopStatus};
+use shop_types::ShopStatus;
+use store::{CheckedPayment, LoadedOrder};
 
 use crate::gateway::trade_response::{TradeResponse, older_payment};
 

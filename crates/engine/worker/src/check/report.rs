@@ -1,7 +1,8 @@
 //! The result of a check.
 
 use order::{Deadline, OrderId};
-use store::{CheckedPayment, ShopStatus, StoreError};
+use shop_types::ShopStatus;
+use store::{CheckedPayment, StoreError};
 
 /// State of an order after a check.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,11 +7,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use order::{Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentState};
 use parking_lot::{Mutex, MutexGuard};
+use shop_types::Revision;
 use store::{
     Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyQuery, EarlyTimeout, ItemReply, LoadedOrder,
     OrderCopies, Orders, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, PaymentRecords,
-    ReceivedPayment, Reply, Revision, ServerTime, StoreCapabilities, StoreError, StoreResult, TimeoutRecords,
-    TradeNote, UnmatchedPayment,
+    ReceivedPayment, Reply, ServerTime, StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote,
+    UnmatchedPayment,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;

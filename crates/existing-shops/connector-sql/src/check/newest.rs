@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use connector::GatewayName;
 use shop_file::{Orders, Query};
+use shop_types::GatewayName;
 use support::finding::{Code, Finding};
 use time::Duration;
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use connector::{Lookup, ShopOrder, ShopStatus};
+use connector::Lookup;
 use order::OrderId;
+use shop_types::{ShopOrder, ShopStatus};
 use support::finding::Code;
 use time::OffsetDateTime;
 

@@ -1,9 +1,10 @@
 //! Trials of `overdue shop check`: the worker's runner closes orders, or marks them as paid, in a transaction that is
 //! rolled back.
 
-use connector::{ErrorKind, MissedPayment, RowChange, ShopOrder, Trade, Trial};
+use connector::{ErrorKind, RowChange, Trial};
 use order::OrderId;
 use shop_file::{Plan, Row, Settlement};
+use shop_types::{MissedPayment, ShopOrder, Trade};
 use support::finding::{Code, Finding};
 
 use super::examination::Check;

@@ -1,7 +1,8 @@
 //! Chooses the unpaid orders on which `overdue shop compare` runs both the shop file and the shop's own code.
 
-use connector::{Lookup, ShopOrder, ShopStatus};
+use connector::Lookup;
 use order::OrderId;
+use shop_types::{ShopOrder, ShopStatus};
 use support::finding::{Code, Finding};
 use time::Duration;
 

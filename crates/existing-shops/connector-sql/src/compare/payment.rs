@@ -1,9 +1,9 @@
 //! Predicts a payment whose trade, transaction ID and time are not known yet. `[payment]` runs several times with
 //! different values, and the differences between the runs show which columns depend on them, through any SQL.
 
-use connector::{MissedPayment, Trade};
 use order::OrderId;
 use shop_file::PaymentRecord;
+use shop_types::{MissedPayment, Trade};
 use time::{Duration, OffsetDateTime};
 
 use super::matching::varying_cells;

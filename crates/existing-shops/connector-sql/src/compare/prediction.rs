@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use connector::{CompareSubject, ErrorKind, MissedPayment};
+use connector::{CompareSubject, ErrorKind};
 use order::OrderId;
 use shop_file::{Action, Catalog, Plan, Reason, Settlement, TableName};
+use shop_types::MissedPayment;
 use support::finding::{Code, Finding};
 
 use super::baseline::Baseline;

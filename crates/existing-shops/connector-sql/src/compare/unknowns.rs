@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use connector::{GatewayName, Trade};
+use shop_types::{GatewayName, Trade};
 use time::Duration;
 
 use super::values::Period;

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use connector::{CompareRequest, CompareSubject, ShopStatus};
+use connector::{CompareRequest, CompareSubject};
 use order::OrderId;
 use shop_file::TableName;
+use shop_types::ShopStatus;
 use support::finding::{Code, Finding};
 
 use super::activity::Activity;

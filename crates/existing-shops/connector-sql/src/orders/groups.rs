@@ -7,8 +7,9 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use connector::{Lookup, OrderError, ShopStatus, Trade};
+use connector::{Lookup, OrderError};
 use order::{Deadline, OrderId};
+use shop_types::{ShopStatus, Trade};
 
 use super::load::Snapshot;
 use super::revision::GroupState;
@@ -163,9 +164,9 @@ impl<'a> TradeGraph<'a> {
 mod tests {
     use std::collections::BTreeMap;
 
-    use connector::ShopStatus::{Closed, Paid, Pending, Unclassified};
-    use connector::{OrderTimes, ShopOrder};
     use order::Money;
+    use shop_types::ShopStatus::{Closed, Paid, Pending, Unclassified};
+    use shop_types::{OrderTimes, ShopOrder};
     use time::{Duration, OffsetDateTime};
 
     use super::*;

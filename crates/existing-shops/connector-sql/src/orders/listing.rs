@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use connector::{Listing, ShopOrder, ShopStatus, Trade};
 use order::OrderId;
 use shop_file::Row;
+use shop_types::{Listing, ShopOrder, ShopStatus, Trade};
 
 use super::columns::Schema;
 use super::load::{duplicate_id, order_rows};

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connector::Trade;
 use order::OrderId;
 use shop_file::{Query, Row, ShopFile, Statement, Value};
+use shop_types::Trade;
 use time::OffsetDateTime;
 
 use super::batches::Batches;

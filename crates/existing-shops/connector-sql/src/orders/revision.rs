@@ -6,9 +6,9 @@
 //! Callers treat a revision as an opaque string. It is JSON instead of a hash, so that the connector can also read from
 //! it which orders must close together, without a query.
 
-use connector::{Revision, Trade};
 use order::OrderId;
 use serde::{Deserialize, Serialize};
+use shop_types::{Revision, Trade};
 
 use super::row::OrderRow;
 

@@ -1,8 +1,8 @@
 //! The query that reads an order from the shop's table, and the validation of the row that it returns.
 
-use connector::{OrderTimes, PaymentAttempt, RowFacts, ShopOrder, ShopStatus, Trade};
 use order::{Deadline, Money, OrderId, is_currency};
 use shop_file::{Query, Row, ShopFile, Statement, Value};
+use shop_types::{OrderTimes, PaymentAttempt, RowFacts, ShopOrder, ShopStatus, Trade};
 use time::{Duration, OffsetDateTime};
 
 use super::amount::minor_units;
@@ -98,9 +98,9 @@ pub(super) fn is_free(row: &Row) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct OrderRow {
     pub(crate) status: ShopStatus,
-    /// See [`connector::RowFacts::may_be_closed`].
+    /// See [`shop_types::RowFacts::may_be_closed`].
     pub(crate) may_be_closed: bool,
-    /// See [`connector::RowFacts::is_paid_and_cancelled`].
+    /// See [`shop_types::RowFacts::is_paid_and_cancelled`].
     pub(crate) is_paid_and_cancelled: bool,
     pub(crate) times: OrderTimes,
     pub(crate) amount: Money,

@@ -2,9 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{Sample, SampleDetail, SampledOrder, StatusColumn, Trade, is_unset};
+use connector::{Sample, SampleDetail, SampledOrder, StatusColumn, is_unset};
 use order::OrderId;
 use shop_file::{Column, Row, ShopFile};
+use shop_types::Trade;
 
 use super::columns::Schema;
 use super::load::newest_ids;

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use connector::Trade;
 use order::OrderId;
 use shop_file::{ORDER_ID, Query, Row, ShopFile, Statement, Value};
+use shop_types::Trade;
 
 use super::batches::{Batches, LOAD_MAX};
 use super::columns::Schema;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use connector::{CreationRange, Listing};
 use order::OrderId;
 use shop_file::Query;
+use shop_types::{CreationRange, Listing};
 use time::{Duration, OffsetDateTime};
 
 use super::projection::is_row_error;

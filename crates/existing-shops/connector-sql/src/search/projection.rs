@@ -3,8 +3,9 @@
 //! One row can fail a whole query: MySQL rejects `price - discount` if the columns are unsigned and the result is
 //! negative. The search then repeats the query for the IDs alone, and loading each order later shows which is invalid.
 
-use connector::{ErrorKind, FoundOrder, OrderTerms, ShopStatus};
+use connector::{ErrorKind, FoundOrder, OrderTerms};
 use shop_file::{Query, Row, ShopFile};
+use shop_types::ShopStatus;
 
 use crate::driver::SqlError;
 use crate::orders::{OrderRow, Schema, meets_waiting, select_order_ids, select_orders};

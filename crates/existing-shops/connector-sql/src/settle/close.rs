@@ -12,8 +12,9 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
-use connector::{CloseGuard, CloseResult, Closed, ErrorKind, OrderError, Revision};
+use connector::{CloseGuard, CloseResult, Closed, ErrorKind, OrderError};
 use order::OrderId;
+use shop_types::Revision;
 use time::OffsetDateTime;
 
 use super::parts::{Part, divide_into_parts};

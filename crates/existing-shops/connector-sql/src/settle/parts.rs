@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use connector::Revision;
 use order::OrderId;
+use shop_types::Revision;
 
 use super::transaction::{DueGroup, TRANSACTION_ORDERS_MAX};
 

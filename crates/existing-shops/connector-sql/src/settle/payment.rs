@@ -1,8 +1,9 @@
 //! Records a payment that the shop has missed in its tables, with the statements under `[payment]` in the shop file.
 
-use connector::{ErrorKind, MissedPayment, Recording};
+use connector::ErrorKind;
 use order::OrderId;
 use shop_file::{Catalog, ORDER_ID, Plan, Query, Row, Settlement, Value};
+use shop_types::{MissedPayment, Recording};
 use time::OffsetDateTime;
 
 use super::job::Job;

@@ -4,8 +4,9 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use connector::{CloseGuard, ErrorKind, Lookup, Revision, ShopStatus};
+use connector::{CloseGuard, ErrorKind, Lookup};
 use order::OrderId;
+use shop_types::{Revision, ShopStatus};
 use time::OffsetDateTime;
 
 use super::job::Job;

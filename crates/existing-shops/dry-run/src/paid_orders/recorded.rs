@@ -11,9 +11,10 @@
 
 use std::collections::BTreeMap;
 
-use connector::{Connector, Profile, ShopOrder, ShopStatus};
+use connector::{Connector, Profile};
 use database::Client;
 use order::OrderId;
+use shop_types::{ShopOrder, ShopStatus};
 use store::{Mode, PaidOrder, StoreError};
 use time::{Duration, OffsetDateTime};
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use connector::{Profile, ShopOrder};
+use connector::Profile;
 use serde::Serialize;
+use shop_types::ShopOrder;
 use support::finding::{Code, Evidence, Finding};
 use support::plural::{counted, counted_as, plural};
 

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use connector::ShopStatus::{Closed, Paid, Pending, Unclassified};
-use connector::{Profile, Sample, SampledOrder, ShopStatus, StatusColumn, is_unset};
+use connector::{Profile, Sample, SampledOrder, StatusColumn, is_unset};
+use shop_types::ShopStatus::{self, Closed, Paid, Pending, Unclassified};
 use support::finding::{Code, Evidence, Finding};
 
 use super::listing::summary;

@@ -3,9 +3,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{Connector, Sample, SampleDetail, SampledOrder, ShopStatus};
+use connector::{Connector, Sample, SampleDetail, SampledOrder};
 use database::Client;
 use order::OrderId;
+use shop_types::ShopStatus;
 use store::{KnownOrder, StoreError, known_orders};
 use support::finding::{Code, Finding};
 use time::{Duration, OffsetDateTime};

@@ -1,8 +1,9 @@
 use std::collections::HashMap;
 
-use connector::ShopStatus::{Closed, Paid, Pending, Unclassified};
-use connector::{SampledOrder, ShopStatus, StatusColumn, Trade};
+use connector::{SampledOrder, StatusColumn};
 use order::OrderId;
+use shop_types::ShopStatus::{self, Closed, Paid, Pending, Unclassified};
+use shop_types::Trade;
 use store::KnownOrder;
 use time::{Duration, OffsetDateTime};
 

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use connector::{Profile, Sample, SampledOrder, ShopStatus};
+use connector::{Profile, Sample, SampledOrder};
+use shop_types::ShopStatus;
 use support::finding::{Code, Evidence, Finding};
 
 /// Number of unpaid orders from which the lack of any trade among them is no coincidence.

@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use connector::{CloseResult, Closed};
 use order::OrderId;
-use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, ShopStatus, StoreError, StoreResult};
+use shop_types::ShopStatus;
+use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, StoreError, StoreResult};
 use trace::TraceParent;
 
 use super::RemoteStore;

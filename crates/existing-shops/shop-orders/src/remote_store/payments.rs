@@ -4,9 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use connector::PayResult;
 use order::{OrderId, PaymentFacts, PaymentState};
+use shop_types::{ShopRecord, ShopStatus, ShopView};
 use store::{
-    Actor, ItemReply, Orders as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, ShopRecord, ShopStatus,
-    ShopView, StoreError, StoreResult,
+    Actor, ItemReply, Orders as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, StoreError, StoreResult,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;

@@ -3,9 +3,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{OrderError, ShopOrder};
+use connector::OrderError;
 use order::OrderId;
-use store::{ItemReply, LoadedOrder, Pauses, Reply, ServerTime, ShopStatus, StoreError, StoreResult};
+use shop_types::{ShopOrder, ShopStatus};
+use store::{ItemReply, LoadedOrder, Pauses, Reply, ServerTime, StoreError, StoreResult};
 
 use super::RemoteStore;
 use crate::identity::separate_new_orders;

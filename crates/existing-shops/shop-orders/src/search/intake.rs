@@ -3,8 +3,9 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use connector::{Connector, FoundOrder, FoundOrders, PaymentAttempt, ShopOrder};
+use connector::{Connector, FoundOrder, FoundOrders};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
+use shop_types::{PaymentAttempt, ShopOrder};
 use store::{ItemReply, ShopRechecks, ShopSearch, StoreError, TimeoutRecords as _, WatchLog, sync_apart};
 use time::OffsetDateTime;
 use tokio::sync::Notify;

@@ -13,7 +13,8 @@ use std::time::{Duration, Instant};
 use connector::ErrorKind;
 use order::OrderId;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{ItemReply, ShopRecheck, ShopStatus, StoreError, sync_apart};
+use shop_types::ShopStatus;
+use store::{ItemReply, ShopRecheck, StoreError, sync_apart};
 
 use super::hook_review::review_hook_calls;
 use super::{OrderSearch, RETRY_EVERY, warn_of_interruption};

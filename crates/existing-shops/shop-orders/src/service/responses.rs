@@ -3,13 +3,11 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{
-    CloseResult, Closed, Lookup, OrderError, PayResult, PaymentAttempt, ShopOrder, ShopRecord, ShopStatus, ShopView,
-    Trade,
-};
+use connector::{CloseResult, Closed, Lookup, OrderError, PayResult};
 use order::{Money, OrderId, OrderStatus, Prepay, is_currency};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use shop_types::{PaymentAttempt, ShopOrder, ShopRecord, ShopStatus, ShopView, Trade};
 use support::plural::counted;
 
 use crate::service::contract::{LoadedItem, LoadedPayment, Revision, SettledItem};
@@ -18,7 +16,7 @@ use crate::service::contract::{LoadedItem, LoadedPayment, Revision, SettledItem}
 pub(super) type Results<T> = HashMap<OrderId, Result<T, OrderError>>;
 
 /// Values by which the service detects that an order has changed since it was loaded. They are kept as JSON in the
-/// order's `connector::Revision`, and `close_item` in `requests.rs` sends them back unchanged.
+/// order's `shop_types::Revision`, and `close_item` in `requests.rs` sends them back unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub(crate) struct Guard {
     pub(crate) payment_deadline: String,
@@ -122,7 +120,7 @@ fn parse_order(id: OrderId, status: OrderStatus, item: LoadedItem) -> Result<Sho
         revision: item.revision,
     };
     // Serialising cannot fail, because a guard has only strings and integers.
-    let revision = connector::Revision(serde_json::to_string(&guard).unwrap_or_default());
+    let revision = shop_types::Revision(serde_json::to_string(&guard).unwrap_or_default());
 
     Ok(ShopOrder {
         status: status.into(),

@@ -13,15 +13,13 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use connector::{
-    CloseResult, Connector, FoundOrders, Lookup, OrderError, PayResult, PaymentAttempt, Safeguards, ShopOrder,
-};
+use connector::{CloseResult, Connector, FoundOrders, Lookup, OrderError, PayResult};
 use database::Client;
 use order::{Deadline, OrderId};
+use shop_types::{PaymentAttempt, Revision, Safeguards, ShopOrder, ShopStatus};
 use store::{
     Actor, CloseRequest, HookCalls, KnownOrder, OverduePage, PageRequest, PaidWith, Payment, PendingOrder,
-    RemoteOrderTable, Revision, ShopStatus, StoreError, TimeoutRecords as _, TradeCloseLog, TradeCloses, TradeNote,
-    registered_gateways,
+    RemoteOrderTable, StoreError, TimeoutRecords as _, TradeCloseLog, TradeCloses, TradeNote, registered_gateways,
 };
 use time::OffsetDateTime;
 

@@ -7,9 +7,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use connector::{Lookup, MissedPayment, OrderError, PayResult, Recording, Trade};
+use connector::{Lookup, OrderError, PayResult};
 use order::OrderId;
-use store::{Actor, PaidWith, Payment, ShopRecord, ShopStatus, ShopView, StoreError};
+use shop_types::{MissedPayment, Recording, ShopRecord, ShopStatus, ShopView, Trade};
+use store::{Actor, PaidWith, Payment, StoreError};
 
 use super::hooks::{HookSession, PaymentAttempts, hold_back};
 use super::reading::{Orders, Reading};
@@ -248,7 +249,7 @@ fn has_status(orders: &Orders, id: &OrderId, status: ShopStatus) -> bool {
 #[cfg(test)]
 mod tests {
     use order::{Money, Receipt};
-    use store::ShopRecord::{Internal, Other, This, Unknown};
+    use shop_types::ShopRecord::{Internal, Other, This, Unknown};
 
     use super::*;
 

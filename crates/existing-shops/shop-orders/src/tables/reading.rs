@@ -2,9 +2,10 @@
 
 use std::collections::HashMap;
 
-use connector::{Connector, Lookup, Profile, ShopOrder, ShopStatus};
+use connector::{Connector, Lookup, Profile};
 use database::Client;
 use order::{Deadline, OrderId};
+use shop_types::{ShopOrder, ShopStatus};
 use store::{KnownOrder, StoreError, known_orders};
 use time::OffsetDateTime;
 

@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use helpdesk::{Action, ActionError, AttentionAction, AttentionItem, AttentionSubject, Helpdesk, Standing};
 use order::OrderId;
-use store::ShopStatus;
+use shop_types::ShopStatus;
 
 use super::action_request::ActionRequest;
 

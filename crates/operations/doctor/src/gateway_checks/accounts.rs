@@ -74,8 +74,8 @@ impl Accounts {
     }
 
     /// Returns the payment of a trade, even one that is refunded or under way, from any account at its gateway.
-    pub async fn payment(&self, trade: &connector::Trade) -> Result<Option<Trade>, String> {
-        let connector::Trade { gateway, trade_no } = trade;
+    pub async fn payment(&self, trade: &shop_types::Trade) -> Result<Option<Trade>, String> {
+        let shop_types::Trade { gateway, trade_no } = trade;
         let clients = self
             .0
             .get(gateway)

@@ -3,9 +3,10 @@
 
 use std::collections::HashMap;
 
-use connector::{Connector, ConnectorError, GatewayName, Lookup, Profile, ShopOrder, Trade};
+use connector::{Connector, ConnectorError, Lookup, Profile};
 use dry_run::{PaymentLookup, PaymentTally};
 use order::{Money, OrderId};
+use shop_types::{GatewayName, ShopOrder, Trade};
 use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 use support::plural::plural;

@@ -1,8 +1,9 @@
 //! Looks up a shop's recent cancelled and unclassified orders at their gateways. A payment there may be the file's
 //! mistake or the shop's, so the result is never a failure.
 
-use connector::{Profile, Sample, Trade};
+use connector::{Profile, Sample};
 use order::{Money, TradeState};
+use shop_types::Trade;
 use support::finding::{Code, Evidence, Finding};
 
 use super::accounts::Accounts;

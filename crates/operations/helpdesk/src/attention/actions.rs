@@ -2,7 +2,8 @@
 //! payment, and a test executes every offer against it.
 
 use order::OrderId;
-use store::{OpenRecord, OperatorReason, RefundKind, RefundRecord, ShopStatus};
+use shop_types::ShopStatus;
+use store::{OpenRecord, OperatorReason, RefundKind, RefundRecord};
 use support::rejection::Rejection;
 
 use super::item::{AttentionItem, AttentionSubject};

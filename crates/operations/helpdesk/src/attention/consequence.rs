@@ -1,6 +1,6 @@
 //! The effect of an action, which an operator reads before confirming it.
 
-use store::ShopStatus;
+use shop_types::ShopStatus;
 
 use super::actions::{AttentionAction, has_status};
 use super::entry_advice::joint_warning;

@@ -1,7 +1,7 @@
 //! The order itself, merged from the shop's response and Overdue's row.
 
-use connector::{ShopOrder, ShopStatus};
 use order::{Deadline, Money};
+use shop_types::{ShopOrder, ShopStatus};
 use time::OffsetDateTime;
 
 use super::facts::{OrderFacts, OrderRow, OrderTrade, ShopReading, money};

@@ -6,7 +6,8 @@ mod result;
 mod search_text;
 mod sentences;
 
-use connector::{KeyMatches, OrderKey, ShopOrder, ShopStatus, SkipReason};
+use connector::{KeyMatches, OrderKey, SkipReason};
+use shop_types::{ShopOrder, ShopStatus};
 use store::{ListedOrder, MatchedField, OrderHistory, Pauses, RecordMatches};
 use support::boxed;
 

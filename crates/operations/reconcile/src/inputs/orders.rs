@@ -1,11 +1,11 @@
 //! Read access to the orders, wherever they are stored.
 
 use async_trait::async_trait;
-pub use connector::CreationRange;
 use gateway_clients::WeChatPay;
 use gateway_statements::{MoneyFields, Period};
 use order::Money;
 use serde::{Deserialize, Serialize};
+pub use shop_types::CreationRange;
 use time::OffsetDateTime;
 
 use crate::error::ReconcileError;

@@ -1,8 +1,8 @@
 //! Combines a shop's orders and Overdue's records into listed orders.
 
-use connector::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
 use gateway_statements::Period;
 use order::{Deadline, OrderId};
+use shop_types::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
 use store::{CopiedOrder, OrderRecord};
 use time::{Duration, OffsetDateTime};
 

@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use connector::{OrderError, PaymentAttempt, ShopOrder, ShopStatus};
+use connector::OrderError;
 use database::Client;
 use gateway_statements::Period;
 use order::OrderId;
 use shop_orders::{OrderBackend, take_result};
+use shop_types::{PaymentAttempt, ShopOrder, ShopStatus};
 use store::{OrderHistory, OrderRecord, StoreError};
 
 use super::conversion::{add_remembered_trades, default_trade, of_records, of_shop, order_ids};

@@ -4,10 +4,11 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use connector::{Connector, Listing, ShopOrder, ShopStatus};
+use connector::Connector;
 use database::Client;
 use gateway_statements::Period;
 use order::Deadline;
+use shop_types::{Listing, ShopOrder, ShopStatus};
 use store::{KnownOrder, OrderHistory, OrderRecord};
 
 use super::conversion::{add_remembered_trades, of_shop, order_ids};

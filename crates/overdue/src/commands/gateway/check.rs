@@ -76,7 +76,7 @@ async fn find_payment(accounts: &Accounts, trade_no: &str) -> Result<(String, Tr
     let mut problem = "no working account has a payment for it".to_owned();
 
     for gateway in accounts.gateways() {
-        let trade = connector::Trade {
+        let trade = shop_types::Trade {
             gateway,
             trade_no: trade_no.to_owned(),
         };

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Severity, ShopOrder, Trial};
+use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Severity, Trial};
 use doctor::gateway_checks::{Accounts, find_unrecorded_payments, verify_paid_orders};
 use order::{Deadline, OrderId};
+use shop_types::ShopOrder;
 use support::finding::{Evidence, Finding};
 use support::plural::counted;
 

@@ -1,9 +1,9 @@
 //! Orders of any status with every trade that they have had, for reconciliations. Nothing is locked or changed.
 
-use connector::{CreationRange, ShopStatus, Trade};
 use database::Client;
 use order::Money;
 use postgres_from_row::FromRow;
+use shop_types::{CreationRange, ShopStatus, Trade};
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use connector::{Revision, ShopOrder, ShopStatus};
 use order::{Deadline, Operator, OrderFacts, OrderId, PaymentFacts};
+use shop_types::{Revision, ShopOrder, ShopStatus};
 use time::OffsetDateTime;
 
 use super::creation::Creation;

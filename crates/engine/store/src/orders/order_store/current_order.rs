@@ -1,6 +1,8 @@
 //! The state of an order, as it is read before a refund and for the review of an entry.
 
-use super::{ItemReply, LoadedOrder, ShopStatus};
+use shop_types::ShopStatus;
+
+use super::{ItemReply, LoadedOrder};
 
 /// State of an order at its own location.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

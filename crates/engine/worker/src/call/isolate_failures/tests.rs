@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use order::{OrderId, OrderStatus};
-use store::{Actor, CloseRequest, ClosedOrder, OrderStore, Revision, StoreResult};
+use shop_types::Revision;
+use store::{Actor, CloseRequest, ClosedOrder, OrderStore, StoreResult};
 
 use super::*;
 use crate::call::failure_history::FIRST_FAILURE_DELAY;

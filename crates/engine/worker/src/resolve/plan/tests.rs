@@ -7,7 +7,8 @@ mod unclassified_orders;
 use std::time::Duration;
 
 use order::{Deadline, OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment, RetryReason, Verdict};
-use store::{Revision, TradeFinding};
+use shop_types::Revision;
+use store::TradeFinding;
 use time::OffsetDateTime;
 
 use super::*;

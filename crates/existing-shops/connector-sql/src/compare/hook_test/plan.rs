@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use connector::{Hook, HookAction, HookTest, HookTestRequest, ShopStatus, Trade};
+use connector::{Hook, HookAction, HookTest, HookTestRequest};
 use order::{Deadline, Money, OrderId, Receipt};
+use shop_types::{ShopStatus, Trade};
 use support::finding::{Code, Finding};
 use time::{Duration, OffsetDateTime};
 

@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use connector::{HookResponse, HookTest, HookTestRequest, ShopStatus};
+use connector::{HookResponse, HookTest, HookTestRequest};
 use order::OrderId;
 use shop_file::TableName;
+use shop_types::ShopStatus;
 use support::finding::{Code, Evidence, Finding};
 
 use super::plan::{Plan, Step};

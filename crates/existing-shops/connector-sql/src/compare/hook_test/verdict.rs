@@ -1,7 +1,8 @@
 //! Judges the tests of a hook. A change counts against the hook only if no other activity in the shop can explain it.
 
-use connector::{HookAction, HookResponse, HookTest, HookTestChanges, HookTestReport, HookTestResult, ShopStatus};
+use connector::{HookAction, HookResponse, HookTest, HookTestChanges, HookTestReport, HookTestResult};
 use shop_file::{ShopFile, TableName};
+use shop_types::ShopStatus;
 use support::finding::{Code, Finding};
 use support::plural::counted;
 

@@ -1,9 +1,9 @@
 //! Keeps a change in the shop from cutting a customer's time to pay short. Each result is stored as the order's last
 //! deadline, and later readings of the same row reproduce it. Only an operator's request makes an order due sooner.
 
-use connector::OrderTimes;
 use order::Deadline;
-use store::{KnownOrder, ShopStatus};
+use shop_types::{OrderTimes, ShopStatus};
+use store::KnownOrder;
 use time::OffsetDateTime;
 
 /// Returns the deadline of a waiting order whose row gives the deadline `stated`.

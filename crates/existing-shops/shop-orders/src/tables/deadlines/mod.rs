@@ -10,10 +10,11 @@ mod shared_trades;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use connector::{Connector, FoundOrders, Lookup, OrderTimes};
+use connector::{Connector, FoundOrders, Lookup};
 use database::Client;
 use order::{Deadline, OrderId};
-use store::{KnownOrder, Pauses, ShopClock, ShopStatus, SightingContext, Sightings, StoreError, known_orders};
+use shop_types::{OrderTimes, ShopStatus};
+use store::{KnownOrder, Pauses, ShopClock, SightingContext, Sightings, StoreError, known_orders};
 use time::{Duration, OffsetDateTime};
 use trace::Throttle;
 

@@ -5,8 +5,8 @@
 //! `seen_at`. A claim before that window is *backdated*, which usually means a wrong time zone. An *inherited* sighting
 //! belongs to an order that Overdue had copied without recording one.
 
-use connector::OrderTimes;
 use order::Deadline;
+use shop_types::OrderTimes;
 use store::{Sighting, SightingContext};
 use time::{Duration, OffsetDateTime};
 

@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use connector::{ShopOrder, Trade};
 use order::Deadline;
+use shop_types::{ShopOrder, Trade};
 
 /// Gives orders that share a trade, directly or through others, the latest of their deadlines. If one is paused, all
 /// are.
@@ -44,8 +44,8 @@ pub(super) fn align(orders: &mut [&mut ShopOrder]) {
 
 #[cfg(test)]
 mod tests {
-    use connector::PaymentAttempt;
     use order::{Money, OrderId};
+    use shop_types::PaymentAttempt;
     use time::OffsetDateTime;
 
     use super::*;

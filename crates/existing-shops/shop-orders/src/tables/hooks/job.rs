@@ -2,8 +2,9 @@
 
 use std::time::Instant;
 
-use connector::{HookAction, OrderError, Revision, ShopOrder, ShopStatus};
+use connector::{HookAction, OrderError};
 use order::{Deadline, OrderId};
+use shop_types::{Revision, ShopOrder, ShopStatus};
 use store::HookClaim;
 use time::OffsetDateTime;
 

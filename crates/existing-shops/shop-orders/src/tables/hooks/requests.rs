@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::{Duration, Instant};
 
-use connector::{CloseGuard, CloseResult, Closed, HookAction, OrderError, ShopRecord, ShopStatus, Trade};
+use connector::{CloseGuard, CloseResult, Closed, HookAction, OrderError};
 use order::OrderId;
+use shop_types::{ShopRecord, ShopStatus, Trade};
 use store::{CloseRequest, HookCalls, Payment, StoreError};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::unbounded_channel;

@@ -2,8 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use connector::{HookResponse, ShopStatus};
+use connector::HookResponse;
 use order::OrderId;
+use shop_types::ShopStatus;
 use store::{CallEnd, HookClaim};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::UnboundedReceiver;

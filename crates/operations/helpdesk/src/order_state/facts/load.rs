@@ -3,10 +3,11 @@
 use std::slice::from_ref;
 use std::time::Duration;
 
-use connector::{OrderError, ShopStatus};
+use connector::OrderError;
 use database::Client;
 use order::{Deadline, OrderId, ParkReason};
 use shop_orders::OrderBackend as _;
+use shop_types::ShopStatus;
 use store::group::Groups;
 use store::{
     CircuitTarget, CopiedOrder, HookCalls, ItemReply, OrderChecks, OrderStep, ParkedTable, Pauses, PostgresStore,
@@ -72,7 +73,7 @@ impl OrderFacts {
         }
 
         for attempt in order.attempts.iter().filter(|attempt| attempt.has_gateway()) {
-            let connector::Trade { gateway, trade_no } = attempt.trade.clone();
+            let shop_types::Trade { gateway, trade_no } = attempt.trade.clone();
             let is_same = |trade: &OrderTrade| trade.gateway == gateway && trade.trade_no == trade_no;
 
             if !self.trades.iter().any(is_same) {

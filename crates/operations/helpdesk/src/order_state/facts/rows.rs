@@ -1,8 +1,8 @@
 //! Facts about an order as they are stored. The statement for each row is in the `.sql` file of the same topic.
 
-use connector::ShopOrder;
 use order::Money;
 use postgres_from_row::FromRow;
+use shop_types::ShopOrder;
 use store::group::Group;
 use store::{CurrentOutcome, OperatorReason};
 use time::OffsetDateTime;

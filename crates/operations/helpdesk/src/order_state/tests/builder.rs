@@ -1,7 +1,7 @@
 //! Builds the facts about an order at each location.
 
-use connector::{ShopOrder, ShopStatus};
 use order::{Deadline, OrderId};
+use shop_types::{ShopOrder, ShopStatus};
 use store::CurrentOutcome;
 use time::{Duration, OffsetDateTime};
 

@@ -1,6 +1,6 @@
 //! Facts for every situation, each with the expected code and step, and a part of the English headline.
 
-use connector::ShopStatus::{Cancelled, Closed, Paid, Pending, Unclassified};
+use shop_types::ShopStatus::{Cancelled, Closed, Paid, Pending, Unclassified};
 use store::CurrentOutcome::{Applied, Deciding, LeftToShop, Operator, Refunded, Refunding, Unknown};
 
 use super::builder::{Location, minute};

@@ -5,8 +5,8 @@ mod cases;
 
 use std::collections::BTreeSet;
 
-use connector::ShopStatus::{Paid, Pending};
 use jiff::tz::TimeZone;
+use shop_types::ShopStatus::{Paid, Pending};
 use strum::VariantArray;
 
 use self::builder::{Location, minute};

@@ -1,7 +1,7 @@
 //! Decides how certain the difference of a payment is.
 
-use connector::GatewayName;
 use gateway_statements::Period;
+use shop_types::GatewayName;
 use store::Creation;
 use time::Duration;
 

@@ -4,10 +4,11 @@ use std::collections::{HashMap, HashSet};
 
 use database::Client;
 use order::{Deadline, OrderId};
+use shop_types::ShopStatus;
 use time::OffsetDateTime;
 
+use crate::StoreError;
 use crate::sql::array_of;
-use crate::{ShopStatus, StoreError};
 
 /// Records about an order from before the current reading of its row.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

@@ -16,9 +16,9 @@ mod upsert_columns;
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
-use connector::ShopOrder;
 use database::{Arguments, Client, ServerTime};
 use order::OrderId;
+use shop_types::ShopOrder;
 use time::OffsetDateTime;
 use trace::TraceParent;
 
@@ -32,14 +32,16 @@ pub(crate) use self::shop_search::pending_orders;
 pub use self::shop_search::{PendingOrder, SearchState, ShopOutage, ShopSearch};
 pub use self::sightings::{Sighting, SightingContext, Sightings};
 pub use self::trade_closes::TradeCloses;
+use shop_types::{ShopStatus, ShopView};
+
 use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
-use super::settle::close::ClosedBy;
-use super::settle::{WITHHELD_PAYMENTS, close, pay};
+use super::settle::close::{self, ClosedBy};
+use super::settle::{WITHHELD_PAYMENTS, pay};
 use crate::sql::{array_of, order_ids};
 use crate::{
-    Actor, CloseRequest, ClosedOrder, Orders as _, PageCursor, PauseGate, Payment, PaymentOutcome, ShopStatus,
-    ShopView, StoreError, StoreResult,
+    Actor, CloseRequest, ClosedOrder, Orders as _, PageCursor, PauseGate, Payment, PaymentOutcome, StoreError,
+    StoreResult,
 };
 
 /// Table of the rows about remote orders.

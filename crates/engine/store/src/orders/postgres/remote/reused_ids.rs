@@ -4,11 +4,12 @@
 use std::collections::HashMap;
 
 use order::{Deadline, Money, OrderId, PaymentState};
+use shop_types::ShopStatus;
 use time::OffsetDateTime;
 
 use crate::orders::postgres::PostgresStore;
 use crate::sql::order_ids;
-use crate::{ItemReply, LoadedOrder, ShopStatus, StoreError};
+use crate::{ItemReply, LoadedOrder, StoreError};
 
 /// Access to the copies whose order may have been replaced, and to the table `replaced_orders`.
 pub struct ReusedIds {

@@ -3,10 +3,10 @@
 
 use std::collections::HashMap;
 
-use connector::ShopOrder;
 use database::Client;
 use order::{Deadline, OrderId, OrderStatus};
 use postgres_from_row::FromRow;
+use shop_types::ShopOrder;
 use time::OffsetDateTime;
 
 use super::{ORDERS_MAX, UPSERT, UpsertColumns};

@@ -1,7 +1,7 @@
 //! Converts remote orders to the arrays that `upsert_orders.sql` takes.
 
-use connector::ShopOrder;
 use order::Deadline;
+use shop_types::ShopOrder;
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 

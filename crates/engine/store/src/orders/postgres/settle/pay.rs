@@ -4,11 +4,12 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use order::OrderId;
+use shop_types::ShopView;
 use trace::TraceParent;
 
 use crate::orders::postgres::locks::{BatchResult, locked};
 use crate::sql::{Columns, array_of};
-use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, ShopView, StoreError, StoreResult};
+use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, StoreError, StoreResult};
 
 pub(crate) static PAY: LazyLock<String> =
     LazyLock::new(|| super::include_release_stock(include_str!("record_payments.sql")));

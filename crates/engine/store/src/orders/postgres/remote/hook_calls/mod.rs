@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use database::{Arguments, Client};
 use order::{Deadline, OrderId};
+use shop_types::ShopStatus;
 use support::finding::{Code, Finding};
 use support::plural::counted;
 
+use crate::StoreError;
 use crate::sql::{array_of, bigint, order_ids};
-use crate::{ShopStatus, StoreError};
 
 /// Time for which the shop's code may still run after Overdue has stopped waiting. Web servers commonly end a request
 /// after 30 or 60 seconds.

@@ -6,14 +6,13 @@ use std::time::Duration;
 use connector::HookResponse;
 use http::header::LOCATION;
 use url::{Position, Url};
-
-use crate::post::ResponseHead;
+use webhook::post::ResponseHead;
 
 /// End of one request.
-pub(super) struct Outcome {
+pub(crate) struct Outcome {
     /// `None` if no response has arrived.
-    pub(super) status: Option<u16>,
-    pub(super) response: HookResponse,
+    pub(crate) status: Option<u16>,
+    pub(crate) response: HookResponse,
 }
 
 /// Maximum length of a redirect's target in a message.
@@ -21,7 +20,7 @@ const LOCATION_CHARS_MAX: usize = 200;
 
 impl Outcome {
     /// Interprets a response from this URL.
-    pub(super) fn of_response(head: &ResponseHead, url: &Url) -> Self {
+    pub(crate) fn of_response(head: &ResponseHead, url: &Url) -> Self {
         let status = head.status.as_u16();
         let cause = || match hint(head, url) {
             Some(hint) => format!("HTTP {status} ({hint})"),
@@ -43,7 +42,7 @@ impl Outcome {
     }
 
     /// Interprets an error. Only one from connecting, which includes DNS and TLS, proves that nothing was sent.
-    pub(super) fn of_error(error: &reqwest::Error, timeout: Duration) -> Self {
+    pub(crate) fn of_error(error: &reqwest::Error, timeout: Duration) -> Self {
         let response = if error.is_connect() && error.is_timeout() {
             HookResponse::Failed("cannot connect: timed out".to_owned())
         } else if error.is_connect() {
@@ -59,7 +58,7 @@ impl Outcome {
 }
 
 /// Returns the URL without login, query and fragment, which may hold secrets.
-pub(super) fn printable(url: &Url) -> String {
+pub(crate) fn printable(url: &Url) -> String {
     format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterPath])
 }
 

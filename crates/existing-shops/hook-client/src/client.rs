@@ -10,13 +10,13 @@ use order::OrderId;
 use support::finding::Evidence;
 use time::OffsetDateTime;
 use url::Url;
+use webhook::address::{AddressRule, check_target};
+use webhook::post::{self, Target};
 
-use super::keys::HookKeys;
-use super::ping;
-use super::request::{Request, Signature};
-use super::response::{Outcome, printable};
-use crate::address::{AddressRule, check_target};
-use crate::post::{self, Target};
+use crate::keys::HookKeys;
+use crate::ping;
+use crate::request::{Request, Signature};
+use crate::response::{Outcome, printable};
 
 /// Client for one hook. It sends each request once, and leaves retries and concurrency to its caller.
 pub struct HookClient {

@@ -3,11 +3,11 @@
 use connector::HookResponse;
 use support::finding::{Code, Evidence, Finding};
 
-use super::request::Signature;
-use super::response::Outcome;
+use crate::request::Signature;
+use crate::response::Outcome;
 
 /// Sends a signed ping through `send`, and then two that the hook must reject.
-pub(super) async fn examine<F: Future<Output = Outcome>>(address: &str, send: impl Fn(Signature) -> F) -> Evidence {
+pub(crate) async fn examine<F: Future<Output = Outcome>>(address: &str, send: impl Fn(Signature) -> F) -> Evidence {
     let hook = format!("the hook at {address}");
     let mut evidence = Evidence::default();
 

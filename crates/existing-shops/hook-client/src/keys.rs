@@ -7,8 +7,7 @@ use parking_lot::Mutex;
 use secrecy::{ExposeSecret as _, SecretString};
 use support::reloadable::{ReloadOptions, Reloadable};
 use support::text;
-
-use crate::signing::{Key, Signer};
+use webhook::{Key, Signer};
 
 /// One key, or two during a rotation.
 ///
@@ -48,7 +47,7 @@ impl HookKeys {
     }
 
     /// Returns the header `webhook-signature`, with one signature per key.
-    pub(super) fn signature(&self, id: &str, timestamp: i64, body: &[u8]) -> String {
+    pub(crate) fn signature(&self, id: &str, timestamp: i64, body: &[u8]) -> String {
         let used = self.keys.current();
         let changed = self.keys.reload(&used, |used| self.read_changed(used));
 

@@ -5,18 +5,17 @@ use order::OrderId;
 use serde_json::{Value, json};
 use time::format_description::well_known::Rfc3339;
 use time::{OffsetDateTime, UtcOffset};
-
-use crate::signing::short_hash;
+use webhook::short_hash;
 
 /// JSON body, and the ID that it contains.
-pub(super) struct Request {
-    pub(super) id: String,
-    pub(super) body: String,
+pub(crate) struct Request {
+    pub(crate) id: String,
+    pub(crate) body: String,
 }
 
 /// Signature with which a request is sent. Only pings have invalid ones.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Signature {
+pub(crate) enum Signature {
     Valid,
     /// A well-formed signature of another body.
     Wrong,
@@ -25,7 +24,7 @@ pub(super) enum Signature {
 
 impl Request {
     /// Returns the request for an order of this table.
-    pub(super) fn for_order(table: &str, order: &OrderId, action: &HookAction) -> Self {
+    pub(crate) fn for_order(table: &str, order: &OrderId, action: &HookAction) -> Self {
         let mut body = json!({ "action": action.name(), "order_id": order.as_str() });
 
         let occasion = match action {
@@ -48,7 +47,7 @@ impl Request {
     }
 
     /// Returns a ping. Each has its own ID, so that a hook that skips duplicates still verifies it.
-    pub(super) fn ping(signature: Signature, now: OffsetDateTime) -> Self {
+    pub(crate) fn ping(signature: Signature, now: OffsetDateTime) -> Self {
         let identity = json!([signature as u8, now.unix_timestamp_nanos().to_string()]);
         Self::new(&identity, json!({ "action": "ping" }))
     }
@@ -73,8 +72,8 @@ fn rfc3339_utc(time: OffsetDateTime) -> Option<String> {
 mod tests {
     use std::collections::HashSet;
 
-    use connector::Trade;
     use order::{Money, Receipt};
+    use shop_types::Trade;
     use time::macros::datetime;
 
     use super::*;
