@@ -240,7 +240,7 @@ async fn close(servers: &Servers, count: u32, without: &Without) -> Result<Run> 
 
 /// Returns one of the order store's statements.
 fn statement(wanted: &str) -> Result<&'static str> {
-    store::order_statements()
+    store::orders::order_statements()
         .iter()
         .find(|(name, _)| *name == wanted)
         .map(|(_, sql)| *sql)

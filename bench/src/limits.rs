@@ -14,7 +14,7 @@ use lapin::{BasicProperties, Confirmation};
 use order::OrderId;
 use sqlx::postgres::PgPoolOptions;
 use sqlx::{Connection as _, PgConnection};
-use store::{Actor, ItemReply};
+use store::orders::{Actor, ItemReply};
 use time::OffsetDateTime;
 
 use crate::amqp::{PERSISTENT, REPLY_SUCCESS, channel};

@@ -3,7 +3,7 @@
 use connector::SkipReason;
 use database::Purpose;
 use helpdesk::{Helpdesk, SearchGap, ShopAccess};
-use store::MatchedField;
+use store::search::MatchedField;
 use tests::{Proxy, World, eventually, found_orders, search};
 
 use crate::shop::{Shop, findings, load, problems};

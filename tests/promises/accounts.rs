@@ -231,12 +231,12 @@ fn http_gateway(simulator: &Simulator, host: &str) -> (String, Arc<dyn PaymentGa
 
 /// Registers the gateways as a process does at startup.
 async fn register_gateways(database: &database::Client, gateways: &Gateways) {
-    let conflicts = store::register_gateways(database, &gateways.entries(), Some("http")).await;
+    let conflicts = store::money::gateways::register_gateways(database, &gateways.entries(), Some("http")).await;
     assert_eq!(conflicts.unwrap(), []);
 
     gateways.assign(
-        &store::registered_gateways(database).await.unwrap(),
-        &store::DeploymentIdentity::default(),
+        &store::money::gateways::registered_gateways(database).await.unwrap(),
+        &store::deployment_identity::DeploymentIdentity::default(),
     );
 }
 

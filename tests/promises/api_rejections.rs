@@ -36,7 +36,7 @@ async fn database_errors_map_to_problem_types_and_only_lock_timeouts_are_retried
     let cases = [
         ("OV004", "the timer is not valid", "invalid-request"),
         ("OV006", "the view has two rows", "refused"),
-        ("OV007", store::WATCHING, "watching"),
+        ("OV007", store::sql::WATCHING, "watching"),
         ("53100", "the disk is full", "database-away"),
         ("57014", "canceling statement due to statement timeout", "database-away"),
         ("P0001", "the shop forbids this user request", "refused"),

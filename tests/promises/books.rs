@@ -1,6 +1,6 @@
 //! `overdue payments list` exports the payments that the audit's balance counts.
 
-use ::store::CurrentOutcome;
+use ::store::money::CurrentOutcome;
 use serde_json::Value;
 use tests::manual::section;
 use tests::{DatabaseRoles, World};

@@ -7,10 +7,12 @@ use order::{Deadline, OrderId, TimeoutId, TimeoutKind, TimerState};
 use reqwest::StatusCode;
 use shop::OrderError;
 use sqlx::{Connection, PgConnection};
-use store::{
-    Actor, EarlyTimeout, FireRequest, ItemReply, OrderLocation, RefundProgress, Refunds, StoreError, SweepLock, Timers,
-    has_sweep_leader, register_order_location,
-};
+use store::StoreError;
+use store::money::{RefundProgress, Refunds};
+use store::orders::order_location::{OrderLocation, register_order_location};
+use store::orders::sweep_lock::{SweepLock, has_sweep_leader};
+use store::orders::{Actor, EarlyTimeout, ItemReply};
+use store::timers::{FireRequest, Timers};
 use tests::{Stock, World, eventually};
 use time::OffsetDateTime;
 

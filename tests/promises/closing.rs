@@ -6,7 +6,8 @@ use database::Purpose;
 use lapin::BasicProperties;
 use order::OrderId;
 use shop::Order;
-use store::{Actor, CloseRequest, GatewayEntry, ItemReply, LoadedOrder};
+use store::money::gateways::GatewayEntry;
+use store::orders::{Actor, CloseRequest, ItemReply, LoadedOrder};
 use tests::{Stock, World, eventually};
 use worker::PipelineSettings;
 
@@ -133,7 +134,8 @@ async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
         trade_numbers: None,
         currencies: None,
     };
-    let registered = store::register_gateways(&world.client(1, Purpose::Shop), &[gateway], Some("wechat")).await;
+    let registered =
+        store::money::gateways::register_gateways(&world.client(1, Purpose::Shop), &[gateway], Some("wechat")).await;
     assert_eq!(registered.unwrap(), []);
     let due = world.overdue_order("tea").await;
 

@@ -105,7 +105,7 @@ async fn an_audit_has_no_statement_timeout() {
         )
         .await;
 
-    let audit = store::audit(&world.client(1, Purpose::Shop), Duration::ZERO)
+    let audit = store::check::audit(&world.client(1, Purpose::Shop), Duration::ZERO)
         .await
         .unwrap();
     let timers_check = audit.checks.iter().find(|check| check.name == "overdue_timers");
@@ -140,7 +140,7 @@ async fn the_advice_fixes_unlogged_tables_row_security_and_missing_privileges() 
         "may insert orders, but not",
     ] {
         let find_problem = async || {
-            let findings = store::setup_findings(&client).await.unwrap();
+            let findings = store::check::setup_findings(&client).await.unwrap();
             findings.into_iter().find(|finding| finding.problem.contains(problem))
         };
         let finding = find_problem().await.expect(problem);
@@ -168,7 +168,9 @@ async fn roles_used_only_by_another_database_are_not_checked() {
     let create = "do $$ begin create role overdue_mirror; exception when duplicate_object then null; end $$";
     world.execute(create).await;
 
-    let findings = store::setup_findings(&world.client(1, Purpose::Shop)).await.unwrap();
+    let findings = store::check::setup_findings(&world.client(1, Purpose::Shop))
+        .await
+        .unwrap();
     assert!(
         !findings.iter().any(|finding| finding.object == "role overdue_mirror"),
         "{findings:?}"

@@ -1,7 +1,7 @@
 //! Orders behind views and in a service stay open if their deadline is doubtful. `tests/shops/time_zones.rs` covers
 //! shop files.
 
-use store::Actor;
+use store::orders::Actor;
 use tests::{ShopService, World, eventually};
 use time::OffsetDateTime;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use sqlx::{Connection as _, PgConnection};
-use store::Actor;
+use store::orders::Actor;
 use tests::manual::{code_blocks, section};
 use tests::{DatabaseRoles, World};
 
@@ -165,9 +165,9 @@ async fn items_behind_views_are_found_by_their_index() {
     let paid = insert_shop_order(&world, "2", 3600).await;
 
     let client = world.client(1, database::Purpose::Settle);
-    let store = store::PostgresStore::with_time_limit(client.clone(), world.statement_timeout);
+    let store = store::orders::PostgresStore::with_time_limit(client.clone(), world.statement_timeout);
     let close = async {
-        store::DirectClose::close_due(&store, &[closed], &Actor::on_timeout("test"), None)
+        store::orders::DirectClose::close_due(&store, &[closed], &Actor::on_timeout("test"), None)
             .await
             .unwrap()
     };

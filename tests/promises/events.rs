@@ -7,7 +7,7 @@ use lapin::options::ExchangeDeleteOptions;
 use lapin::types::{AMQPValue, FieldTable};
 use order::OrderId;
 use serde_json::{Value, json};
-use store::Actor;
+use store::orders::Actor;
 use tests::{AmqpClient, World, eventually, fast_gateway_settings, gateways, read, simulator};
 use worker::{PipelineSettings, UnknownOrders};
 

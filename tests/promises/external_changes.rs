@@ -10,7 +10,7 @@ use gateway_sim::Call::{Close, Query, Refund};
 use gateway_sim::{InjectedFault, Simulator, State};
 use order::{Money, OrderId};
 use shop::{NewOrder, Order};
-use store::PaymentOutcome;
+use store::orders::PaymentOutcome;
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator, wechat};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 

@@ -1,7 +1,7 @@
 //! Failure isolation: a bad row, a lock or a slow trigger affects only the orders involved.
 
 use sqlx::{AssertSqlSafe, Connection, PgConnection};
-use store::{Actor, CloseRequest, ItemReply};
+use store::orders::{Actor, CloseRequest, ItemReply};
 use tests::World;
 
 use crate::helpers::{EXIT_INCOMPATIBLE, run_failing, run_ok, wait_for_rows};

@@ -11,7 +11,8 @@ use gateway_sim::{APPID, InjectedFault, MCHID, MINI_PROGRAM_APPID, Simulator, St
 use http::HeaderMap;
 use order::OrderId;
 use shop::{NewOrder, OrderError};
-use store::{PaymentOutcome, StoreError};
+use store::StoreError;
+use store::orders::PaymentOutcome;
 use tests::{Roles, World, eventually, fast_gateway_settings, gateways, simulator, wechat_environment};
 use worker::{Gateways, NotificationError, NotificationOutcome, PipelineSettings};
 
@@ -32,7 +33,9 @@ pub(crate) async fn register_default_gateway(world: &World, simulator: &Simulato
     let client = world.client(1, Purpose::Shop);
     let entries = gateways(simulator, fast_gateway_settings()).entries();
 
-    let conflicts = store::register_gateways(&client, &entries, Some(name)).await.unwrap();
+    let conflicts = store::money::gateways::register_gateways(&client, &entries, Some(name))
+        .await
+        .unwrap();
     assert_eq!(conflicts, []);
 }
 
@@ -175,7 +178,13 @@ async fn adding_an_application_keeps_the_registered_account() {
         );
     }
 
-    assert_eq!(store::registered_gateways(&client).await.unwrap().len(), 1);
+    assert_eq!(
+        store::money::gateways::registered_gateways(&client)
+            .await
+            .unwrap()
+            .len(),
+        1
+    );
 
     world.close().await;
 }

@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};
 use database::Purpose;
 use order::{LatePayments, Money, Operator, OrderId, Receipt};
 use reqwest::StatusCode;
 use serde_json::json;
 use shop::OrderOptions;
-use store::{Actor, ItemReply, Orders, Payment, PaymentOutcome};
+use store::orders::{Actor, ItemReply, Orders, Payment, PaymentOutcome};
 use tests::{DatabaseRoles, ShopService, Stock, World, eventually, fast_gateway_command, simulator};
 use time::OffsetDateTime;
 
@@ -17,8 +18,6 @@ use crate::event_items::outbox_events;
 use crate::helpers::{EXIT_USAGE, count_rows, run_ok, wait_for_rows};
 use crate::own_tables::{insert_shop_order, world_with_shop_tables};
 use crate::remote_orders::{id, load_close_requests};
-
-use PaymentOutcome::{AlreadyRecorded, Duplicate, Late, Revived};
 
 async fn accept_late_payments(world: &World) {
     run_ok(world, &["late-payments", "accept"]).await;
@@ -100,7 +99,8 @@ async fn the_first_late_payment_revives_the_order_and_the_second_is_refunded() {
     let refunded = create_closed_order(&world, &[("tea", 1)]).await;
     let revived = create_closed_order(&world, &[("tea", 2)]).await;
     let roles = DatabaseRoles::create(&world).await;
-    let store = store::PostgresStore::with_time_limit(roles.client("worker", Purpose::Settle), world.statement_timeout);
+    let store =
+        store::orders::PostgresStore::with_time_limit(roles.client("worker", Purpose::Settle), world.statement_timeout);
 
     // Late payments are refunded by default, and changing the rule does not undo a refund that has started.
     assert_eq!(record_payments(&store, &[payment(&refunded, 0)]).await, [Late]);
@@ -120,7 +120,7 @@ async fn the_first_late_payment_revives_the_order_and_the_second_is_refunded() {
     assert_eq!(world.status(&refunded).await, "closed");
     assert_eq!(world.status(&revived).await, "paid");
 
-    store::settle_reopened_stock(&world.client(1, Purpose::Settle))
+    store::orders::stock_repairs::settle_reopened_stock(&world.client(1, Purpose::Settle))
         .await
         .unwrap();
     assert_eq!(world.stock_levels("tea").await, Stock::available(3));
@@ -357,9 +357,12 @@ async fn a_shops_service_revives_its_order_if_the_rule_allows_it() {
     let world = World::without_broker().await;
     let shop = ShopService::default();
     let store = crate::remote_orders::new_remote_store(&world, &shop);
-    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
-        .await
-        .unwrap();
+    store::orders::order_location::register_order_location(
+        &world.client(1, Purpose::Shop),
+        store::orders::order_location::OrderLocation::ShopService,
+    )
+    .await
+    .unwrap();
 
     for name in ["default", "revived", "too-late"] {
         shop.add_order(name, -1);
@@ -405,9 +408,12 @@ async fn a_close_that_is_recorded_late_does_not_refund_the_payment_that_the_shop
     let shop = ShopService::default();
     let store = crate::remote_orders::new_remote_store(&world, &shop);
     let payments = [payment(&id("raced"), 0)];
-    store::register_order_location(&world.client(1, Purpose::Shop), store::OrderLocation::ShopService)
-        .await
-        .unwrap();
+    store::orders::order_location::register_order_location(
+        &world.client(1, Purpose::Shop),
+        store::orders::order_location::OrderLocation::ShopService,
+    )
+    .await
+    .unwrap();
     accept_late_payments(&world).await;
 
     shop.add_order("raced", -1);

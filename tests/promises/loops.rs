@@ -1,7 +1,7 @@
 //! A periodic loop that has stopped is reported. The crate `periodic` tests pauses and delays with a paused clock.
 
 use periodic::LoopName;
-use store::LOOP_DELAY_MAX;
+use store::monitoring::LOOP_DELAY_MAX;
 use tests::manual::section;
 use tests::{World, eventually, read};
 

@@ -233,7 +233,8 @@ async fn repeated_checks_share_a_found_payment_but_no_unpaid_response() {
     assert_eq!(fixture.check(&id).await, "200 pending paid");
     assert_eq!(fixture.query_count(&id), 2);
 
-    let checks = store::OrderChecks::new(fixture.roles.client("worker", database::Purpose::Settle));
+    let checks =
+        store::orders::order_checks::OrderChecks::new(fixture.roles.client("worker", database::Purpose::Settle));
     for (age, remaining) in [("23 hours", 1), ("25 hours", 0)] {
         world
             .execute(&format!(

@@ -2,7 +2,7 @@
 //! `tests/postgres_shops` trades and crashes.
 
 use order::OrderId;
-use store::{Actor, CloseRequest, ItemReply, Orders as _};
+use store::orders::{Actor, CloseRequest, ItemReply, Orders as _};
 use tests::manual::{code_blocks, section};
 use tests::{DatabaseRoles, ShopService, World, eventually};
 use time::{Duration, OffsetDateTime};

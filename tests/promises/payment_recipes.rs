@@ -1,6 +1,6 @@
 //! The recipes of `docs/payment-recipes.md` for bank transfers and for orders paid in parts work as written.
 
-use store::Actor;
+use store::orders::Actor;
 use tests::manual::{code_blocks, section};
 use tests::{Stock, World};
 

@@ -6,7 +6,8 @@ mod reconciliation;
 use std::time::Duration;
 
 use database::Purpose;
-use store::{Orders as _, StoreError};
+use store::StoreError;
+use store::orders::Orders as _;
 use tests::{DatabaseRoles, ShopService, World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::PipelineSettings;
 
@@ -80,7 +81,7 @@ async fn every_role_that_serves_metrics_can_count_overdue_orders() {
     let roles = DatabaseRoles::create(&world).await;
 
     for role in ["relay", "worker", "api", "webhooks", "console"] {
-        let counts = store::overdue_counts(&roles.client(role, Purpose::Shop), Duration::ZERO).await;
+        let counts = store::check::overdue_counts(&roles.client(role, Purpose::Shop), Duration::ZERO).await;
         assert!(counts.is_ok(), "{role}: {counts:?}");
     }
 

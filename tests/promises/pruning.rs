@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ::store::{Orders as _, PaymentOutcome};
 use serde_json::{Value, json};
+use store::orders::{Orders as _, PaymentOutcome};
 use tests::{DatabaseRoles, ShopService, Stock, World};
 
 use crate::event_items::outbox_events;
@@ -56,9 +56,9 @@ async fn prune(world: &World, url: &str, flags: &[&str]) -> Value {
     serde_json::from_slice(&output.stdout).unwrap()
 }
 
-async fn start_pruning(client: &database::Client) -> ::store::Pruning {
+async fn start_pruning(client: &database::Client) -> ::store::orders::pruning::Pruning {
     let dry_run = false;
-    ::store::Pruning::begin(client, Duration::from_hours(24), dry_run)
+    ::store::orders::pruning::Pruning::begin(client, Duration::from_hours(24), dry_run)
         .await
         .unwrap()
 }
@@ -309,7 +309,11 @@ async fn a_retention_that_is_missing_or_mistyped_deletes_nothing() {
     }
 
     let client = world.client(1, database::Purpose::Shop);
-    let has_unpruned = async |at_least| ::store::keeps_settled_orders(&client, at_least).await.unwrap();
+    let has_unpruned = async |at_least| {
+        ::store::orders::pruning::keeps_settled_orders(&client, at_least)
+            .await
+            .unwrap()
+    };
     assert!(has_unpruned(1).await);
     assert!(!has_unpruned(2).await);
 

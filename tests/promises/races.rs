@@ -1,7 +1,7 @@
 //! Concurrent changes to one order. Each test forces its interleaving by holding row locks in the database.
 
 use sqlx::{AssertSqlSafe, Connection};
-use store::{Actor, CloseRequest, ItemReply};
+use store::orders::{Actor, CloseRequest, ItemReply};
 use tests::{Stock, World, eventually};
 use worker::{Gateways, PipelineSettings};
 

@@ -8,7 +8,9 @@ use gateway_sim::{InjectedFault, Simulator};
 use http::HeaderMap;
 use order::{Money, OrderId, PaymentFacts, PaymentState, Prepay};
 use shop::Order;
-use store::{Actor, CloseRequest, ItemReply, PaymentOutcome, RefundProgress, RefundStep, Refunds, StoreError};
+use store::StoreError;
+use store::money::{RefundProgress, RefundStep, Refunds};
+use store::orders::{Actor, CloseRequest, ItemReply, PaymentOutcome};
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{Gateways, NotificationError, NotificationOutcome, Notifications, PipelineSettings};
 

@@ -6,7 +6,7 @@ use database::Purpose;
 use gateway_sim::{Call, InjectedFault};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
-use store::{ReminderAction, ReminderSearch, Reminders};
+use store::reminders::{ReminderAction, ReminderSearch, Reminders};
 use tests::{
     DatabaseRoles, EndpointFile, Receiver, ShopService, World, endpoint, eventually, fast_gateway_command, simulator,
 };

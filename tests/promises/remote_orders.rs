@@ -14,7 +14,8 @@ use secrecy::SecretString;
 use serde_json::{Value, json};
 use shop_orders::{RemoteStore, ShopServiceSettings};
 use signed_http::{Environment, RandomNonce, SystemClock};
-use store::{CloseRequest, ItemReply, OrderStore, RemoteOrderTable};
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{CloseRequest, ItemReply, OrderStore};
 use tests::{AmqpClient, Fault, Receiver, Roles, SHOP_KEY, ShopExchange, ShopService, Stock, World, eventually, read};
 use tokio::process::Command;
 use tokio::task::JoinHandle;
@@ -86,7 +87,7 @@ pub(crate) fn start_remote_sweep(world: &World, shop: &ShopService, gateways: &G
     let shutdown = CancellationToken::new();
     let client = world.client(2, Purpose::Settle);
     let timers = SharedTimers::new(
-        store::Timers::new(client.clone()),
+        store::timers::Timers::new(client.clone()),
         None,
         gateways.metrics(),
         shutdown.clone(),

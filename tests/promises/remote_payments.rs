@@ -7,7 +7,7 @@ use std::time::Duration;
 use database::Purpose;
 use gateway_sim::{Simulator, State};
 use serde_json::json;
-use store::{ItemReply, Orders as _, PaymentRecords as _, TimeoutRecords as _, TradeFinding, TradeNote};
+use store::orders::{ItemReply, Orders as _, PaymentRecords as _, TimeoutRecords as _, TradeFinding, TradeNote};
 use tests::{Fault, ShopService, Stock, World, eventually, fast_gateway_settings, gateways, simulator};
 use time::OffsetDateTime;
 use worker::{NotificationError, NotificationOutcome, Notifications, SharedStore};
@@ -35,8 +35,8 @@ pub(crate) fn add_order_with_trade(shop: &ShopService, simulator: &Simulator, id
 pub(crate) fn notifications(fixture: &RemoteFixture, simulator: &Simulator) -> Notifications {
     let client = fixture.world.client(4, Purpose::Settle);
     let shared = SharedStore::new(new_remote_store(&fixture.world, &fixture.shop));
-    let trades = store::Trades::new(client.clone());
-    let refunds = store::Refunds::new(client);
+    let trades = store::money::Trades::new(client.clone());
+    let refunds = store::money::Refunds::new(client);
     Notifications::new(gateways(simulator, fast_gateway_settings()), shared, trades, refunds)
 }
 
@@ -86,7 +86,7 @@ async fn the_trade_is_queried_and_closed_before_a_remote_order_closes() {
     .await;
 
     // Also list the overdue orders, so that every documented path has been called.
-    let page = store::PageRequest {
+    let page = store::orders::PageRequest {
         grace: Duration::ZERO,
         after: None,
         orders_max: 10,
@@ -127,7 +127,7 @@ async fn a_payment_is_not_applied_to_another_order_whose_id_equals_its_trade_num
     let credited = notifications.handle("wechat", &headers, &body).await.unwrap();
     assert_eq!(
         credited,
-        NotificationOutcome::Credited(id("order-950"), store::PaymentOutcome::Paid)
+        NotificationOutcome::Credited(id("order-950"), store::orders::PaymentOutcome::Paid)
     );
     let statuses = ["order-950", "order-842317"].map(|id| fixture.shop.status(id));
     assert_eq!(statuses, ["paid", "pending"]);

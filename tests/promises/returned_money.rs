@@ -8,7 +8,7 @@ use gateway_sim::Call::Refund;
 use gateway_sim::{InjectedFault, Simulator, State};
 use order::OrderId;
 use shop::{NewOrder, Order};
-use store::PaymentOutcome;
+use store::orders::PaymentOutcome;
 use tests::{Roles, World, eventually, fast_gateway_settings, gateways, simulator, wechat};
 use worker::{NotificationOutcome, PipelineSettings};
 

@@ -3,7 +3,8 @@
 use gateway_sim::{Simulator, State};
 use order::OrderId;
 use serde_json::json;
-use store::{ItemReply, Orders as _, Refunds, Trades};
+use store::money::{Refunds, Trades};
+use store::orders::{ItemReply, Orders as _};
 use tests::{ShopService, World, eventually, fast_gateway_command, fast_gateway_settings, gateways, simulator};
 use time::{Duration, OffsetDateTime};
 use worker::{NotificationOutcome, Notifications, SharedStore};

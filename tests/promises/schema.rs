@@ -55,7 +55,7 @@ async fn constraints_reject_invalid_data() {
 
 /// Returns the plan of a statement that the worker runs for every order, on a connection of the worker.
 pub(crate) async fn explain_statement(world: &World, name: &str, arguments: &str) -> String {
-    let statements = store::order_statements();
+    let statements = store::orders::order_statements();
     let (_, statement) = statements
         .iter()
         .find(|(known, _)| *known == name)

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use database::Purpose;
 use periodic::Runner;
-use store::Timers;
+use store::timers::Timers;
 use tests::{Process, Stock, WorkerCounters, World, eventually, fast_gateway_settings, gateways, simulator};
 use tokio_util::sync::CancellationToken;
 use worker::{GatewaySettings, Gateways, SharedTimers, Sweep, SweepSettings, WorkerMetrics};

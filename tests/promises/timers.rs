@@ -9,7 +9,8 @@ use lapin::BasicProperties;
 use order::{Deadline, TimerId, TimerState};
 use outbox::{Timer, TimerDue, arm_timer, cancel_timer, timer};
 use serde_json::Value;
-use store::{FireRequest, ItemReply, Timers};
+use store::orders::ItemReply;
+use store::timers::{FireRequest, Timers};
 use tests::{AmqpClient, Roles, World, eventually};
 use time::OffsetDateTime;
 use worker::OutcomeKind;
@@ -268,7 +269,7 @@ async fn a_timer_armed_for_the_past_counts_as_late_only_since_its_arming() {
         .unwrap();
 
     // The sweep's grace period also starts at the arming.
-    let page = store::PageRequest {
+    let page = store::orders::PageRequest {
         grace: Duration::from_secs(60),
         after: None,
         orders_max: 10,

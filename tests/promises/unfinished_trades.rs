@@ -248,7 +248,7 @@ async fn doctor_reports_gateways_that_block_overdue_orders() {
 
     let registered = gateways(&simulator, fast_gateway_settings());
     let client = world.client(1, database::Purpose::Shop);
-    let conflicts = store::register_gateways(&client, &registered.entries(), None).await;
+    let conflicts = store::money::gateways::register_gateways(&client, &registered.entries(), None).await;
     assert_eq!(conflicts.unwrap(), []);
 
     let mut command = fast_gateway_command(&world, &simulator, "relay,worker,sweep");

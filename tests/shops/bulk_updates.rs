@@ -1,6 +1,6 @@
 //! Rows with the same change get one statement, which must have the effect of a statement per row.
 
-use store::{ClosedOrder, Reply};
+use store::orders::{ClosedOrder, Reply};
 use tests::World;
 
 use crate::shop::Shop;

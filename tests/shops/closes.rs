@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use order::OrderId;
 use shop_types::ShopStatus;
-use store::ItemReply;
+use store::orders::ItemReply;
 use tests::{World, read};
 
 use crate::shop::{NOW, Shop, Tables};

@@ -4,7 +4,7 @@ use database::Purpose;
 use order::{Deadline, Money};
 use shop_types::{PaymentAttempt, ShopOrder, Trade};
 use sqlx::Row as _;
-use store::ShopSearch;
+use store::orders::remote::ShopSearch;
 use tests::{WatchReport, World, eventually, read_by};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;

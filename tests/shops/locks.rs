@@ -3,7 +3,7 @@
 use connector::Closed;
 use order::OrderId;
 use sqlx::Connection as _;
-use store::{ItemReply, OrderStore};
+use store::orders::{ItemReply, OrderStore};
 use tests::{World, eventually};
 
 use crate::shop::Shop;

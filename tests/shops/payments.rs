@@ -10,7 +10,8 @@ use secrecy::SecretString;
 use serde_json::Value;
 use shop_orders::{RemoteStore, ShopServiceSettings, TableBackend};
 use signed_http::{Environment, RandomNonce, SystemClock};
-use store::{ItemReply, Orders as _, Payment, PaymentOutcome, RemoteOrderTable};
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{ItemReply, Orders as _, Payment, PaymentOutcome};
 use tests::{SHOP_KEY, World, eventually, eventually_within, simulator};
 
 use crate::shop::{NOW, Shop};

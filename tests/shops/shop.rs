@@ -11,7 +11,8 @@ use shop_file::ShopFile;
 use shop_orders::{RemoteStore, TableBackend};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Column as _, MySqlConnection, Row as _};
-use store::{OrderStore, RemoteOrderTable};
+use store::orders::OrderStore;
+use store::orders::remote::RemoteOrderTable;
 use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_file_text, shop_tables, split_off_payment};
 use tokio::process::Command;
 

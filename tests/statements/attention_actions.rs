@@ -1,10 +1,10 @@
 //! Every action that the list of problems offers for an entry succeeds.
 
-use helpdesk::AttentionAction::{Accept, Assign, Check, Dismiss, Resolve, Retry, Return};
-use helpdesk::{AttentionAction, AttentionItem, Language, Locale};
+use helpdesk::AttentionAction::{self, Accept, Assign, Check, Dismiss, Resolve, Retry, Return};
+use helpdesk::{AttentionItem, Language, Locale};
 use order::OrderId;
 use shop::PaymentDecision;
-use store::{OperatorReason, Refunds};
+use store::money::{OperatorReason, Refunds};
 use tests::World;
 use time::OffsetDateTime;
 

@@ -3,7 +3,9 @@
 use database::Purpose;
 use order::{Deadline, Money};
 use shop_types::ShopOrder;
-use store::{Backlog, REPORTING_GRACE, ShopSearch};
+use store::orders::backlog::Backlog;
+use store::orders::remote::ShopSearch;
+use store::sql::REPORTING_GRACE;
 use tests::World;
 use time::{Duration, OffsetDateTime};
 
@@ -25,7 +27,7 @@ async fn released_backlog() -> (World, Backlog) {
 }
 
 async fn late_count(world: &World) -> i64 {
-    let counts = store::overdue_counts(&world.client(1, Purpose::Shop), REPORTING_GRACE).await;
+    let counts = store::check::overdue_counts(&world.client(1, Purpose::Shop), REPORTING_GRACE).await;
     counts.unwrap().without_trade
 }
 
@@ -50,7 +52,7 @@ async fn old_orders_are_late_only_while_the_backlog_is_stuck() {
 #[tokio::test]
 async fn a_paused_backlog_is_neither_finished_nor_stuck() {
     let (world, backlog) = released_backlog().await;
-    store::pause(&world.client(1, Purpose::Shop)).await.unwrap();
+    store::pause::pause(&world.client(1, Purpose::Shop)).await.unwrap();
     world.execute(STALL).await;
 
     backlog.count().await.unwrap();
@@ -78,7 +80,12 @@ async fn the_search_creates_no_timeouts_for_a_large_backlog() {
     let hold = "insert into order_book (is_elsewhere, place, old_before, old_orders)
                 values (true, 'shop', now() - interval '1 hour', 50000)";
     arrange(&world, hold).await;
-    assert_eq!(store::close_held_shop_orders(&client).await.unwrap(), Some(50_000));
+    assert_eq!(
+        store::orders::held_orders::close_held_shop_orders(&client)
+            .await
+            .unwrap(),
+        Some(50_000)
+    );
 
     let orders = [("old", -3), ("new", 1)].map(|(name, hours)| {
         let deadline = Deadline::at(OffsetDateTime::now_utc() + Duration::hours(hours));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use order::{PaymentFacts, PaymentState, Prepay};
-use store::{Actor, CloseRequest, ItemReply};
+use store::orders::{Actor, CloseRequest, ItemReply};
 use tests::World;
 use time::OffsetDateTime;
 

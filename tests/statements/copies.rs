@@ -1,7 +1,7 @@
 //! If a shop's view returns an order or a SKU twice, the order must not change, because its stock would move twice.
 
 use order::Receipt;
-use store::{Actor, Payment};
+use store::orders::{Actor, Payment};
 use tests::World;
 
 use crate::rows::{arrange, assert_rows, cny, id, insert_orders};

@@ -3,9 +3,11 @@
 use database::Purpose;
 use order::{OrderStatus, ReportedPayment};
 use reconcile::{ListedOrder, OrderState, assign_payment};
-use store::{
-    DayResult, DifferenceKey, DifferenceKind, Differences, Entries, Mismatch, ReceivedPayment, Refunds, StatementDays,
-    StatementStatus, StoredHandling, UnknownPayment, UnknownPayments, UnmatchedPayment,
+use store::money::{Entries, Refunds};
+use store::orders::{Mismatch, ReceivedPayment, UnmatchedPayment};
+use store::reconciliation::{
+    DayResult, DifferenceKey, DifferenceKind, Differences, StatementDays, StatementStatus, StoredHandling,
+    UnknownPayment, UnknownPayments,
 };
 use tests::World;
 use time::{Date, Duration, OffsetDateTime};
@@ -322,7 +324,10 @@ async fn agreement_spans_no_missing_day_and_no_open_difference() {
     );
     arrange(&world, &days).await;
     let coverage = async || {
-        let found = store::statement_coverage(&client, &[]).await.unwrap().remove(0);
+        let found = store::reconciliation::statement_coverage(&client, &[])
+            .await
+            .unwrap()
+            .remove(0);
         let offsets = [found.agrees_from, found.agrees_through].map(|day| (day.unwrap() - DAY).whole_days());
         (found.status, offsets)
     };

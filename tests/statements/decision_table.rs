@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use sqlx::Row as _;
 use sqlx::postgres::PgRow;
-use store::OperatorReason;
+use store::money::OperatorReason;
 use tests::{World, read};
 
 use crate::rows::{assert_table, query_strings};

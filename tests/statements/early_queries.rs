@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use database::Purpose;
 use order::ReportedPayment;
-use store::{EarlySchedule, ReceivedPayment};
+use store::money::EarlySchedule;
+use store::orders::ReceivedPayment;
 use tests::World;
 use time::OffsetDateTime;
 

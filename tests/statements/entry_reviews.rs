@@ -3,7 +3,7 @@
 use database::Purpose;
 use order::OrderStatus::{Cancelled, Paid, Pending};
 use shop_types::ShopRecord::{Other, This, Unknown, Unsupported};
-use store::{EntryChange, Refunds};
+use store::money::{EntryChange, Refunds};
 use tests::World;
 
 use crate::payment_helpers::{insert_aged_order, payment, reasons, record_remote};

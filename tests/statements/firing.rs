@@ -2,7 +2,8 @@
 
 use database::Purpose;
 use order::{Deadline, TimerId};
-use store::{FireRequest, ItemReply, TimerCommand, Timers};
+use store::orders::ItemReply;
+use store::timers::{FireRequest, TimerCommand, Timers};
 use tests::{World, read_by};
 use time::OffsetDateTime;
 

@@ -1,7 +1,7 @@
 //! Follow-up checks of undecided payments, and of refunds whose order the shop may still mark as paid.
 
 use database::Purpose;
-use store::{FollowUps, Refunds};
+use store::money::{FollowUps, Refunds};
 use tests::{World, read_by};
 
 use crate::rows::{HOUR, arrange, assert_rows, insert_orders};

@@ -1,8 +1,9 @@
 //! `load_groups.sql`: the orders, payments and rows of a group.
 
 use database::Purpose;
-use store::group::{Funds, Group, Groups, RefundOrigin, RowState};
-use store::{CurrentOrder, OperatorReason, PaidWith};
+use store::money::OperatorReason;
+use store::money::group::{Funds, Group, Groups, RefundOrigin, RowState};
+use store::orders::{CurrentOrder, PaidWith};
 use tests::World;
 
 use crate::rows::{OrderLocation, arrange, insert_orders, insert_paid_trades_with_refunds, set_order_location};

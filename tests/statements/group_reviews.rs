@@ -7,8 +7,9 @@ use database::Purpose;
 use order::OrderStatus::{Paid, Pending};
 use shop::PaymentDecision;
 use shop_types::ShopRecord::{Unknown, Unsupported};
-use store::group::GroupChange;
-use store::{RefundProgress, Refunds, RemoteOrderTable, RemoteTrade};
+use store::money::group::GroupChange;
+use store::money::{RefundProgress, Refunds};
+use store::orders::remote::{RemoteOrderTable, RemoteTrade};
 use tests::World;
 
 use crate::payment_helpers::{insert_aged_order, joint_payment, payment, record_local, record_remote, return_payment};
@@ -42,7 +43,7 @@ async fn review(world: &World) {
 }
 
 async fn unbalanced(world: &World) -> Vec<String> {
-    let audit = store::audit(&world.client(1, Purpose::Shop), Duration::ZERO)
+    let audit = store::check::audit(&world.client(1, Purpose::Shop), Duration::ZERO)
         .await
         .unwrap();
     let check = audit.checks.into_iter().find(|check| check.name == "groups_balance");

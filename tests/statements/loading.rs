@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use order::PaymentState;
-use store::{Hold, ItemReply, LoadedOrder, PostgresStore};
+use store::orders::{Hold, ItemReply, LoadedOrder, PostgresStore};
 use tests::{World, read_by};
 
 use crate::rows::{arrange, id, insert_orders, insert_paid_trades_with_refunds};

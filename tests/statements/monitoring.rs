@@ -1,13 +1,15 @@
 //! `monitoring/*.sql`: the counts of the console, and the totals per minute.
 
 use database::Purpose;
-use store::Overview;
+use store::monitoring::Overview;
 use tests::World;
 
 use crate::rows::{arrange, assert_rows, insert_orders};
 
 async fn overview(world: &World) -> Overview {
-    store::overview(&world.client(1, Purpose::Shop)).await.unwrap()
+    store::monitoring::overview(&world.client(1, Purpose::Shop))
+        .await
+        .unwrap()
 }
 
 #[tokio::test]
@@ -76,7 +78,9 @@ async fn minute_is_totalled_only_when_no_heartbeat_can_add_to_it() {
         from generate_series(-5, 60) n";
     arrange(&world, rows).await;
 
-    store::record_minute(&world.client(1, Purpose::Shop)).await.unwrap();
+    store::monitoring::record_minute(&world.client(1, Purpose::Shop))
+        .await
+        .unwrap();
 
     // The outbox is sampled for the current minute, while the totals of paid orders are two minutes behind.
     let lag_of_totals = "

@@ -2,7 +2,7 @@
 
 use database::{Client, Purpose};
 use order::OrderStatus;
-use store::{ListRequest, OrderFilter, PARKED_ORDERS_MAX, list_orders};
+use store::orders::list::{ListRequest, OrderFilter, PARKED_ORDERS_MAX, list_orders};
 use tests::{World, read_by};
 
 use crate::rows::{arrange, insert_orders};

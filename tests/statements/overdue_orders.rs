@@ -1,7 +1,9 @@
 //! `overdue_orders.sql`: the orders that the sweep, the metrics, the console and the checks treat as overdue.
 
 use database::Purpose;
-use store::{PageRequest, REPORTING_GRACE, RemoteOrderTable};
+use store::orders::PageRequest;
+use store::orders::remote::RemoteOrderTable;
+use store::sql::REPORTING_GRACE;
 use tests::{World, read};
 
 use crate::rows::{arrange, assert_table, id, insert_orders};
@@ -54,11 +56,14 @@ async fn sweep_counts_overview_and_audit_find_the_same_orders() {
         expected.map(id)
     );
 
-    let counts = store::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
+    let counts = store::check::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
     assert_eq!((counts.without_trade, counts.at_gateway), (2, 1));
-    assert_eq!(store::overview(&client).await.unwrap().overdue.count.number, 3);
+    assert_eq!(
+        store::monitoring::overview(&client).await.unwrap().overdue.count.number,
+        3
+    );
 
-    let audit = store::audit(&client, REPORTING_GRACE).await.unwrap();
+    let audit = store::check::audit(&client, REPORTING_GRACE).await.unwrap();
     let rule = audit.checks.iter().find(|check| check.name == "overdue_pending");
     assert_eq!(rule.unwrap().examples, expected);
     world.close().await;
@@ -76,21 +81,24 @@ async fn delays_that_a_pause_explains_raise_no_alarm() {
     ] {
         arrange(&world, pause).await;
 
-        let counts = store::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
+        let counts = store::check::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
         assert_eq!((counts.without_trade, counts.at_gateway), (0, 0), "{pause}");
         assert_eq!(
-            store::overview(&client).await.unwrap().overdue.count.number,
+            store::monitoring::overview(&client).await.unwrap().overdue.count.number,
             0,
             "{pause}"
         );
 
-        let audit = store::audit(&client, REPORTING_GRACE).await.unwrap();
+        let audit = store::check::audit(&client, REPORTING_GRACE).await.unwrap();
         let rule = audit.checks.iter().find(|check| check.name == "overdue_pending");
         assert!(rule.unwrap().examples.is_empty(), "{pause}");
     }
 
     arrange(&world, "update pauses set ended_at = now() - interval '2 minutes'").await;
-    assert_eq!(store::overview(&client).await.unwrap().overdue.count.number, 3);
+    assert_eq!(
+        store::monitoring::overview(&client).await.unwrap().overdue.count.number,
+        3
+    );
     world.close().await;
 }
 

@@ -2,7 +2,8 @@
 //! confirms an order if it has the payment, and denies it if the trade is unpaid or unknown.
 
 use database::Purpose;
-use store::{Mode, PaidOrder};
+use store::mode::Mode;
+use store::money::PaidOrder;
 use tests::{World, read_by};
 use time::OffsetDateTime;
 
@@ -12,7 +13,9 @@ use crate::rows::{HOUR, arrange, insert_orders};
 async fn paid_orders(world: &World, mode: Mode) -> Vec<String> {
     let client = world.client(1, Purpose::Shop);
     let since = OffsetDateTime::now_utc() - HOUR;
-    let orders = store::recent_paid_orders(&client, mode, since, 100).await.unwrap();
+    let orders = store::money::recent_paid_orders(&client, mode, since, 100)
+        .await
+        .unwrap();
 
     let mut descriptions: Vec<_> = orders.iter().map(describe).collect();
     descriptions.sort();
@@ -108,7 +111,7 @@ async fn recent_paid_orders_are_found_without_reading_old_ones() {
     let since = OffsetDateTime::now_utc() - HOUR;
 
     let reads = read_by(&client, "orders", async {
-        let orders = store::recent_paid_orders(&client, Mode::Closing, since, 100).await;
+        let orders = store::money::recent_paid_orders(&client, Mode::Closing, since, 100).await;
         assert_eq!(orders.unwrap().len(), 1);
     })
     .await;

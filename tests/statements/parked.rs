@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use serde_json::Map;
-use store::{ParkRecord, ParkedTable};
+use store::parked::{ParkRecord, ParkedTable};
 use tests::{World, eventually};
 use time::OffsetDateTime;
 

@@ -2,7 +2,9 @@
 
 use database::{Client, Purpose};
 use shop::OrderError;
-use store::{Actor, ItemReply, Mode, PauseResult, Resumed};
+use store::mode::Mode;
+use store::orders::{Actor, ItemReply};
+use store::pause::{PauseResult, Resumed};
 use tests::World;
 
 use crate::rows::{arrange, assert_rows, assert_table, deadline_of, id, insert_orders, query_strings};
@@ -28,7 +30,10 @@ async fn paused_world() -> World {
 }
 
 async fn resume(world: &World, returns_time: bool) -> Resumed {
-    store::resume(&client(world), returns_time).await.unwrap().unwrap()
+    store::pause::resume(&client(world), returns_time)
+        .await
+        .unwrap()
+        .unwrap()
 }
 
 /// Tries to close all orders, and returns the closed ones.
@@ -107,7 +112,7 @@ async fn each_order_gets_back_the_time_that_it_lost() {
     arrange(&world, rows).await;
 
     assert_eq!(resume(&world, true).await.extended, Some(4));
-    assert_eq!(store::resume(&client(&world), true).await.unwrap(), None);
+    assert_eq!(store::pause::resume(&client(&world), true).await.unwrap(), None);
 
     let expected = [["after", "100"], ["during", "10"], ["new", "30"], ["reopened", "25"]];
     assert_table(
@@ -188,7 +193,7 @@ async fn overdue_keeps_a_deadline_that_a_view_cannot_store() {
     };
     assert!(order.facts.deadline > deadline_of(&world, "during").await);
 
-    let request = store::CloseRequest {
+    let request = store::orders::CloseRequest {
         id: id("during"),
         deadline: order.facts.deadline,
         revision: None,
@@ -208,11 +213,14 @@ async fn overdue_keeps_a_deadline_that_a_view_cannot_store() {
 async fn a_pause_can_end_in_a_dry_run_but_not_begin() {
     let world = paused_world().await;
     let client = client(&world);
-    assert!(matches!(store::pause(&client).await, Ok(PauseResult::AlreadyPaused(_))));
+    assert!(matches!(
+        store::pause::pause(&client).await,
+        Ok(PauseResult::AlreadyPaused(_))
+    ));
 
-    store::set_mode(&client, Mode::Watching).await.unwrap();
+    store::mode::set_mode(&client, Mode::Watching).await.unwrap();
 
     assert_eq!(resume(&world, true).await.extended, Some(1));
-    assert_eq!(store::pause(&client).await, Ok(PauseResult::DryRun));
+    assert_eq!(store::pause::pause(&client).await, Ok(PauseResult::DryRun));
     world.close().await;
 }

@@ -7,9 +7,10 @@
 //! `unplaced-` is an unmatched payment, `disputed-` a possible duplicate, and `shared-` another order's transaction.
 
 use order::Receipt;
-use store::PaymentOutcome::{self, AlreadyRecorded, Disputed, Duplicate, Late, Paid, PartlyReturned};
-use store::PaymentOutcome::{Revived, Shared, Unchanged};
-use store::{Actor, ItemReply, Payment};
+use store::orders::PaymentOutcome::{
+    self, AlreadyRecorded, Disputed, Duplicate, Late, Paid, PartlyReturned, Revived, Shared, Unchanged,
+};
+use store::orders::{Actor, ItemReply, Payment};
 use tests::World;
 use time::OffsetDateTime;
 

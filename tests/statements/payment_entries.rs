@@ -7,7 +7,9 @@ use database::Purpose;
 use order::OrderStatus::{Cancelled, Paid, Pending};
 use shop_types::ShopRecord::{self, Accepted, Failed, Other, This, Unknown, Unsupported};
 use shop_types::ShopView;
-use store::{Actor, ItemReply, Payment, PaymentOutcome, RefundProgress, Refunds, RemoteOrderTable};
+use store::money::{RefundProgress, Refunds};
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{Actor, ItemReply, Payment, PaymentOutcome};
 use tests::{World, eventually};
 
 use crate::payment_helpers::{

@@ -7,7 +7,7 @@
 use order::OrderStatus::{self, Cancelled, Closed, Paid, Pending};
 use shop::OrderError;
 use shop_types::ShopRecord::{self, Accepted, Internal, Other, This, Unknown, Unsupported};
-use store::Actor;
+use store::orders::Actor;
 use tests::World;
 
 use crate::payment_helpers::{

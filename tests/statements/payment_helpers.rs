@@ -4,7 +4,9 @@ use database::Purpose;
 use order::{OrderStatus, Receipt};
 use shop::{OrderError, PaymentDecision};
 use shop_types::{ShopRecord, ShopView};
-use store::{Actor, ItemReply, Orders as _, Payment, RemoteOrderTable, StoreError};
+use store::StoreError;
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{Actor, ItemReply, Orders as _, Payment};
 use tests::{World, eventually};
 use time::{Duration, OffsetDateTime};
 
@@ -79,7 +81,7 @@ async fn record_twice(world: &World, payment: &Payment, shop_view: Option<ShopVi
 
 /// Returns the reasons of an order's payments, in the order of their arrival.
 pub(crate) async fn reasons(world: &World, order: &str) -> Vec<String> {
-    let payments = store::payments_of_order(&world.client(1, Purpose::Shop), &id(order))
+    let payments = store::money::payments_of_order(&world.client(1, Purpose::Shop), &id(order))
         .await
         .unwrap();
 

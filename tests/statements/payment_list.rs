@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use database::Purpose;
-use store::{CurrentOutcome, PaymentFilter, StoreError};
+use store::StoreError;
+use store::money::{CurrentOutcome, PaymentFilter};
 use tests::World;
 use time::macros::datetime;
 
@@ -12,7 +13,7 @@ use crate::rows::arrange;
 /// Returns the order of each listed payment, with `!` if it has a refund number.
 async fn list(world: &World, filter: &PaymentFilter) -> Vec<String> {
     let mut listed = Vec::new();
-    store::list_payments(&world.client(1, Purpose::Shop), filter, Duration::ZERO, |payment| {
+    store::money::list_payments(&world.client(1, Purpose::Shop), filter, Duration::ZERO, |payment| {
         listed.push(payment.order_id + if payment.refund_no.is_some() { "!" } else { "" });
         Ok::<_, StoreError>(())
     })

@@ -1,7 +1,7 @@
 //! `received_payments.sql` and `unmatched_payments.sql`: reports that are stored without changing an order.
 
 use order::ReportedPayment;
-use store::{Mismatch, ReceivedPayment, UnmatchedPayment};
+use store::orders::{Mismatch, ReceivedPayment, UnmatchedPayment};
 use tests::World;
 
 use crate::rows::{HOUR, arrange, assert_rows, assert_table, cny, id, insert_orders};

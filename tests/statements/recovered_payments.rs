@@ -3,7 +3,7 @@
 use order::Money;
 use order::OrderStatus::Paid;
 use shop_types::ShopRecord::{Accepted, This, Unknown};
-use store::Payment;
+use store::orders::Payment;
 use tests::{World, eventually};
 
 use crate::payment_helpers::{joint_payment, payment, record_local, record_remote};

@@ -1,7 +1,7 @@
 //! The steps of a refund: its claim, the records for its verification, its progress, and retries.
 
 use database::Purpose;
-use store::{OperatorReason, RefundProgress, RefundStep, Refunds, Retry};
+use store::money::{OperatorReason, RefundProgress, RefundStep, Refunds, Retry};
 use support::rejection::Rejection;
 use tests::World;
 

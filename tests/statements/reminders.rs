@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use order::Deadline;
-use store::{DueReminder, ReminderAction, ReminderSearch, Reminders};
+use store::reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
 use tests::World;
 
 use crate::rows::{HOUR, arrange, assert_rows, id, insert_orders, query_strings};

@@ -5,7 +5,7 @@
 use database::Purpose;
 use order::{Deadline, Money, Prepay};
 use shop_types::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
-use store::RemoteOrderTable;
+use store::orders::remote::RemoteOrderTable;
 use tests::World;
 use time::OffsetDateTime;
 
@@ -208,7 +208,11 @@ async fn payment_is_written_only_if_it_is_new_or_may_have_restarted() {
 async fn a_deadline_from_the_shop_is_not_logged_as_moved_by_hand() {
     let world = World::without_broker().await;
     let client = world.client(1, Purpose::Settle);
-    let conflict = store::register_order_location(&client, store::OrderLocation::ShopService).await;
+    let conflict = store::orders::order_location::register_order_location(
+        &client,
+        store::orders::order_location::OrderLocation::ShopService,
+    )
+    .await;
     assert_eq!(conflict.unwrap(), None);
     insert_orders(&world, "reported edited", "pending", "1 hour").await;
 

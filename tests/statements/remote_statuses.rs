@@ -4,7 +4,8 @@ use database::Purpose;
 use order::Receipt;
 use shop_types::ShopStatus::{self, Cancelled, Closed, Paid, Pending};
 use shop_types::{ShopRecord, ShopView};
-use store::{Actor, ItemReply, Payment, RemoteOrderTable, StatusChange};
+use store::orders::remote::{RemoteOrderTable, StatusChange};
+use store::orders::{Actor, ItemReply, Payment};
 use tests::{World, eventually};
 
 use crate::rows::{arrange, assert_rows, assert_table, cny, id, insert_orders};

@@ -3,7 +3,7 @@
 use database::Purpose;
 use order::OrderStatus::{Paid, Pending};
 use shop_types::ShopRecord::{This, Unknown, Unsupported};
-use store::ShopRechecks;
+use store::orders::remote::ShopRechecks;
 use tests::World;
 
 use crate::payment_helpers::{joint_payment, payment, record_local, record_remote};

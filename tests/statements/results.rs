@@ -1,7 +1,8 @@
 //! `results.sql` and `tidy.sql`: the totals on the console's start page.
 
 use database::Purpose;
-use store::{Actor, AmountTotals, Processes, Results};
+use store::monitoring::{AmountTotals, Processes, Results};
+use store::orders::Actor;
 use tests::World;
 use time::{Duration, OffsetDateTime};
 
@@ -9,7 +10,7 @@ use crate::rows::{arrange, assert_rows, id, insert_orders};
 
 async fn results(world: &World, days: i64) -> Results {
     let start = OffsetDateTime::now_utc() - Duration::days(days);
-    store::results_since(&world.client(1, Purpose::Shop), start)
+    store::monitoring::results_since(&world.client(1, Purpose::Shop), start)
         .await
         .unwrap()
 }
@@ -95,7 +96,9 @@ async fn a_period_is_incomplete_if_an_older_program_has_worked_in_it() {
     arrange(&world, rows).await;
     assert!(results(&world, 3).await.closed.incomplete_before.is_some());
 
-    store::record_minute(&world.client(1, Purpose::Shop)).await.unwrap();
+    store::monitoring::record_minute(&world.client(1, Purpose::Shop))
+        .await
+        .unwrap();
     arrange(&world, "delete from process_minutes").await;
 
     let longer = results(&world, 3).await;

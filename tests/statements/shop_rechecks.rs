@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use order::OrderId;
-use store::{ShopRechecks, TradeCloses};
+use store::orders::remote::{ShopRechecks, TradeCloses};
 use tests::World;
 
 use crate::rows::{HOUR, query_strings};

@@ -1,7 +1,7 @@
 //! `stock_sample.sql` and `trial_order.sql`: the orders with which checks show what a close does to the stock.
 
 use database::Purpose;
-use store::SampledItem;
+use store::watch::SampledItem;
 use tests::{World, read};
 
 use crate::rows::{arrange, assert_table, insert_orders};
@@ -24,7 +24,9 @@ async fn world_with_orders(ids: &str) -> World {
 }
 
 async fn sample(world: &World) -> Vec<SampledItem> {
-    store::stock_sample(&world.client(1, Purpose::Shop), 10).await.unwrap()
+    store::watch::stock_sample(&world.client(1, Purpose::Shop), 10)
+        .await
+        .unwrap()
 }
 
 #[tokio::test]

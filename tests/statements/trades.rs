@@ -4,7 +4,7 @@
 //! later) and `Missed` (its order has just been closed on this response). `ask_at` is the time of the next query.
 
 use order::ReportedPayment;
-use store::{Mismatch, ReceivedPayment, TradeFinding, TradeNote, UnmatchedPayment};
+use store::orders::{Mismatch, ReceivedPayment, TradeFinding, TradeNote, UnmatchedPayment};
 use tests::World;
 
 use crate::rows::{HOUR, arrange, assert_rows, assert_table, cny, id, insert_orders, query_strings};

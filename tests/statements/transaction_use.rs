@@ -3,7 +3,7 @@
 //! combined payment is one transaction that pays several orders.
 
 use database::Purpose;
-use store::RemoteOrderTable;
+use store::orders::remote::RemoteOrderTable;
 use tests::{World, scanned_by};
 
 use crate::payment_helpers::payment;

@@ -2,7 +2,9 @@
 
 use database::Purpose;
 use order::ReportedPayment;
-use store::{EarlySchedule, ReceivedPayment, WatchLog, WatchedAttempt};
+use store::money::EarlySchedule;
+use store::orders::ReceivedPayment;
+use store::watch::{WatchLog, WatchedAttempt};
 use tests::World;
 use time::{Duration, OffsetDateTime};
 

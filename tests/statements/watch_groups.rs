@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use serde_json::json;
-use store::{Comparison, OrderGroup, WatchRecords};
+use store::watch::{Comparison, OrderGroup, WatchRecords};
 use tests::World;
 
 use crate::rows::arrange;
@@ -29,7 +29,7 @@ async fn build_report(world: &World, common: &str, cases: &[(&str, &str)]) -> Co
     }
     arrange(world, &statements).await;
 
-    store::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100)
+    store::watch::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100)
         .await
         .unwrap()
 }

@@ -3,7 +3,10 @@
 use database::Purpose;
 use dry_run::{OrderReader, WatchingStore};
 use sqlx::AssertSqlSafe;
-use store::{Mode, Orders as _, StoreError, WatchLog};
+use store::StoreError;
+use store::mode::Mode;
+use store::orders::Orders as _;
+use store::watch::WatchLog;
 use tests::World;
 
 use crate::rows::{HOUR, OrderLocation, arrange, assert_rows, insert_orders, query_strings, set_order_location};
@@ -17,7 +20,7 @@ const REFUNDS: &str = "
 
 async fn switch_to(world: &World, mode: Mode) {
     let client = world.client(1, Purpose::Shop);
-    assert!(store::switch_mode(&client, mode, HOUR).await.unwrap());
+    assert!(store::mode::switch_mode(&client, mode, HOUR).await.unwrap());
 }
 
 /// Runs a statement in a session that is marked as Overdue's, and returns true if the dry run rejects it.
@@ -156,19 +159,19 @@ async fn older_versions_cannot_end_a_stored_watch() {
     let world = World::without_broker().await;
 
     let client = world.client(1, Purpose::Shop);
-    store::set_mode(&client, Mode::Watching).await.unwrap();
+    store::mode::set_mode(&client, Mode::Watching).await.unwrap();
 
     switch_to(&world, Mode::Watching).await;
     assert!(is_rejected(&world, "select overdue_switch_mode(false, '0')").await);
     assert!(is_rejected(&world, "select overdue_end_watch()").await);
 
-    store::set_mode(&client, Mode::Closing).await.unwrap();
-    let ended = store::watch_period(&client).await.unwrap().unwrap();
+    store::mode::set_mode(&client, Mode::Closing).await.unwrap();
+    let ended = store::mode::watch_period(&client).await.unwrap().unwrap();
     assert_eq!(ended.mode(), Mode::Closing);
 
     // Ending the dry run again changes nothing.
-    store::set_mode(&client, Mode::Closing).await.unwrap();
-    assert_eq!(store::watch_period(&client).await.unwrap(), Some(ended));
+    store::mode::set_mode(&client, Mode::Closing).await.unwrap();
+    assert_eq!(store::mode::watch_period(&client).await.unwrap(), Some(ended));
     world.close().await;
 }
 
@@ -185,7 +188,7 @@ async fn process_that_follows_the_mode_blocks_the_start_of_a_watch_but_not_its_e
     switch_to(&world, Mode::Closing).await;
 
     let client = world.client(1, Purpose::Shop);
-    assert!(!store::switch_mode(&client, Mode::Watching, HOUR).await.unwrap());
+    assert!(!store::mode::switch_mode(&client, Mode::Watching, HOUR).await.unwrap());
     world.close().await;
 }
 
@@ -213,7 +216,7 @@ async fn process_that_missed_the_end_of_a_watch_records_nothing() {
     insert_orders(&world, "due", "pending", "-1 minute").await;
 
     switch_to(&world, Mode::Watching).await;
-    let stale = store::watch_period(&client).await.unwrap().unwrap();
+    let stale = store::mode::watch_period(&client).await.unwrap().unwrap();
     switch_to(&world, Mode::Closing).await;
 
     WatchLog::new(client.clone()).record_armed(&stale).await.unwrap();

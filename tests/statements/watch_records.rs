@@ -11,7 +11,9 @@
 
 use database::Purpose;
 use order::{Deadline, OrderStatus, Receipt};
-use store::{MissedPayments, OrderReading, Payment, PendingOrder, ReadingCause, TradeFinding, TradeNote, WatchLog};
+use store::orders::remote::PendingOrder;
+use store::orders::{Payment, TradeFinding, TradeNote};
+use store::watch::{MissedPayments, OrderReading, ReadingCause, WatchLog};
 use tests::World;
 use time::macros::datetime;
 use time::{Duration, OffsetDateTime};

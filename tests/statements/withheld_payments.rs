@@ -3,7 +3,9 @@
 use database::Purpose;
 use order::OrderStatus::Paid;
 use shop_types::ShopRecord::{Unknown, Unnamed};
-use store::{Actor, OrderStock, Payment, RemoteOrderTable};
+use store::orders::held_orders::OrderStock;
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{Actor, Payment};
 use tests::World;
 
 use crate::payment_helpers::{insert_aged_order, joint_payment, payment, reasons, record_local, record_remote};
@@ -108,7 +110,9 @@ async fn the_earlier_payment_of_an_order_on_hold_goes_to_an_operator_also_after_
         values (false, now() - interval '1 hour', now() - interval '1 hour')";
     arrange(&world, rows).await;
     let client = world.client(1, Purpose::Shop);
-    store::close_held_orders(&client, OrderStock::Release).await.unwrap();
+    store::orders::held_orders::close_held_orders(&client, OrderStock::Release)
+        .await
+        .unwrap();
 
     let payments = [("old", 90), ("paid-since", 62), ("logged", 90), ("in-flight", 90)];
     assert_withheld(&world, &payments.map(|(order, age)| payment(order, age)), &["old"]).await;

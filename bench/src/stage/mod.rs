@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use database::Purpose;
 use sqlx::AssertSqlSafe;
-use store::{OrderLocation, register_order_location};
+use store::orders::order_location::{OrderLocation, register_order_location};
 use tests::{World, wait_for_zero};
 use time::OffsetDateTime;
 

@@ -227,7 +227,7 @@ impl From<SqlError> for Failure {
             // rows for one key (OV006), unwritten stock (OV008).
             Some("OV004" | "OV006" | "OV008") => Self::negative(server_error.message()),
             // A dry run rejects the change.
-            Some("OV007") => Self::negative(store::WATCHING),
+            Some("OV007") => Self::negative(store::sql::WATCHING),
             _ => Self {
                 is_outage,
                 ..Self::other(message)

@@ -8,7 +8,7 @@ use database::Client;
 use gateway_clients::config::{build_alipay, build_stripe, build_wechat};
 use gateway_clients::{Alipay, PaymentGateway, RenewedGateway, SignedHttp, SignedHttpSettings, Stripe, WeChatPay};
 use signed_http::Environment;
-use store::Mode;
+use store::mode::Mode;
 use worker::Gateways;
 
 use crate::failure::Failure;
@@ -96,9 +96,12 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
 /// its own, because all processes would follow them.
 pub(crate) async fn registered_gateways(settings: &GatewaySettings, client: &Client) -> Result<Gateways, Failure> {
     let gateways = gateways_in(Mode::of(client).await?, settings)?;
-    let registered = store::registered_gateways(client).await?;
+    let registered = store::money::gateways::registered_gateways(client).await?;
 
-    gateways.assign(&registered, &store::DeploymentIdentity::of(client).await?);
+    gateways.assign(
+        &registered,
+        &store::deployment_identity::DeploymentIdentity::of(client).await?,
+    );
     Ok(gateways)
 }
 
@@ -133,14 +136,17 @@ pub(crate) async fn register_gateways(
     takes_any_order: bool,
 ) -> Result<(), Failure> {
     let default = settings.default.map(GatewayName::as_str);
-    let conflicts = store::register_gateways(client, &gateways.entries(), default).await?;
+    let conflicts = store::money::gateways::register_gateways(client, &gateways.entries(), default).await?;
     if !conflicts.is_empty() {
         let messages: Vec<String> = conflicts.iter().map(ToString::to_string).collect();
         return Err(Failure::settings(messages.join("; ")));
     }
 
-    let registered = store::registered_gateways(client).await?;
-    gateways.assign(&registered, &store::DeploymentIdentity::of(client).await?);
+    let registered = store::money::gateways::registered_gateways(client).await?;
+    gateways.assign(
+        &registered,
+        &store::deployment_identity::DeploymentIdentity::of(client).await?,
+    );
 
     let default_without_settings = registered
         .iter()

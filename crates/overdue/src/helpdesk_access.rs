@@ -41,7 +41,7 @@ impl HelpdeskSettings {
         };
 
         // The same IDs mean other orders in another shop.
-        match store::order_location_conflict(client, location.registered()).await? {
+        match store::orders::order_location::order_location_conflict(client, location.registered()).await? {
             Some(conflict) => Err(Failure::settings(conflict)),
             None => Ok(location),
         }

@@ -11,7 +11,9 @@ use order::LatePayments;
 use reconcile::{OrderSource, ServiceOrders, ShopOrders, StoredOrders};
 use shop_orders::{OrderBackend, RemoteStore, ShopHooks, ShopService, ShopServiceSettings, TableBackend};
 use signed_http::Environment;
-use store::{OrderStore, PostgresStore, RemoteOrderTable, ServiceKind};
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{OrderStore, PostgresStore};
+use store::registered_services::ServiceKind;
 
 use crate::failure::Failure;
 use crate::servers;
@@ -127,11 +129,13 @@ impl OrderLocation {
     /// Registers the location when a process that settles orders starts. Fails if the deployment uses another location,
     /// or if this database is a copy of one that uses the same shop.
     pub(crate) async fn register(&self, client: &Client) -> Result<(), Failure> {
-        if let Err(error) = store::set_function_search_paths(client).await {
+        if let Err(error) = store::orders::order_location::set_function_search_paths(client).await {
             tracing::warn!(%error, "functions in the database cannot find their tables: run `overdue migrate`");
         }
 
-        if let Some(conflict) = store::register_order_location(client, self.registered()).await? {
+        if let Some(conflict) =
+            store::orders::order_location::register_order_location(client, self.registered()).await?
+        {
             return Err(Failure::settings(conflict));
         }
 
@@ -146,7 +150,9 @@ impl OrderLocation {
 
     /// Checks the location when a process that only reads orders starts. Fails if the deployment uses another one.
     pub(crate) async fn check(&self, client: &Client) -> Result<(), Failure> {
-        if let Some(conflict) = store::order_location_conflict(client, self.registered()).await? {
+        if let Some(conflict) =
+            store::orders::order_location::order_location_conflict(client, self.registered()).await?
+        {
             return Err(Failure::settings(conflict));
         }
 
@@ -157,12 +163,17 @@ impl OrderLocation {
     /// Checks the location for a command that settles an order. Fails like [`Self::register`], and also before the
     /// first process has started, because the default gateway and the orders on hold are unknown until then.
     pub(crate) async fn verify(&self, client: &Client) -> Result<(), Failure> {
-        if store::registered_order_location(client).await?.is_none() {
+        if store::orders::order_location::registered_order_location(client)
+            .await?
+            .is_none()
+        {
             return Err(Failure::settings(
                 "Overdue has not run on this database yet: start `overdue run` first",
             ));
         }
-        if let Some(conflict) = store::order_location_conflict(client, self.registered()).await? {
+        if let Some(conflict) =
+            store::orders::order_location::order_location_conflict(client, self.registered()).await?
+        {
             return Err(Failure::settings(conflict));
         }
 
@@ -184,11 +195,13 @@ impl OrderLocation {
     }
 
     /// Returns the location as processes register it in the database.
-    pub(crate) fn registered(&self) -> store::OrderLocation {
+    pub(crate) fn registered(&self) -> store::orders::order_location::OrderLocation {
         match self {
-            Self::Database => store::OrderLocation::Database,
-            Self::ShopService(_) => store::OrderLocation::ShopService,
-            Self::ShopTables(database, ..) => store::OrderLocation::ShopTables(database.profile().table.clone()),
+            Self::Database => store::orders::order_location::OrderLocation::Database,
+            Self::ShopService(_) => store::orders::order_location::OrderLocation::ShopService,
+            Self::ShopTables(database, ..) => {
+                store::orders::order_location::OrderLocation::ShopTables(database.profile().table.clone())
+            }
         }
     }
 
@@ -210,7 +223,7 @@ impl OrderLocation {
 }
 
 async fn warn_of_orders_on_hold(client: &Client) {
-    match store::held_orders_finding(client).await {
+    match store::check::held_orders_finding(client).await {
         Ok(Some(finding)) => tracing::warn!(advice = finding.advice, "{}: {}", finding.object, finding.problem),
         Ok(None) => {}
         Err(error) => tracing::warn!(%error, "cannot check whether old orders are on hold"),
@@ -241,9 +254,12 @@ fn shop_service(
 }
 
 /// Fails if late payments are to be accepted although the orders are in the shop's tables.
-pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: LatePayments) -> Result<(), Failure> {
+pub(crate) fn check_late_payments(
+    location: &store::orders::order_location::OrderLocation,
+    treatment: LatePayments,
+) -> Result<(), Failure> {
     match (location, treatment) {
-        (store::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
+        (store::orders::order_location::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
             "late payments cannot be accepted for orders of a shop file, because only the shop itself can undo a \
              close: unset OVERDUE_LATE_PAYMENTS, and see docs/shop-file.md#payments",
         )),
@@ -254,6 +270,10 @@ pub(crate) fn check_late_payments(location: &store::OrderLocation, treatment: La
 /// Returns true if processes have registered that the shop has the orders.
 pub(crate) async fn are_remote(database: &DatabaseSettings) -> Result<bool, Failure> {
     let client = servers::single_client(database)?;
-    let conflict = store::order_location_conflict(&client, store::OrderLocation::Database).await?;
+    let conflict = store::orders::order_location::order_location_conflict(
+        &client,
+        store::orders::order_location::OrderLocation::Database,
+    )
+    .await?;
     Ok(conflict.is_some())
 }

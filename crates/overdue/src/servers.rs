@@ -4,7 +4,8 @@
 
 use broker::Broker;
 use database::{Client, Purpose, SqlxConnection, SqlxPool};
-use store::{Mode, WATCHING};
+use store::mode::Mode;
+use store::sql::WATCHING;
 
 use crate::failure::{Failure, Kind};
 use crate::settings::{BrokerSettings, DatabaseSettings};
@@ -76,7 +77,7 @@ pub(crate) fn single_client(settings: &DatabaseSettings) -> Result<Client, Failu
 
 /// Fails if a column of orders, items or stock has a type that statements cannot use. The tables may be the shop's own.
 pub(crate) async fn check_columns(client: &Client) -> Result<(), Failure> {
-    let unfit = store::unfit_columns(client).await?;
+    let unfit = store::orders::unfit_columns(client).await?;
     if unfit.is_empty() {
         return Ok(());
     }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::{env, fs, process};
 
-use store::Supervisor;
+use store::monitoring::Supervisor;
 
 /// Additions of `overdue setup` to the unit. The name sorts before `override.conf`, so that `systemctl edit` wins.
 pub(crate) const DROP_IN: &str = "/etc/systemd/system/overdue@.service.d/10-setup.conf";

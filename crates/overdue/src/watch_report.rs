@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use dry_run::{Report, ReportRequest};
 use futures_util::FutureExt as _;
-use store::{Mode, WatchRecords};
+use store::mode::Mode;
+use store::watch::WatchRecords;
 use support::finding::{Code, Evidence, Finding};
 
 use crate::diagnosis::{self, BrokerCheck, Scope};
@@ -40,18 +41,19 @@ impl Default for Extent {
 /// results of `overdue doctor`.
 pub(crate) async fn make(scope: &Scope, extent: Extent) -> Result<Option<Report>, Failure> {
     let client = servers::single_client(&scope.database)?;
-    let latest = store::watch_period(&client).await?.map(|period| period.number);
+    let latest = store::mode::watch_period(&client).await?.map(|period| period.number);
     let records = match extent.number {
         Some(number) if Some(number) != latest => WatchRecords::Earlier(number),
         _ => WatchRecords::Latest,
     };
 
-    let Some(period) = store::recorded_period(&client, records).await? else {
+    let Some(period) = store::mode::recorded_period(&client, records).await? else {
         return Ok(None);
     };
 
     let orders = OrderLocation::for_reading(&scope.shop)?;
-    if let Some(conflict) = store::order_location_conflict(&client, orders.registered()).await? {
+    if let Some(conflict) = store::orders::order_location::order_location_conflict(&client, orders.registered()).await?
+    {
         return Err(Failure::settings(conflict));
     }
 

@@ -1,8 +1,8 @@
 //! The invariant, computed from the ledger, the shop's rows and the operator's decisions.
 
-use store::OperatorReason::{self, JointPayment, KeptPaymentChanged, OnlyPayment, OtherPayment, PaidAfterClose};
-use store::group::{Funds, GroupOrder, GroupPayment, RowState};
-use store::{CurrentOrder, PaidWith};
+use store::money::OperatorReason::{self, JointPayment, KeptPaymentChanged, OnlyPayment, OtherPayment, PaidAfterClose};
+use store::money::group::{Funds, GroupOrder, GroupPayment, RowState};
+use store::orders::{CurrentOrder, PaidWith};
 
 use super::world::{PRICE, Trade, World};
 

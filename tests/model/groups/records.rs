@@ -1,12 +1,14 @@
 //! Changes of Overdue's records, which the product makes in SQL.
 
-use store::OperatorReason::{
-    JointPayment, MissedByShop, PaidAfterRefund, RefundedAtGateway, ResolvedButWaiting, UnclearSurplus, WrongAmount,
+use store::money::EntryChange;
+use store::money::OperatorReason::{
+    self, JointPayment, MissedByShop, PaidAfterRefund, RefundedAtGateway, ResolvedButWaiting, UnclearSurplus,
+    WrongAmount,
 };
-use store::group::{
+use store::money::group::{
     Difference, Entry, Funds, Group, GroupChange, GroupPayment, Notice, Refund, RefundOrigin, Row, RowState,
 };
-use store::{CurrentOrder, EntryChange, OperatorReason, PaidWith};
+use store::orders::{CurrentOrder, PaidWith};
 
 use super::world::PRICE;
 

@@ -1,7 +1,8 @@
 //! The state of the model, and the actions of customer, staff and operator.
 
-use store::group::{Clearance, Decision, Funds, Group, GroupOrder, GroupPayment, RowState, Shown};
-use store::{CurrentOrder, OperatorReason, PaidWith};
+use store::money::OperatorReason;
+use store::money::group::{Clearance, Decision, Funds, Group, GroupOrder, GroupPayment, RowState, Shown};
+use store::orders::{CurrentOrder, PaidWith};
 
 use super::{Groups, Mistake, Scenario, oracle, records};
 

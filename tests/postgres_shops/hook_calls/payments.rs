@@ -1,6 +1,6 @@
 //! Payments by hook.
 
-use store::PaymentOutcome;
+use store::orders::PaymentOutcome;
 
 use super::fixture::{HookShop, OK, server_error};
 

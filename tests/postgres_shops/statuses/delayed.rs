@@ -8,7 +8,8 @@ use connector::{CloseGuard, ErrorKind};
 use database::Purpose;
 use order::OrderId;
 use shop_orders::{RemoteStore, TableBackend};
-use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Orders as _, RemoteOrderTable};
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{Actor, CloseRequest, ClosedOrder, ItemReply, Orders as _};
 use tests::{World, eventually};
 
 use super::stage::Stage;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use database::Purpose;
 use shop_orders::{RemoteStore, TableBackend};
 use sqlx::postgres::PgListener;
-use store::{Orders as _, RemoteOrderTable};
+use store::orders::Orders as _;
+use store::orders::remote::RemoteOrderTable;
 use tests::World;
 
 use super::stage::Stage;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use database::Purpose;
-use store::{Lateness, Processes};
+use store::monitoring::{Lateness, Processes};
 use tests::{World, eventually};
 
 use super::stage::{TestConsole, between, park_messages};
@@ -155,7 +155,9 @@ async fn each_minute_counts_once_before_and_after_aggregation() {
     let world = World::without_broker().await;
     let client = world.client(1, Purpose::Shop);
     let paid_per_minute = async || {
-        let mut totals = store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
+        let mut totals = store::monitoring::totals(&client, Duration::from_mins(1), 60)
+            .await
+            .unwrap();
         totals.retain(|minute| minute.lateness.count() > 0);
         let lateness = Lateness {
             counts: vec![15, 2],
@@ -182,7 +184,7 @@ async fn each_minute_counts_once_before_and_after_aggregation() {
 
     // Aggregating, even twice, does not change the totals.
     for _ in 0..2 {
-        assert!(store::record_minute(&client).await.unwrap() <= Duration::from_mins(1));
+        assert!(store::monitoring::record_minute(&client).await.unwrap() <= Duration::from_mins(1));
         assert_eq!(paid_per_minute().await, expected);
     }
 
@@ -206,7 +208,7 @@ async fn counting_backlogs_times_out_on_a_locked_table() {
         .await
         .unwrap();
 
-    let error = store::record_minute(&world.client(1, Purpose::Shop))
+    let error = store::monitoring::record_minute(&world.client(1, Purpose::Shop))
         .await
         .unwrap_err()
         .to_string();

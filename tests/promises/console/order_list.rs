@@ -2,7 +2,8 @@
 
 use database::Purpose;
 use order::OrderStatus;
-use store::{ListRequest, OrderFilter, PageCursor};
+use store::orders::PageCursor;
+use store::orders::list::{ListRequest, OrderFilter};
 use tests::{Fault, SHOP_KEY, ShopService, World, read, read_by};
 
 use super::stage::TestConsole;
@@ -285,7 +286,14 @@ pub(super) async fn assert_pages_read_little(world: &World, table: &str) {
                 after: after.clone(),
                 orders_max: 50,
             };
-            let list = async { assert!(!store::list_orders(&client, &request).await.unwrap().lacks_index) };
+            let list = async {
+                assert!(
+                    !store::orders::list::list_orders(&client, &request)
+                        .await
+                        .unwrap()
+                        .lacks_index
+                )
+            };
             let reads = read_by(&client, table, list).await;
             assert!(reads.total() < 1_000, "{request:?} has read {reads:?}");
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use database::Purpose;
-use store::{IdRange, ParkedFilter, ParkedTable};
+use store::parked::{IdRange, ParkedFilter, ParkedTable};
 use tests::{Proxy, World, eventually};
 use time::OffsetDateTime;
 
@@ -129,7 +129,7 @@ async fn requeue_is_dated_before_the_message_is_published() {
     park_messages(&world, 1, "x").await;
 
     let mut published_at = OffsetDateTime::UNIX_EPOCH;
-    let publish = async |rows: Vec<store::ParkedRow>| {
+    let publish = async |rows: Vec<store::parked::ParkedRow>| {
         published_at = database::read_clock(&mut *world.connection().await).await.unwrap();
         rows.iter().map(|row| row.id).collect()
     };

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use database::{Client, Purpose};
 use sqlx::AssertSqlSafe;
-use store::{CircuitState, CircuitTarget, Heartbeat, Lateness, OrderStep, Processes, StepLog};
+use store::monitoring::{CircuitState, CircuitTarget, Heartbeat, Lateness, OrderStep, Processes, StepLog};
 use tests::{World, eventually};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -68,7 +68,9 @@ fn one_close() -> Work {
 
 /// Returns the lateness histogram of all processes, and asserts that paid orders were counted in step with it.
 async fn total_lateness(client: &Client) -> Lateness {
-    let minutes = store::totals(client, Duration::from_mins(1), 5).await.unwrap();
+    let minutes = store::monitoring::totals(client, Duration::from_mins(1), 5)
+        .await
+        .unwrap();
     let mut total = Lateness::default();
     for minute in &minutes {
         total.add(&minute.lateness);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use database::Purpose;
 use helpdesk::{Helpdesk, SearchGap, ShopAccess};
-use store::OrphanState;
+use store::search::OrphanState;
 use tests::{DatabaseRoles, Fault, ShopService, World, found_orders, search};
 
 use super::stage::{TestConsole, redirect_path};

@@ -65,10 +65,12 @@ async fn charts_include_closes_from_before_the_upgrade() {
 
     // Aggregate, then delete the source rows, so that the totals can only come from the new table.
     let client = world.client(1, Purpose::Shop);
-    store::record_minute(&client).await.unwrap();
+    store::monitoring::record_minute(&client).await.unwrap();
     world.execute("delete from process_minutes").await;
 
-    let last_hour = store::totals(&client, Duration::from_mins(1), 60).await.unwrap();
+    let last_hour = store::monitoring::totals(&client, Duration::from_mins(1), 60)
+        .await
+        .unwrap();
     let minute = &last_hour[0];
     assert_eq!(minute.lateness.counts, [7 + 8, 1 + 1]);
     assert_eq!(minute.lateness.max.as_millis(), 8);

@@ -3,7 +3,7 @@
 use gateway_sim::State;
 use serde_json::{Value, json};
 use shop::Order;
-use store::PaymentOutcome;
+use store::orders::PaymentOutcome;
 use tests::{World, fast_gateway_settings, gateways};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;

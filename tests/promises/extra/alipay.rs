@@ -1,8 +1,8 @@
 //! Orders that are paid through Alipay: closing, notifications, refunds and settings.
 
-use gateway_sim::Call::{Close, Query, Refund};
-use gateway_sim::{Call, InjectedFault, Signer, State};
-use store::PaymentOutcome;
+use gateway_sim::Call::{self, Close, Query, Refund};
+use gateway_sim::{InjectedFault, Signer, State};
+use store::orders::PaymentOutcome;
 use tests::{World, eventually, fast_gateway_settings, gateways, keys, simulator};
 use worker::{NotificationOutcome, PipelineSettings};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use database::Purpose;
-use store::{OrderLocation, register_order_location};
+use store::orders::order_location::{OrderLocation, register_order_location};
 use tests::{World, run_script};
 
 const RUN: [&str; 5] = ["run", "--sweep-every", "200ms", "--sweep-grace", "0s"];

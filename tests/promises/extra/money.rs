@@ -11,7 +11,8 @@ use gateway_sim::Call::{Query, Refund};
 use gateway_sim::InjectedFault;
 use serde_json::{Value, json};
 use shop::Order;
-use store::{GatewayEntry, PaymentOutcome};
+use store::money::gateways::GatewayEntry;
+use store::orders::PaymentOutcome;
 use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
 use worker::{GatewaySettings, Gateways, NotificationOutcome, PipelineSettings};
 
@@ -175,7 +176,9 @@ async fn the_doctor_reports_settings_for_a_different_merchant() {
         trade_numbers: None,
         currencies: None,
     };
-    store::register_gateways(&client, &[entry], None).await.unwrap();
+    store::money::gateways::register_gateways(&client, &[entry], None)
+        .await
+        .unwrap();
 
     let simulator = simulator().await;
     let mut doctor = world.command(&["doctor"]);

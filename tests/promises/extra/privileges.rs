@@ -112,16 +112,19 @@ async fn assert_cleanup_and_sweep_work(world: &World, roles: &DatabaseRoles<'_>)
     world.execute(insert_old_rows).await;
     let client = roles.client("worker", Purpose::Shop);
 
-    let has_more = store::delete_old_steps(&client).await.unwrap();
+    let has_more = store::monitoring::delete_old_steps(&client).await.unwrap();
     assert!(!has_more);
     let old_steps = "select count(*) from order_trail where at < now() - interval '8 days'";
     assert_eq!(world.query_i64(old_steps).await, 0);
 
-    store::OperatorActions::new(client.clone()).tidy().await.unwrap();
+    store::monitoring::OperatorActions::new(client.clone())
+        .tidy()
+        .await
+        .unwrap();
     let failed_actions = "select count(*) from operator_actions where state = 'failed'";
     assert_eq!(world.query_i64(failed_actions).await, 1);
 
-    store::Processes::new(client).tidy().await.unwrap();
+    store::monitoring::Processes::new(client).tidy().await.unwrap();
 
     let without_message = world.overdue_order("tea").await;
     world.wait_for_status(&without_message.id, "closed").await;

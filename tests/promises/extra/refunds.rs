@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{InjectedFault, State};
 use sqlx::PgTransaction;
-use store::{Actor, PaymentOutcome};
+use store::orders::{Actor, PaymentOutcome};
 use tests::{Stock, World, eventually, fast_gateway_settings, gateways};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
 use serde_json::json;
-use store::{Actor, ItemReply, Orders as _, PageRequest, StoreError, TimeoutRecords as _};
+use store::StoreError;
+use store::orders::{Actor, ItemReply, Orders as _, PageRequest, TimeoutRecords as _};
 use tests::{Fault, ShopService, Stock, World, eventually};
 use worker::Gateways;
 

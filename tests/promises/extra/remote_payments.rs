@@ -25,7 +25,7 @@ async fn a_notification_pays_an_order_that_was_never_loaded() {
 
     assert_eq!(
         outcome,
-        NotificationOutcome::Credited(id("order-1001"), store::PaymentOutcome::Paid)
+        NotificationOutcome::Credited(id("order-1001"), store::orders::PaymentOutcome::Paid)
     );
     assert_eq!(scene.shop.status("order-1001"), "paid");
     assert_eq!(scene.event_count("order.paid", "order-1001").await, 1);

@@ -4,7 +4,7 @@ use gateway_clients::{PaymentGateway as _, RefundRequest};
 use gateway_sim::{Ledger, Simulator};
 use order::{Money, OrderId};
 use serde_json::Value;
-use store::{Actor, ItemReply, Payment};
+use store::orders::{Actor, ItemReply, Payment};
 use tests::{Roles, World, eventually, fast_gateway_settings, gateways};
 use worker::PipelineSettings;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use gateway_sim::State;
 use order::{Money, Receipt};
 use shop::Order;
-use store::{Actor, ItemReply, Payment, PaymentOutcome};
+use store::orders::{Actor, ItemReply, Payment, PaymentOutcome};
 use tests::{Stock, eventually, fast_gateway_settings, gateways_of};
 use worker::{NotificationOutcome, PipelineSettings};
 

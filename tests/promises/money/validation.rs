@@ -6,7 +6,7 @@ use database::Purpose;
 use gateway_sim::Simulator;
 use order::OrderId;
 use shop::{NewOrder, Order, OrderError};
-use store::{GatewayConflict, GatewayEntry};
+use store::money::gateways::{GatewayConflict, GatewayEntry};
 use tests::{World, fast_gateway_settings, gateways};
 
 use super::{create_payable_order, start_with_simulator, wait_for_one_refund, world_with_simulator};
@@ -145,7 +145,7 @@ async fn conflicting_gateway_settings_of_two_processes_are_detected() {
         currencies: None,
     };
     let register = async |account, default| {
-        store::register_gateways(&client, &[entry(account)], default)
+        store::money::gateways::register_gateways(&client, &[entry(account)], default)
             .await
             .unwrap()
     };
@@ -166,7 +166,7 @@ async fn conflicting_gateway_settings_of_two_processes_are_detected() {
     assert_eq!(register("a", None).await, [], "an unset default is no conflict");
 
     // The merchant changes accounts. The default gateway stays, so that no order closes without a query meanwhile.
-    assert!(store::forget_gateway(&client, "wechat").await.unwrap());
+    assert!(store::money::gateways::forget_gateway(&client, "wechat").await.unwrap());
     assert_eq!(register("b", Some("wechat")).await, []);
     assert_eq!(register("a", None).await.len(), 1);
     world.close().await;
@@ -177,7 +177,7 @@ async fn orders_and_payments_that_the_gateway_would_reject_cannot_be_created() {
     let (world, simulator) = world_with_simulator().await;
     let client = world.client(1, Purpose::Shop);
     let entries = gateways(&simulator, fast_gateway_settings()).entries();
-    let conflicts = store::register_gateways(&client, &entries, Some("wechat")).await;
+    let conflicts = store::money::gateways::register_gateways(&client, &entries, Some("wechat")).await;
     assert_eq!(conflicts.unwrap(), []);
 
     // Orders that name their gateway.

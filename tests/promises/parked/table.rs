@@ -1,7 +1,7 @@
 //! Locking, batching, ordering and deduplication in the `parked` table.
 
 use database::Purpose;
-use store::{IdRange, ParkRecord, ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
+use store::parked::{IdRange, ParkRecord, ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
 use tests::World;
 
 use crate::helpers::{count_rows, wait_for_lock_waiters};

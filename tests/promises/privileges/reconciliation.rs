@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use gateway_sim::{InjectedFault, Simulator, statement_day};
-use store::StatementDays;
+use store::reconciliation::StatementDays;
 use tests::{DatabaseRoles, World, eventually, simulator, wechat_environment};
 use time::{Duration, OffsetDateTime};
 
@@ -60,7 +60,7 @@ async fn the_sweep_catches_up_past_a_late_statement_and_reports_each_difference_
     ];
     assert_eq!(entries, expected);
 
-    let audit = store::audit(&roles.client("operator", Purpose::Shop), std::time::Duration::ZERO)
+    let audit = store::check::audit(&roles.client("operator", Purpose::Shop), std::time::Duration::ZERO)
         .await
         .unwrap();
     assert_eq!(audit.statements[0].open_differences, 6);

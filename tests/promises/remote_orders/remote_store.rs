@@ -1,7 +1,8 @@
 //! `RemoteStore` keeps its copy of the orders correct when calls fail, or the shop changes orders between calls.
 
 use order::OrderId;
-use store::{Actor, CloseRequest, ItemReply, Orders as _, StoreError};
+use store::StoreError;
+use store::orders::{Actor, CloseRequest, ItemReply, Orders as _};
 use tests::{Fault, ShopService, Stock, World};
 
 use super::{id, load_close_requests, new_remote_store};

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_sim::{Call, InjectedFault, Simulator};
-use store::{Actor, Orders as _};
+use store::orders::{Actor, Orders as _};
 use tests::{Fault, ShopOrder, eventually};
 use time::OffsetDateTime;
 use worker::NotificationOutcome;
@@ -75,7 +75,7 @@ async fn the_close_event_is_published_even_if_a_late_payment_is_reported_first()
     let outcome = notifications.handle("wechat", &headers, &body).await.unwrap();
     assert_eq!(
         outcome,
-        NotificationOutcome::Credited(id("a"), store::PaymentOutcome::Late)
+        NotificationOutcome::Credited(id("a"), store::orders::PaymentOutcome::Late)
     );
 
     assert_eq!(fixture.shop.status("a"), "closed");

@@ -4,7 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::Purpose;
-use store::{ItemReply, OrderChecks};
+use store::orders::ItemReply;
+use store::orders::order_checks::OrderChecks;
 use tests::{fast_gateway_settings, gateways};
 use tokio_util::sync::CancellationToken;
 use worker::{OrderChecker, PassiveClose, SharedStore};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use database::Purpose;
 use gateway_sim::stripe_charge_id;
 use serde_json::json;
-use store::PageRequest;
+use store::orders::PageRequest;
 use tests::{ShopService, WatchReport, fast_gateway_settings, gateways};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
@@ -81,7 +81,7 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
     shop.world.execute("delete from outbox").await;
     shop.world.assert_audit_clean().await;
     assert_eq!(
-        store::overdue_counts(&client, store::REPORTING_GRACE)
+        store::check::overdue_counts(&client, store::sql::REPORTING_GRACE)
             .await
             .unwrap()
             .at_gateway,
@@ -92,7 +92,7 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
         .execute("update payments set under_way_at = now() - interval '1 day'")
         .await;
     assert_eq!(
-        store::overdue_counts(&client, store::REPORTING_GRACE)
+        store::check::overdue_counts(&client, store::sql::REPORTING_GRACE)
             .await
             .unwrap()
             .at_gateway,

@@ -7,7 +7,8 @@ use database::Purpose;
 use order::{Deadline, TimerState};
 use outbox::{TimerDue, arm_timer, cancel_timer};
 use sqlx::Connection as _;
-use store::{FireRequest, ItemReply, Timers};
+use store::orders::ItemReply;
+use store::timers::{FireRequest, Timers};
 use tests::{World, eventually};
 use worker::OutcomeKind;
 

@@ -47,7 +47,14 @@ async fn the_watch_finds_a_failing_trigger_of_the_shop_and_changes_nothing() {
 async fn trial_close_detects_triggers_that_discard_changes() {
     let world = shop_with_views().await;
     let client = world.client(1, Purpose::Shop);
-    let first_problem = async || store::try_closing(&client).await.unwrap().failed.remove(0).problem;
+    let first_problem = async || {
+        store::check::try_closing(&client)
+            .await
+            .unwrap()
+            .failed
+            .remove(0)
+            .problem
+    };
 
     set_trigger(&world, "orders", "status = old.status").await;
     assert!(first_problem().await.contains("discards the change"));
@@ -66,7 +73,9 @@ async fn a_close_that_cannot_be_tried_is_not_verified() {
         .await;
     let roles = DatabaseRoles::create(&world).await;
     let assert_not_verified = async |role: &str, reason: &str| {
-        let evidence = store::try_closing(&roles.client(role, Purpose::Shop)).await.unwrap();
+        let evidence = store::check::try_closing(&roles.client(role, Purpose::Shop))
+            .await
+            .unwrap();
         assert!(evidence.failed.is_empty(), "{evidence:?}");
         assert!(format!("{:?}", evidence.not_verified).contains(reason), "{evidence:?}");
     };
@@ -96,11 +105,11 @@ async fn a_close_that_cannot_be_tried_is_not_verified() {
 async fn incompatible_stock_model_gets_the_advice_to_use_a_shop_file() {
     let world = shop_with_views().await;
     let client = world.client(1, Purpose::Shop);
-    assert_eq!(store::view_assumptions(&client).await.unwrap().failed, []);
+    assert_eq!(store::check::view_assumptions(&client).await.unwrap().failed, []);
 
     // The order is paid, but its stock stays reserved.
     world.execute("update shop.orders set status = 'paid'").await;
-    let evidence = store::view_assumptions(&client).await.unwrap();
+    let evidence = store::check::view_assumptions(&client).await.unwrap();
     assert!(evidence.failed[0].advice.contains("docs/shop-file.md"), "{evidence:?}");
     assert!(
         evidence
@@ -114,7 +123,7 @@ async fn incompatible_stock_model_gets_the_advice_to_use_a_shop_file() {
         drop view inventory;
         create view inventory as select sku_id, available - reserved as available, reserved from shop.inventory";
     world.execute(computed).await;
-    let advice = store::view_findings(&client).await.unwrap().remove(0).advice;
+    let advice = store::check::view_findings(&client).await.unwrap().remove(0).advice;
     assert!(advice.contains("docs/shop-file.md"), "{advice}");
     assert!(!advice.contains("plain column"), "{advice}");
     world.close().await;

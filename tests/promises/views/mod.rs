@@ -7,7 +7,8 @@ mod stock;
 
 use order::{Money, OrderId, Receipt};
 use sqlx::AssertSqlSafe;
-use store::{Actor, ItemReply, Payment, PaymentOutcome, StoreError};
+use store::StoreError;
+use store::orders::{Actor, ItemReply, Payment, PaymentOutcome};
 use tests::{World, eventually};
 use time::OffsetDateTime;
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use order::Deadline;
 use shop::OrderError::{DeadlineComputed, NotClosed, NotPending};
-use store::PaymentOutcome;
+use store::orders::PaymentOutcome;
 use tests::Stock;
 use time::OffsetDateTime;
 

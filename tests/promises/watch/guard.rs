@@ -8,7 +8,9 @@ use gateway_sim::Simulator;
 use order::OrderId;
 use serde_json::json;
 use sqlx::{AssertSqlSafe, Connection as _};
-use store::{Actor, Mode, StoreError};
+use store::StoreError;
+use store::mode::Mode;
+use store::orders::Actor;
 use tests::{World, fast_gateway_command, simulator, wait_for_zero};
 
 use super::{SWEEPING, insert_order, report, wait_for_initial_listing};
@@ -258,7 +260,7 @@ async fn assert_cli_rejects_writes(world: &World, id: &str) {
 
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(1), "{command}: {stderr}");
-        assert!(stderr.contains(store::WATCHING), "{command}: {stderr}");
+        assert!(stderr.contains(store::sql::WATCHING), "{command}: {stderr}");
     }
 }
 
@@ -305,7 +307,7 @@ async fn database_rejects_writes_from_stale_processes_but_not_from_the_shop() {
         .await
         .unwrap_err();
     assert_eq!(error, StoreError::Watching);
-    assert_eq!(error.to_string(), store::WATCHING);
+    assert_eq!(error.to_string(), store::sql::WATCHING);
 
     // The guard recognizes the sessions of older versions by these settings.
     let mut old_session = sqlx::PgConnection::connect(&world.database_url).await.unwrap();
@@ -352,5 +354,9 @@ async fn versions_without_watch_support_cannot_start_during_a_watch() {
 
 async fn switch_to(world: &World, mode: Mode) {
     let client = world.client(1, Purpose::Shop);
-    assert!(store::switch_mode(&client, mode, store::SILENT_AFTER).await.unwrap());
+    assert!(
+        store::mode::switch_mode(&client, mode, store::monitoring::SILENT_AFTER)
+            .await
+            .unwrap()
+    );
 }

@@ -47,7 +47,7 @@ async fn watching_views_needs_only_read_privileges() {
     for command in [&["stock", "add", "tea", "1"][..], &["order", "cancel", later.as_str()]] {
         let output = world.run_cli(command).await;
         assert!(
-            String::from_utf8_lossy(&output.stderr).contains(store::WATCHING),
+            String::from_utf8_lossy(&output.stderr).contains(store::sql::WATCHING),
             "{output:?}"
         );
     }

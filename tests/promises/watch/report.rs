@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use database::Purpose;
 use gateway_sim::{InjectedFault, Simulator, State};
-use store::BlockerKind::{Gateway, Order};
-use store::{Blocker, WatchLog};
+use store::orders::Blocker;
+use store::orders::BlockerKind::{Gateway, Order};
+use store::watch::WatchLog;
 use tests::{WatchReport, World, eventually, simulator};
 
 use super::{

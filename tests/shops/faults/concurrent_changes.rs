@@ -1,7 +1,7 @@
 //! Orders and their lines that change between loading and closing.
 
 use shop_file::ShopFile;
-use store::ItemReply;
+use store::orders::ItemReply;
 use tests::{World, eventually};
 
 use crate::shop::Shop;

@@ -2,7 +2,7 @@
 
 use order::{Money, Receipt};
 use shop_file::ShopFile;
-use store::{ItemReply, PageRequest, Payment, PaymentOutcome};
+use store::orders::{ItemReply, PageRequest, Payment, PaymentOutcome};
 use tests::World;
 
 use crate::shop::Shop;

@@ -1,6 +1,7 @@
 //! Statements that fail for one order, for a short time, or for all orders.
 
-use store::{ItemReply, StoreError};
+use store::StoreError;
+use store::orders::ItemReply;
 use tests::World;
 
 use crate::shop::Shop;

@@ -1,7 +1,7 @@
 //! Strings and IDs that MySQL could misinterpret.
 
 use shop_file::ShopFile;
-use store::ItemReply;
+use store::orders::ItemReply;
 use tests::World;
 
 use crate::shop::Shop;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use connector::{CloseResult, Connector, ConnectorError};
 use order::OrderId;
-use store::{Actor, CloseRequest, ClosedOrder, ItemReply, OrderStore, Reply};
+use store::orders::{Actor, CloseRequest, ClosedOrder, ItemReply, OrderStore, Reply};
 
 pub(crate) fn id(text: &str) -> OrderId {
     OrderId::new(text).unwrap()

@@ -5,7 +5,7 @@ use std::time::Duration;
 use database::{Client, DatabaseUrl, PoolSettings, Purpose};
 use sqlx::pool::PoolConnection;
 use sqlx::{AssertSqlSafe, Postgres};
-use store::Audit;
+use store::check::Audit;
 
 use super::World;
 
@@ -100,7 +100,7 @@ impl World {
     /// Runs the audit and returns its report.
     pub async fn audit_report(&self) -> Audit {
         let client = self.client(1, Purpose::Shop);
-        store::audit(&client, Duration::from_secs(3600))
+        store::check::audit(&client, Duration::from_secs(3600))
             .await
             .expect("the audit runs")
     }

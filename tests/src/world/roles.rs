@@ -6,7 +6,9 @@ use std::time::Duration;
 use database::{Purpose, SqlxPool};
 use periodic::Runner;
 use relay::{Relay, RelayMetrics, RelaySettings};
-use store::{DirectClose, OrderStore, PostgresStore, Refunds, Timers, Trades};
+use store::money::{Refunds, Trades};
+use store::orders::{DirectClose, OrderStore, PostgresStore};
+use store::timers::Timers;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use worker::{

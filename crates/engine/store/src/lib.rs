@@ -1,5 +1,5 @@
 //! Loads orders, closes them at their deadline and records their payments, in PostgreSQL. The worker does this through
-//! the interface [`OrderStore`], which the crate `shop-orders` also implements for orders in the shop's own database or
+//! the interface [`orders::OrderStore`], which the crate `shop-orders` also implements for orders in the shop's own database or
 //! service. Everything else that Overdue stores in its database is here, too.
 //!
 //! Start with `orders/order_store.rs`, the interface. Then read `orders/postgres/settle`, which closes orders.
@@ -31,39 +31,22 @@
 //! - `order_book` has a single row (`is_only`) with facts about the deployment.
 //! - `split_part(gateway, '@', 1)` is a gateway's name without the suffix of a replaced merchant account.
 
-mod attention;
-mod check;
-mod deployment_identity;
-mod mode;
-mod money;
-mod monitoring;
-mod orders;
-mod parked;
-mod pause;
-mod reconciliation;
-mod registered_services;
-mod reminders;
-mod search;
-mod sql;
-mod stopped_endpoints;
-mod timers;
-mod watch;
+pub mod attention;
+pub mod check;
+pub mod deployment_identity;
+pub mod mode;
+pub mod money;
+pub mod monitoring;
+pub mod orders;
+pub mod parked;
+pub mod pause;
+pub mod reconciliation;
+pub mod registered_services;
+pub mod reminders;
+pub mod search;
+pub mod sql;
+pub mod stopped_endpoints;
+pub mod timers;
+pub mod watch;
 
-pub use attention::*;
-pub use check::*;
-pub use database::ServerTime;
-pub use deployment_identity::{DeploymentIdentity, Neighbour, SchemaId};
-pub use mode::*;
-pub use money::*;
-pub use monitoring::*;
-pub use orders::*;
-pub use parked::*;
-pub use pause::*;
-pub use reconciliation::*;
-pub use registered_services::{ServiceKind, claim_registrations, register_services, registered_service_names};
-pub use reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
-pub use search::{MatchedField, OrphanPayment, OrphanState, RecordMatches, search_records};
-pub use sql::{REPORTING_GRACE, StoreError, WATCHING};
-pub use stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
-pub use timers::*;
-pub use watch::*;
+pub use sql::StoreError;

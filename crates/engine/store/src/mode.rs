@@ -10,8 +10,9 @@ use serde::Serialize;
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
+use crate::StoreError;
 use crate::sql::DatabaseClock;
-use crate::{StoreError, WatchRecords};
+use crate::watch::WatchRecords;
 
 /// Mode of a deployment, on which all its processes agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

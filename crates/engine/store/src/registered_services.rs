@@ -5,7 +5,8 @@ use data_encoding::HEXLOWER;
 use database::Client;
 use sha2::{Digest, Sha256};
 
-use crate::{DeploymentIdentity, StoreError};
+use crate::StoreError;
+use crate::deployment_identity::DeploymentIdentity;
 
 /// Kind of a service that processes call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,9 +9,9 @@ use url::{Host, Url};
 /// Addresses to which a client may connect. No rule allows link-local ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AddressRule {
-    /// Every address.
-    Public,
     /// Only public addresses.
+    Public,
+    /// Public addresses, and those of this machine and of private networks.
     PublicOrPrivate,
     /// Addresses of this machine and of private networks, for a hook without TLS.
     Private,

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 
 use broker::{Broker, Publisher, WebhookMessage, WebhookQueue};
 use order::Lanes;
-use store::{StepLog, StoppedEndpoints};
+use store::monitoring::StepLog;
+use store::stopped_endpoints::StoppedEndpoints;
 use support::circuit::Circuit;
 use support::retry::Policy;
 use tokio::sync::watch;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use store::{CircuitState, CircuitTarget};
+use store::monitoring::{CircuitState, CircuitTarget};
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use broker::{OutgoingMessage, WebhookMessage, WebhookQueue};
 use order::{Attempts, ParkReason, RetryReason};
-use store::OrderStep;
+use store::monitoring::OrderStep;
 use time::OffsetDateTime;
 
 use crate::client::{Attempt, Failure};

@@ -3,7 +3,8 @@ use std::time::Duration;
 
 use broker::{Broker, Command, CommandAction, CommandMessage, CommandQueue, OutgoingMessage, Publisher};
 use order::{ParkReason, RetryReason};
-use store::{ItemReply, TimerCommand};
+use store::orders::ItemReply;
+use store::timers::TimerCommand;
 use support::boxed;
 use support::plural::counted;
 use support::retry::{Delays, Policy};

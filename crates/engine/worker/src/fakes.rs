@@ -11,7 +11,7 @@ use order::{
     Attempts, Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentFacts, PaymentState, Prepay, Receipt, TimeoutId,
 };
 use prometheus_client::metrics::counter::Counter;
-use store::Actor;
+use store::orders::Actor;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 

@@ -14,7 +14,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::{Registry, Unit};
-use store::Lateness;
+use store::monitoring::Lateness;
 use strum::VariantArray;
 
 use self::close_lateness::CloseLateness;

@@ -4,8 +4,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use database::ServerTime;
 use order::{Attempts, Deadline, OrderId, ParkReason, RetryReason, TimeoutId};
-use store::{Blocker, BlockerKind, ItemReply, ServerTime};
+use store::orders::{Blocker, BlockerKind, ItemReply};
 use strum::{EnumDiscriminants, IntoStaticStr, VariantArray};
 use support::plural::counted;
 use support::retry::Policy;

@@ -6,10 +6,12 @@ use std::time::{Duration, Instant};
 use order::{Deadline, OrderId};
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
 use shop_orders::RemoteStore;
-use store::{
-    Blocker, BlockerKind, EarlySchedule, Mode, Orders as _, PendingOrder, PostgresStore, RemoteOrderTable, StoreError,
-    WatchLog, WatchPeriod, sync_apart, watch_period,
-};
+use store::StoreError;
+use store::mode::{Mode, WatchPeriod, watch_period};
+use store::money::EarlySchedule;
+use store::orders::remote::{PendingOrder, RemoteOrderTable};
+use store::orders::{Blocker, BlockerKind, Orders as _, PostgresStore, sync_apart};
+use store::watch::WatchLog;
 use support::boxed;
 use time::OffsetDateTime;
 

@@ -6,14 +6,15 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::Lookup;
-use database::Client;
+use database::{Client, ServerTime};
 use order::{OrderId, PaymentFacts, PaymentState};
 use shop_orders::{OrderBackend, reply_to, take_result};
 use shop_types::{PaymentAttempt, ShopOrder, Trade};
-use store::{
-    CurrentOrder, ItemReply, LoadedOrder, OrderChecks, OrderPreview, PendingOrder, PostgresStore, Reply, ServerTime,
-    ShopSearch, StoreError, StoreResult, WatchLog,
-};
+use store::StoreError;
+use store::orders::order_checks::{OrderChecks, OrderPreview};
+use store::orders::remote::{PendingOrder, ShopSearch};
+use store::orders::{CurrentOrder, ItemReply, LoadedOrder, PostgresStore, Reply, StoreResult};
+use store::watch::WatchLog;
 use time::OffsetDateTime;
 
 /// `OrderReader` gives the dry run read-only access to the real orders, whether they are in PostgreSQL or at the shop.
@@ -152,7 +153,7 @@ impl OrderReader {
         }
     }
 
-    /// As [`store::Orders::current_order`], for refunds that started before the dry run.
+    /// As [`store::orders::Orders::current_order`], for refunds that started before the dry run.
     pub(crate) async fn current_order(&self, id: &OrderId) -> Result<CurrentOrder, StoreError> {
         let order = self.read(std::slice::from_ref(id), None).await?.items.remove(id);
 

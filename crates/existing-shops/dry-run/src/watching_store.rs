@@ -4,15 +4,17 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use async_trait::async_trait;
+use database::ServerTime;
 use order::{Money, OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
-use store::{
+use store::StoreError;
+use store::orders::{
     Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, CurrentOrder, EarlyQuery, EarlyTimeout,
-    ItemReply, LoadedOrder, Mismatch, MissedPayments, OrderReading, Orders, OverduePage, PageRequest, Payment,
-    PaymentOutcome, PaymentRecords, PostgresStore, ReadingCause, ReceivedPayment, RecordedTrade, Reply, ServerTime,
-    StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment, WatchLog, WatchedAttempt,
-    WatchedState,
+    ItemReply, LoadedOrder, Mismatch, Orders, OverduePage, PageRequest, Payment, PaymentOutcome, PaymentRecords,
+    PostgresStore, ReceivedPayment, RecordedTrade, Reply, StoreCapabilities, StoreResult, TimeoutRecords, TradeNote,
+    UnmatchedPayment,
 };
+use store::watch::{MissedPayments, OrderReading, ReadingCause, WatchLog, WatchedAttempt, WatchedState};
 use time::OffsetDateTime;
 use trace::TraceParent;
 
@@ -86,7 +88,7 @@ impl Orders for WatchingStore {
 
         // The process follows the end of the dry run with a short delay. Until then, it must leave messages to the
         // workers that close, and must not record their closes as the shop's.
-        let period = store::watch_period(self.reader.client()).await?;
+        let period = store::mode::watch_period(self.reader.client()).await?;
         if period.is_some_and(|period| period.ended_at.is_some()) {
             return Err(StoreError::Unavailable("the dry run has ended".to_owned()));
         }

@@ -6,10 +6,9 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{CloseResult, Lookup, PayResult};
 use order::OrderId;
-use store::{
-    Actor, CloseRequest, OverduePage, PageRequest, PaidWith, Payment, PendingOrder, StoreError, TradeCloseLog,
-    TradeNote,
-};
+use store::StoreError;
+use store::orders::remote::PendingOrder;
+use store::orders::{Actor, CloseRequest, OverduePage, PageRequest, PaidWith, Payment, TradeCloseLog, TradeNote};
 use time::OffsetDateTime;
 
 use crate::capabilities::Capabilities;

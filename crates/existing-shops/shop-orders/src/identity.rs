@@ -5,7 +5,9 @@ use std::collections::HashMap;
 
 use order::OrderId;
 use shop_types::{ShopOrder, ShopStatus};
-use store::{CopiedOrder, ItemReply, LoadedOrder, ReusedIds, StoreError};
+use store::StoreError;
+use store::orders::remote::{CopiedOrder, ReusedIds};
+use store::orders::{ItemReply, LoadedOrder};
 use time::{Duration, OffsetDateTime};
 
 use crate::backend::OrderBackend;

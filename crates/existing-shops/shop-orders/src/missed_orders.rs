@@ -4,7 +4,9 @@ use std::time::{Duration, Instant};
 
 use order::OrderId;
 use parking_lot::Mutex;
-use store::{PageCursor, PageRequest, RemoteOrderTable, StoreError, TimeoutRecords as _};
+use store::StoreError;
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{PageCursor, PageRequest, TimeoutRecords as _};
 
 /// `MissedOrders` pages through the orders that Overdue's copy still has as pending past their deadline, so that the
 /// sweep loads them from the shop again. Their messages may be lost or parked, and the shop does not report orders that

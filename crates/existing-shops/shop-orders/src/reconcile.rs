@@ -7,10 +7,9 @@ use std::collections::HashMap;
 use connector::OrderError;
 use order::OrderId;
 use shop_types::{ShopOrder, ShopStatus};
-use store::{
-    Actor, BegunClose, CloseRequest, ItemReply, LoadedOrder, RemoteOrderTable, ShopRechecks, StatusChange, StoreError,
-    unclassified_among,
-};
+use store::StoreError;
+use store::orders::remote::{BegunClose, RemoteOrderTable, ShopRechecks, StatusChange, unclassified_among};
+use store::orders::{Actor, CloseRequest, ItemReply, LoadedOrder};
 
 use crate::backend::OrderBackend;
 use crate::replies::{NO_RESPONSE_DELAY, UNFINISHED_DELAY, close_request, reply_to, take_result};

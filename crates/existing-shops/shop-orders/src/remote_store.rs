@@ -10,11 +10,14 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use connector::OrderError;
+use database::ServerTime;
 use order::OrderId;
 use parking_lot::Mutex;
-use store::{
-    Actor, CloseRequest, ClosedOrder, CurrentOrder, LoadedOrder, OrderCopies, Orders, Payment, PaymentOutcome,
-    RemoteOrderTable, Reply, ServerTime, StoreCapabilities, StoreError, StoreResult,
+use store::StoreError;
+use store::orders::remote::RemoteOrderTable;
+use store::orders::{
+    Actor, CloseRequest, ClosedOrder, CurrentOrder, LoadedOrder, OrderCopies, Orders, Payment, PaymentOutcome, Reply,
+    StoreCapabilities, StoreResult,
 };
 use trace::TraceParent;
 

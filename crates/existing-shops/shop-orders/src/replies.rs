@@ -7,7 +7,7 @@ use std::time::Duration;
 use connector::OrderError;
 use order::OrderId;
 use shop_types::ShopOrder;
-use store::{CloseRequest, ItemReply};
+use store::orders::{CloseRequest, ItemReply};
 
 /// Delay before an order is handled again if the service has responded for others, but not for this one.
 pub(crate) const NO_RESPONSE_DELAY: Duration = Duration::from_secs(1);

@@ -2,7 +2,7 @@ use std::collections::HashSet;
 
 use order::OrderId;
 use parking_lot::Mutex;
-use store::CloseRequest;
+use store::orders::CloseRequest;
 
 /// Orders whose last close or payment at the shop has an unknown result, for example after a timeout. `RemoteStore`
 /// adds them after such a call. Before the next close it finds them with `among`, loads them from the shop to see
@@ -11,7 +11,7 @@ use store::CloseRequest;
 pub(crate) struct UnclearOrders(Mutex<HashSet<OrderId>>);
 
 /// Maximum number of orders, which is enough for a few batches. Above it the set is emptied; a repeated attempt then
-/// relies on its idempotency key, or on `store::BegunCloses` if the shop stores no keys.
+/// relies on its idempotency key, or on `store::orders::remote::BegunCloses` if the shop stores no keys.
 const ORDERS_MAX: usize = 65_536;
 
 impl UnclearOrders {

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use database::Client;
 use order::{OrderId, OrderStatus};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{RemoteOrderTable, ShopSearch, StoreError, sync_apart};
+use store::StoreError;
+use store::orders::remote::{RemoteOrderTable, ShopSearch};
+use store::orders::sync_apart;
 use time::OffsetDateTime;
 
 use crate::{RemoteStore, ShopService};

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use serde::Serialize;
-use store::OrderChecks;
+use store::orders::order_checks::OrderChecks;
 use worker::{CheckError, CheckReport};
 
 use crate::input::PathOrder;

@@ -10,7 +10,7 @@ use helpdesk::{Language, TradeWarning};
 use http::{HeaderMap, StatusCode};
 use order::{Deadline, OrderId};
 use shop::PgConnection;
-use store::Actor;
+use store::orders::Actor;
 use time::OffsetDateTime;
 
 use crate::body::{ChangedOrder, Close, Extend, Warning};

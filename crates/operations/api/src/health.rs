@@ -82,7 +82,7 @@ impl Readiness {
 
     async fn check_servers(&self, broker: Option<&mut BrokerProbe>) -> Result<(), String> {
         probe("database", self.database.probe()).await?;
-        if let Some(difference) = probe("database", store::clock_difference(&self.database)).await? {
+        if let Some(difference) = probe("database", store::check::clock_difference(&self.database)).await? {
             return Err(difference.to_string());
         }
 

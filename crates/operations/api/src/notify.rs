@@ -6,7 +6,7 @@ use axum::body::Bytes;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderMap, StatusCode};
-use store::PaymentOutcome;
+use store::orders::PaymentOutcome;
 use worker::{NotificationError, NotificationOutcome};
 
 use crate::input::PathSegment;

@@ -111,7 +111,7 @@ impl From<&CheckError> for Problem {
             CheckError::UnknownOrder(_) => Self::new(ProblemKind::UnknownOrder, error.to_string()),
             CheckError::Busy(..) => Self::new(ProblemKind::OrderLocked, error.to_string()),
             CheckError::Invalid(..) => Self::new(ProblemKind::Refused, error.to_string()),
-            CheckError::Store(StoreError::Watching) => Self::new(ProblemKind::Watching, store::WATCHING),
+            CheckError::Store(StoreError::Watching) => Self::new(ProblemKind::Watching, store::sql::WATCHING),
             CheckError::Store(_) => Self::new(
                 ProblemKind::DatabaseAway,
                 "the database or the shop cannot be used now; try again, or see the log",
@@ -179,7 +179,7 @@ impl From<SqlError> for Problem {
             // with two rows for one key (OV006), and unwritten stock (OV008).
             _ if code == "OV004" => Self::new(ProblemKind::InvalidRequest, message),
             _ if code == "OV006" || code == "OV008" => Self::new(ProblemKind::Refused, message),
-            _ if code == "OV007" => Self::new(ProblemKind::Watching, store::WATCHING),
+            _ if code == "OV007" => Self::new(ProblemKind::Watching, store::sql::WATCHING),
             // The statement got no response (no code), the transaction is read-only or aborted (25), or the database
             // (3D), the schema (3F), or a privilege, table or column (42) is missing.
             None | Some("25" | "3D" | "3F" | "42") => database_unavailable(&error),

@@ -8,7 +8,8 @@ use http::HeaderMap;
 use order::OrderId;
 use order_actions::{Deadlines, Decisions};
 use shop::{OrderError, PgConnection};
-use store::{Mode, WATCHING};
+use store::mode::Mode;
+use store::sql::WATCHING;
 use trace::Throttle;
 use worker::{Gateways, Notifications, OrderChecker, PassiveClose, SharedTimers};
 

@@ -12,7 +12,8 @@ use order::Lanes;
 use order_actions::{Deadlines, Decisions};
 use reconcile::OrderSource;
 use shop_orders::ShopService;
-use store::{Results, StatementProgress, Totals};
+use store::monitoring::{Results, Totals};
+use store::reconciliation::StatementProgress;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -141,7 +142,7 @@ impl Console {
         }
 
         let ids: Vec<&str> = orders.iter().map(|(id, _)| *id).collect();
-        let unclassified = store::unclassified_among(&self.context.client, &ids).await?;
+        let unclassified = store::orders::remote::unclassified_among(&self.context.client, &ids).await?;
 
         for (_, status) in orders.into_iter().filter(|(id, _)| unclassified.contains(*id)) {
             shop_types::ShopStatus::Unclassified.as_str().clone_into(status);

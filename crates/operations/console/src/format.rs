@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use order::Money;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use store::Count;
+use store::monitoring::Count;
 use support::text;
 
 use crate::snapshot::GROUP_MAX;

@@ -9,7 +9,7 @@ use axum::response::{Html, IntoResponse, Response};
 use helpdesk::Locale;
 use http::StatusCode;
 use http::request::Parts;
-use store::Mode;
+use store::mode::Mode;
 use time::OffsetDateTime;
 
 use crate::console::Console;

@@ -1,7 +1,8 @@
 //! Banner with the result or the progress of an action.
 
 use helpdesk::{Action, ActionDescription, ActionResult, ActionState, Locale};
-use store::{ActionRow, OperatorActions, Refunds};
+use store::money::Refunds;
+use store::monitoring::{ActionRow, OperatorActions};
 
 use crate::console::Console;
 use crate::format::plain;

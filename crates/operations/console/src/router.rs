@@ -12,7 +12,7 @@ use axum::routing::{get, post};
 use helpdesk::{ActionError, ActionResult};
 use http::header::{CACHE_CONTROL, SET_COOKIE, VARY, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderValue, Method, StatusCode};
-use store::OperatorActions;
+use store::monitoring::OperatorActions;
 
 use crate::access::{AccessError, foreign_origin};
 use crate::actions::{ActionRequest, new_record};

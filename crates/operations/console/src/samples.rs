@@ -8,7 +8,8 @@ use axum::http::HeaderMap;
 use broker::QueueState;
 use helpdesk::{AttentionCount, Locale};
 use serde_json::json;
-use store::{AmountTotals, Count, Heartbeat, Lateness, Overview, ProcessRow, RegisteredGateway, Totals, Waiting};
+use store::money::gateways::RegisteredGateway;
+use store::monitoring::{AmountTotals, Count, Heartbeat, Lateness, Overview, ProcessRow, Totals, Waiting};
 use time::OffsetDateTime;
 
 use crate::access::Visitor;
@@ -79,7 +80,7 @@ pub(crate) fn database() -> DatabaseState {
 
     DatabaseState {
         attention: AttentionCount::default(),
-        mode: store::Mode::Closing,
+        mode: store::mode::Mode::Closing,
         paused_since: None,
         overview: Overview {
             now: now(),

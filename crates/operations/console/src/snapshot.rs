@@ -7,10 +7,12 @@ use std::time::{Duration, Instant};
 use broker::{Broker, Management, QueueState, Topology};
 use helpdesk::{AttentionCount, Helpdesk, HelpdeskError};
 use parking_lot::Mutex;
-use store::{
-    ActionRow, CircuitState, Mode, OperatorActions, Overview, ParkedGroup, ParkedTable, ProcessRow, Processes,
-    RegisteredGateway, ShopOutage, ShopSearch, StoppedEndpoint, StoppedEndpoints, Totals,
-};
+use store::mode::Mode;
+use store::money::gateways::RegisteredGateway;
+use store::monitoring::{ActionRow, CircuitState, OperatorActions, Overview, ProcessRow, Processes, Totals};
+use store::orders::remote::{ShopOutage, ShopSearch};
+use store::parked::{ParkedGroup, ParkedTable};
+use store::stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
@@ -282,12 +284,12 @@ async fn load_database_state(helpdesk: &Helpdesk) -> Result<DatabaseState, Helpd
     Ok(DatabaseState {
         attention: helpdesk.attention_count().await?,
         mode: Mode::of(client).await?,
-        paused_since: store::current_pause(client).await?,
-        overview: store::overview(client).await?,
+        paused_since: store::pause::current_pause(client).await?,
+        overview: store::monitoring::overview(client).await?,
         processes: Processes::new(client.clone()).all().await?,
-        minutes: Arc::new(store::totals(client, Duration::from_mins(1), MINUTES).await?),
+        minutes: Arc::new(store::monitoring::totals(client, Duration::from_mins(1), MINUTES).await?),
         groups: ParkedTable::new(client.clone()).groups_up_to(GROUP_MAX).await?,
-        gateways: store::registered_gateways(client).await?,
+        gateways: store::money::gateways::registered_gateways(client).await?,
         stopped: StoppedEndpoints::new(client.clone()).all().await?,
         under_way: OperatorActions::new(client.clone()).under_way(UNDER_WAY_MAX).await?,
         shop_outage: ShopSearch::new(client.clone()).outage().await?,

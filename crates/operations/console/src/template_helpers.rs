@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 use helpdesk::{ActionState, park_reason_name};
-use store::ActionRow;
+use store::monitoring::ActionRow;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use database::Client;
-use store::{Backlog, CircuitTarget, OrderLocation, ProcessRow, Processes, StoreError};
+use store::StoreError;
+use store::monitoring::{CircuitTarget, ProcessRow, Processes};
+use store::orders::backlog::Backlog;
+use store::orders::order_location::OrderLocation;
 use support::finding::{Code, Finding};
 use support::plural::{counted, plural};
 use support::text::escape;
@@ -69,7 +72,7 @@ pub async fn estimate(client: &Client, orders: i64) -> Result<String, StoreError
     let processes = Processes::new(client.clone()).all().await?;
     let rates = rates(&processes);
 
-    if store::registered_order_location(client).await? == Some(OrderLocation::Database) {
+    if store::orders::order_location::registered_order_location(client).await? == Some(OrderLocation::Database) {
         let trades = Backlog::new(client.clone()).trades().await?;
         return Ok(describe(&trades, &rates, "for"));
     }
@@ -81,13 +84,13 @@ pub async fn estimate(client: &Client, orders: i64) -> Result<String, StoreError
 
 /// Returns the reason why no order of the backlog can close now.
 async fn obstacle(client: &Client) -> Result<Option<&'static str>, StoreError> {
-    if store::current_pause(client).await?.is_some() {
+    if store::pause::current_pause(client).await?.is_some() {
         return Ok(Some(
             "nothing closes while Overdue is paused; `overdue resume` ends the pause",
         ));
     }
 
-    let has_leader = store::has_sweep_leader(client).await?;
+    let has_leader = store::orders::sweep_lock::has_sweep_leader(client).await?;
     Ok((!has_leader).then_some("nothing closes until a process with the role sweep runs, so the duration is unknown"))
 }
 

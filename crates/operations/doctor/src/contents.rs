@@ -6,10 +6,15 @@ use std::time::Duration;
 use database::{Client, SqlxConnection};
 use order::Deadline;
 use shop_types::GatewayName;
-use store::{
-    GatewayConflict, HookCalls, MissingStock, PageRequest, ParkedGroup, ParkedTable, Processes, Sightings,
-    StoppedEndpoint, StoppedEndpoints, StoreError, TimeoutRecords, WebhooksRole,
-};
+use store::StoreError;
+use store::check::WebhooksRole;
+use store::money::gateways::GatewayConflict;
+use store::monitoring::Processes;
+use store::orders::remote::{HookCalls, Sightings};
+use store::orders::stock_repairs::MissingStock;
+use store::orders::{PageRequest, TimeoutRecords};
+use store::parked::{ParkedGroup, ParkedTable};
+use store::stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 use support::finding::{Code, Finding};
 use support::plural::{counted, counted_as, plural};
 use support::text::escape;
@@ -34,14 +39,14 @@ pub(crate) async fn examine_contents(
     let client = &deployment.client;
 
     findings.extend(pause(client).await?);
-    findings.extend(store::missing_indexes(client).await?);
+    findings.extend(store::check::missing_indexes(client).await?);
     findings.extend(process_findings(client, deployment).await?);
     findings.extend(overdue_outbox(connection).await?);
     findings.extend(missing_stock(client).await?);
     findings.extend(overdue_work(client).await?);
     findings.extend(stopped_endpoints(client).await?);
 
-    let has_leader = store::has_sweep_leader(client).await?;
+    let has_leader = store::orders::sweep_lock::has_sweep_leader(client).await?;
     match sweep(&*deployment.orders.store, has_leader).await {
         Ok(finding) => findings.extend(finding),
         // With remote orders, a failed listing is not an error here, because it has two expected causes. The shop may
@@ -59,7 +64,7 @@ pub(crate) async fn examine_contents(
 
 /// Returns a finding if closing is paused.
 async fn pause(client: &Client) -> Result<Option<Finding>, DoctorError> {
-    let Some(since) = store::current_pause(client).await? else {
+    let Some(since) = store::pause::current_pause(client).await? else {
         return Ok(None);
     };
 
@@ -73,7 +78,9 @@ async fn pause(client: &Client) -> Result<Option<Finding>, DoctorError> {
 /// of the orders, and orders on hold.
 async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
-    if let Some(conflict) = store::order_location_conflict(client, deployment.orders.location.clone()).await? {
+    if let Some(conflict) =
+        store::orders::order_location::order_location_conflict(client, deployment.orders.location.clone()).await?
+    {
         let advice =
             "correct the settings: no process starts with them, because it would query the wrong location for orders";
         findings.push(Finding::new(
@@ -90,18 +97,18 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         WebhooksRole::Optional
     };
     let processes = Processes::new(client.clone()).all().await?;
-    let mut unescaped = store::process_findings(&processes, webhooks);
-    unescaped.extend(store::circuit_findings(&processes));
-    unescaped.extend(store::setup_findings(client).await?);
+    let mut unescaped = store::check::process_findings(&processes, webhooks);
+    unescaped.extend(store::check::circuit_findings(&processes));
+    unescaped.extend(store::check::setup_findings(client).await?);
     if deployment.orders.location.is_remote() {
-        unescaped.extend(store::remote_order_findings(client).await?);
+        unescaped.extend(store::check::remote_order_findings(client).await?);
         unescaped.extend(Sightings::new(client.clone()).clock().await?.finding());
         unescaped.extend(HookCalls::new(client.clone()).findings().await?);
     }
-    unescaped.extend(store::held_orders_finding(client).await?);
+    unescaped.extend(store::check::held_orders_finding(client).await?);
     findings.extend(unescaped.into_iter().map(escaped));
 
-    for (gateway, orders) in store::unserved_gateways(client, &processes).await? {
+    for (gateway, orders) in store::money::gateways::unserved_gateways(client, &processes).await? {
         let orders = counted_as(
             orders,
             "order past its deadline waits",
@@ -142,7 +149,7 @@ async fn overdue_outbox(connection: &mut SqlxConnection) -> Result<Option<Findin
 async fn missing_stock(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
 
-    for MissingStock { order, items } in store::missing_stock(client).await? {
+    for MissingStock { order, items } in store::orders::stock_repairs::missing_stock(client).await? {
         let items = escape(&items);
         let problem = format!("was paid after its stock had been released, and this stock is missing now: {items}");
         let advice = format!(
@@ -163,7 +170,7 @@ async fn missing_stock(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
 
-    let count = store::overdue_counts(client, store::REPORTING_GRACE)
+    let count = store::check::overdue_counts(client, store::sql::REPORTING_GRACE)
         .await?
         .without_trade;
     let problem = plural(
@@ -174,7 +181,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
     findings.extend(if_any(Code::OrdersOverdue, "orders", count, problem, advice));
 
-    let count = store::overdue_counts(client, GATEWAY_GRACE).await?.at_gateway;
+    let count = store::check::overdue_counts(client, GATEWAY_GRACE).await?.at_gateway;
     let problem = plural(
         count,
         "is pending ten minutes after its deadline",
@@ -189,7 +196,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         advice,
     ));
 
-    let count = store::timers_past_due(client).await?;
+    let count = store::check::timers_past_due(client).await?;
     let problem = plural(
         count,
         "is armed although it was due at least a minute ago",
@@ -204,7 +211,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
 
-    let count = store::refunds_waiting(client).await?;
+    let count = store::check::refunds_waiting(client).await?;
     let problem = plural(
         count,
         "has waited for an hour or more for its gateway to accept it",
@@ -213,7 +220,7 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let advice = "`overdue attention` shows the reasons; after a day each needs an operator";
     findings.extend(if_any(Code::RefundsWaiting, "refunds", count, problem, advice));
 
-    let count = store::refunds_needing_operator(client).await?;
+    let count = store::check::refunds_needing_operator(client).await?;
     let advice = "`overdue attention` shows these payments and refunds, with advice";
     findings.extend(if_any(
         Code::RefundsNeedOperator,
@@ -305,7 +312,7 @@ async fn parked_messages(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
     let default = deployment.default_gateway.map(GatewayName::as_str);
-    for conflict in store::gateway_conflicts(client, &deployment.gateways.entries(), default).await? {
+    for conflict in store::money::gateways::gateway_conflicts(client, &deployment.gateways.entries(), default).await? {
         let part = match &conflict {
             GatewayConflict::Account { name, .. } => name,
             GatewayConflict::Default { .. } => "default",
@@ -318,7 +325,7 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         );
     }
 
-    for (gateway, orders) in store::unknown_gateways(client).await? {
+    for (gateway, orders) in store::money::gateways::unknown_gateways(client).await? {
         let orders = counted_as(
             orders,
             "order past its deadline waits",

@@ -3,7 +3,7 @@
 //! Each service is therefore registered with the identity of the database, and a copy has another identity.
 
 use database::Client;
-use store::ServiceKind;
+use store::registered_services::ServiceKind;
 
 use crate::error::DoctorError;
 
@@ -14,7 +14,7 @@ pub async fn register_services(
     kind: ServiceKind,
     services: &[(&str, &str)],
 ) -> Result<(), DoctorError> {
-    let conflicts = store::register_services(client, kind, services).await?;
+    let conflicts = store::registered_services::register_services(client, kind, services).await?;
     let Some((_, owner)) = conflicts.first() else {
         return Ok(());
     };

@@ -7,7 +7,9 @@ use connector::Connector;
 use database::{Client, DatabaseError, DatabaseUrl, PoolSettings, Purpose, SqlxConnection, SqlxPool};
 use shop_orders::ShopService;
 use shop_types::GatewayName;
-use store::{LatePaymentRule, OrderLocation, OrderStore};
+use store::money::LatePaymentRule;
+use store::orders::OrderStore;
+use store::orders::order_location::OrderLocation;
 use worker::Gateways;
 
 /// A deployment as the settings of this process describe it.

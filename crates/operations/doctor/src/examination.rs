@@ -1,7 +1,8 @@
 //! Runs the checks of `overdue doctor` in order, and collects their results.
 
 use broker::{Broker, Management, RejectedEvents, Topology};
-use store::{Processes, StoreError};
+use store::StoreError;
+use store::monitoring::Processes;
 use support::boxed;
 use support::finding::{Code, Diagnosis, Finding};
 use support::text::escape;
@@ -101,7 +102,7 @@ impl<'a> Examination<'a> {
     /// Errors are ignored, because `postgresql.rs` reports them as findings.
     async fn examine_heartbeats(&mut self) {
         if let Ok(processes) = Processes::new(self.deployment.client.clone()).all().await {
-            let loops = store::unchecked_loops(&processes);
+            let loops = store::check::unchecked_loops(&processes);
             self.report.add_unverified(loops.into_iter().map(|point| Finding {
                 object: escape(&point.object),
                 ..point
@@ -109,7 +110,7 @@ impl<'a> Examination<'a> {
 
             let tables = self.deployment.orders.tables;
             let current = tables.map(|tables| tables.profile().file_fingerprint.as_str());
-            store::compare_shop_files(&processes, current, &mut self.report);
+            store::check::compare_shop_files(&processes, current, &mut self.report);
         }
     }
 

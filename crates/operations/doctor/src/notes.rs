@@ -1,6 +1,7 @@
 //! Facts about a deployment that are not problems, but that its operator should know.
 
-use store::{EarlySchedule, LatePaymentRule, Mode};
+use store::mode::Mode;
+use store::money::{EarlySchedule, LatePaymentRule};
 use support::finding::{Code, Finding};
 
 use crate::backlog;
@@ -43,7 +44,10 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
     }
 
     // A dry run deletes no orders, and each of its reports would repeat the count.
-    if !is_dry_run && !deployment.has_retention && store::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true) {
+    if !is_dry_run
+        && !deployment.has_retention
+        && store::orders::pruning::keeps_settled_orders(client, MANY_ORDERS).await == Ok(true)
+    {
         let advice =
             "set OVERDUE_KEEP_ORDERS for the sweep; `overdue prune --dry-run --keep-orders 90days` counts first";
         notes.push(Finding::new(
@@ -61,7 +65,9 @@ pub(crate) async fn of_deployment(deployment: &Deployment<'_>) -> Vec<Finding> {
 
 /// Returns a note if lost notifications go unnoticed until the deadline, unless the operator has chosen that.
 async fn early_queries(deployment: &Deployment<'_>) -> Option<Finding> {
-    let gateways = store::registered_gateways(&deployment.client).await.ok()?;
+    let gateways = store::money::gateways::registered_gateways(&deployment.client)
+        .await
+        .ok()?;
     let assumes_trades = gateways.iter().any(|gateway| gateway.is_default) && !deployment.orders.location.is_remote();
 
     let (code, problem, advice) = match EarlySchedule::registered(&deployment.client).await.ok()? {

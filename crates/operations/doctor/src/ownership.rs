@@ -4,7 +4,8 @@
 
 use broker::{Broker, DatabaseIdentity, Topology, VhostOwner};
 use database::Client;
-use store::{DeploymentIdentity, Neighbour, Processes, SchemaId};
+use store::deployment_identity::{DeploymentIdentity, Neighbour, SchemaId};
+use store::monitoring::Processes;
 use support::boxed;
 
 use crate::error::DoctorError;

@@ -2,7 +2,9 @@
 
 use connector::Connector;
 use database::Client;
-use store::{Mode, StoreError, Trades};
+use store::StoreError;
+use store::mode::Mode;
+use store::money::Trades;
 use support::finding::{Code, Evidence, Finding};
 use worker::Gateways;
 
@@ -14,7 +16,7 @@ pub(crate) async fn examine(
     gateways: &Gateways,
     tables: Option<&dyn Connector>,
 ) -> Result<Evidence, StoreError> {
-    let in_use = store::gateways_in_use(client).await?;
+    let in_use = store::money::gateways_in_use(client).await?;
     let mut evidence = Evidence::default();
 
     // During a dry run, its report covers the paid orders.

@@ -109,7 +109,7 @@ async fn examine_tables(
 ) -> Result<(), DoctorError> {
     let client = &deployment.client;
 
-    let unfit = store::unfit_columns(client).await?;
+    let unfit = store::orders::unfit_columns(client).await?;
     if !unfit.is_empty() {
         let advice = "change the column, or the view that replaces its table";
         findings.extend(
@@ -122,11 +122,16 @@ async fn examine_tables(
 
     // The client has a worker's settings, so that the checks see the query plans that a worker gets.
     let worker_client = deployment.new_client(1, Purpose::Settle)?;
-    findings.extend(store::slow_lookups(&worker_client).await?);
-    findings.extend(store::view_findings(&worker_client).await?.into_iter().map(escaped));
+    findings.extend(store::check::slow_lookups(&worker_client).await?);
+    findings.extend(
+        store::check::view_findings(&worker_client)
+            .await?
+            .into_iter()
+            .map(escaped),
+    );
 
-    evidence.merge(store::view_assumptions(client).await?);
-    evidence.merge(store::try_closing(client).await?);
+    evidence.merge(store::check::view_assumptions(client).await?);
+    evidence.merge(store::check::try_closing(client).await?);
     Ok(())
 }
 

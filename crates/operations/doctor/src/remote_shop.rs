@@ -7,7 +7,8 @@ use database::Client;
 use dry_run::StrayOrders;
 use order::LatePayments;
 use shop_orders::{Feature, ServiceError, ShopService};
-use store::{StoreError, TradeCloses};
+use store::StoreError;
+use store::orders::remote::TradeCloses;
 use support::finding::{Code, Finding};
 
 use crate::escape::escaped;

@@ -2,7 +2,8 @@
 
 use database::Client;
 use order::Money;
-use store::{StatementCoverage, StatementStatus, StoreError, UnknownPayment, UnknownPayments, UnknownTotal};
+use store::StoreError;
+use store::reconciliation::{StatementCoverage, StatementStatus, UnknownPayment, UnknownPayments, UnknownTotal};
 use support::finding::{Code, Diagnosis, Finding};
 
 use crate::escape::escaped;
@@ -12,7 +13,7 @@ pub(crate) async fn examine(client: &Client, report: &mut Diagnosis) -> Result<(
     let unknown = UnknownPayments::new(client.clone());
     let totals = unknown.totals().await?;
 
-    for coverage in store::statement_coverage(client, &totals).await? {
+    for coverage in store::reconciliation::statement_coverage(client, &totals).await? {
         add_coverage(coverage, report);
     }
 

@@ -4,7 +4,9 @@
 use database::Client;
 use order::ParkReason;
 use shop_types::GatewayName;
-use store::{Mode, OrderLocation, StoreError};
+use store::StoreError;
+use store::mode::Mode;
+use store::orders::order_location::OrderLocation;
 
 use crate::language::Language;
 use crate::localized;
@@ -21,10 +23,10 @@ pub struct ParkedAdvice {
 impl ParkedAdvice {
     /// Reads the registered order location and gateways.
     pub async fn load(client: &Client) -> Result<Self, StoreError> {
-        let gateways = store::gateways_in_use(client).await?;
+        let gateways = store::money::gateways_in_use(client).await?;
 
         Ok(Self {
-            location: store::registered_order_location(client).await?,
+            location: store::orders::order_location::registered_order_location(client).await?,
             has_wechat: gateways.iter().any(|name| name == GatewayName::Wechat.as_str()),
             is_dry_run: Mode::of(client).await? == Mode::Watching,
         })

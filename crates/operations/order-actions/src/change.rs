@@ -6,7 +6,7 @@ use helpdesk::ActionError;
 use order::{Deadline, OrderId};
 use shop::OrderError;
 use sqlx::{Connection as _, PgConnection, PgTransaction};
-use store::Actor;
+use store::orders::Actor;
 use support::boxed;
 
 use crate::deadlines::Deadlines;
@@ -54,7 +54,7 @@ impl Deadlines {
 
         transaction.rollback().await?;
         Err(ChangeError::Rejected(if result == "older_process" {
-            ActionError::OlderProcesses(store::older_processes(&self.helpdesk.client).await?)
+            ActionError::OlderProcesses(store::pause::older_processes(&self.helpdesk.client).await?)
         } else {
             ActionError::CloseBegun
         }))

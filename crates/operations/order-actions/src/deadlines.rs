@@ -2,7 +2,7 @@
 
 use database::SqlxPool;
 use helpdesk::{Helpdesk, ShopAccess};
-use store::Mode;
+use store::mode::Mode;
 use worker::OrderChecker;
 
 /// `Deadlines` changes the deadlines of orders. For a shop file it writes Overdue's copy, never the shop's row.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use helpdesk::TradeWarning;
 use order::OrderId;
-use store::{Actor, ItemReply, PostgresStore};
+use store::orders::{Actor, ItemReply, PostgresStore};
 use support::boxed;
 
 use crate::deadlines::Deadlines;

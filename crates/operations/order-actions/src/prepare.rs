@@ -6,7 +6,7 @@ use helpdesk::{ActionError, Delay, ShopAccess, Situation};
 use order::{Deadline, OrderId};
 use shop::OrderError;
 use shop_types::ShopStatus;
-use store::Mode;
+use store::mode::Mode;
 use support::boxed;
 use worker::CheckError;
 

@@ -23,7 +23,7 @@ struct GatewayAccount(AccountReader);
 #[async_trait]
 impl Account for GatewayAccount {
     fn gateway(&self) -> &str {
-        store::gateway_of(self.0.name())
+        store::money::gateways::gateway_of(self.0.name())
     }
 
     fn name(&self) -> &str {

@@ -1,10 +1,11 @@
-//! `overdue audit`: prints each consistency rule of `store::audit` with the number of its violations, and the balance
+//! `overdue audit`: prints each consistency rule of `store::check::audit` with the number of its violations, and the balance
 //! of the payments.
 
 use std::time::Duration;
 
 use order::Money;
-use store::{Balance, BalancePeriod, Check, StatementCoverage};
+use store::check::{Balance, BalancePeriod, Check};
+use store::reconciliation::StatementCoverage;
 use support::plural::counted_as;
 
 use crate::failure::Failure;
@@ -30,7 +31,7 @@ pub(crate) struct Args {
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let client = servers::migrated_client(&args.database).await?;
     servers::check_columns(&client).await?;
-    let audit = store::audit(&client, args.grace.0).await?;
+    let audit = store::check::audit(&client, args.grace.0).await?;
 
     if args.json {
         print_json(&audit)?;

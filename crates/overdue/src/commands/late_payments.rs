@@ -1,7 +1,7 @@
 //! `overdue late-payments`: prints or changes the rule for late payments, which all processes read from the database.
 
 use order::LatePayments;
-use store::{LatePaymentRule, RuleOrigin};
+use store::money::{LatePaymentRule, RuleOrigin};
 
 use crate::failure::Failure;
 use crate::order_location::check_late_payments;
@@ -30,7 +30,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     };
 
     if rule != current {
-        if let Some(location) = store::registered_order_location(&client).await? {
+        if let Some(location) = store::orders::order_location::registered_order_location(&client).await? {
             check_late_payments(&location, rule.treatment)?;
         }
         rule.register(&client, RuleOrigin::Command).await?;

@@ -1,6 +1,9 @@
 //! `overdue pause` and `overdue resume`.
 
-use store::{Mode, OrderLocation, PauseResult, Resumed, StoreError};
+use store::StoreError;
+use store::mode::Mode;
+use store::orders::order_location::OrderLocation;
+use store::pause::{PauseResult, Resumed};
 use support::plural::counted;
 use time::OffsetDateTime;
 
@@ -26,9 +29,9 @@ pub(crate) struct ResumeArgs {
 
 pub(crate) async fn pause(args: &PauseArgs) -> Result<(), Failure> {
     let client = servers::migrated_client(&args.database).await?;
-    let location = store::registered_order_location(&client).await?;
+    let location = store::orders::order_location::registered_order_location(&client).await?;
 
-    match store::pause(&client).await? {
+    match store::pause::pause(&client).await? {
         PauseResult::Begun => print("Closing is paused in all processes until `overdue resume`."),
         PauseResult::AlreadyPaused(since) => print(format_args!(
             "Closing was already paused at {}, and stays paused until `overdue resume`.",
@@ -61,7 +64,7 @@ pub(crate) async fn resume(args: &ResumeArgs) -> Result<(), Failure> {
     let client = servers::migrated_client(&args.database).await?;
     let mode = Mode::of(&client).await?;
 
-    match store::resume(&client, !args.keep_deadlines).await {
+    match store::pause::resume(&client, !args.keep_deadlines).await {
         Ok(Some(resumed)) => print_result(&resumed, mode),
         Ok(None) => print("Closing is not paused, so nothing was changed."),
         Err(StoreError::Slow(cause) | StoreError::Busy(cause)) => {

@@ -1,7 +1,7 @@
 //! `overdue prune`: deletes old settled orders once. The leader of the sweep does the same regularly.
 
 use order::Deadline;
-use store::{PruneReport, Pruning};
+use store::orders::pruning::{PruneReport, Pruning};
 use support::plural::{counted_as, plural};
 
 use crate::failure::Failure;

@@ -2,7 +2,7 @@
 
 use clap::{Subcommand, ValueEnum};
 use serde::Serialize;
-use store::{BulkRetry, OperatorReason, RecordStatus, RefundKind, RefundRecord, Refunds, Resolution, Retry};
+use store::money::{BulkRetry, OperatorReason, RecordStatus, RefundKind, RefundRecord, Refunds, Resolution, Retry};
 use support::plural::counted;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;

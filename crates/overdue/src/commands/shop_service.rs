@@ -4,7 +4,7 @@
 use clap::Subcommand;
 use signed_http::Environment;
 use signed_http::conformance::{Check, Verdict};
-use store::{LocationReset, OrderLocation};
+use store::orders::order_location::{LocationReset, OrderLocation};
 use support::plural::{counted, counted_as, plural};
 
 use crate::failure::Failure;
@@ -46,7 +46,8 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
 }
 
 async fn forget(database: &DatabaseSettings, cancel_pending: bool) -> Result<(), Failure> {
-    match store::reset_order_location(&migrated_client(database).await?, cancel_pending).await? {
+    match store::orders::order_location::reset_order_location(&migrated_client(database).await?, cancel_pending).await?
+    {
         LocationReset::Pending(count, OrderLocation::Database) => Err(Failure::negative(format!(
             "{} in this database {} pending: wait until all have ended, because Overdue would query the shop for them",
             counted(count, "order"),

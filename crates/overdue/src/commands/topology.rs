@@ -100,7 +100,7 @@ async fn claim(broker: &BrokerSettings, database: &DatabaseSettings) -> Result<(
         ));
     }
 
-    store::claim_registrations(&client).await?;
+    store::registered_services::claim_registrations(&client).await?;
     print(format_args!(
         "the virtual host {} belongs to this database, and so do its payment gateways and webhook endpoints",
         broker.vhost()

@@ -4,7 +4,7 @@
 use clap::Subcommand;
 use order::Deadline;
 use serde::Serialize;
-use store::{StoppedEndpoint, StoppedEndpoints};
+use store::stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 use webhook::Endpoint;
 
 use crate::failure::Failure;

@@ -6,7 +6,7 @@ use broker::Broker;
 use clap::Parser;
 use demo::{Arrivals, DemoGateway, Traffic};
 use doctor::ownership;
-use store::Audit;
+use store::check::Audit;
 use tokio_util::sync::CancellationToken;
 
 use super::args::Args;
@@ -151,7 +151,7 @@ impl Deployment {
         let started = Instant::now();
 
         loop {
-            let audit = store::audit(&client, GRACE).await?;
+            let audit = store::check::audit(&client, GRACE).await?;
             let is_relay_behind = audit
                 .checks
                 .iter()

@@ -78,7 +78,7 @@ async fn run_shop(
     };
 
     // The orders are deleted with the shop, so the next process may use another location of orders.
-    store::reset_order_location(&servers::single_client(&args.database)?, true).await?;
+    store::orders::order_location::reset_order_location(&servers::single_client(&args.database)?, true).await?;
     Ok(report)
 }
 

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use database::Client;
-use store::{EarlySchedule, StoreError};
+use store::StoreError;
+use store::money::EarlySchedule;
 
 use crate::output::print;
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use local_servers::{Ports, shell_quote};
-use store::Mode;
+use store::mode::Mode;
 
 use super::args::{Args, DEFAULT_DIRECTORY};
 

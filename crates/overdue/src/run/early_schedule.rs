@@ -1,7 +1,9 @@
 //! Stores the schedule of early queries at startup.
 
 use database::Client;
-use store::{EarlySchedule, Mode, StoreError};
+use store::StoreError;
+use store::mode::Mode;
+use store::money::EarlySchedule;
 
 use crate::settings::{EarlyQuerySettings, schedule_text};
 

@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{
-    CircuitTarget, DelayedLoop, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes, Startup, StoreError,
+use store::StoreError;
+use store::monitoring::{
+    CircuitTarget, DelayedLoop, HEARTBEAT_EVERY, Heartbeat, Lateness, ProbeRequest, Processes, Startup,
 };
 use support::retry;
 use time::OffsetDateTime;
@@ -199,7 +200,7 @@ impl Periodic for MinuteTotals {
     }
 
     async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
-        let until_next_minute = store::record_minute(&self.0).await?;
+        let until_next_minute = store::monitoring::record_minute(&self.0).await?;
 
         // The processes come at different times, so that only the first one counts the backlogs.
         Ok(Next::After(until_next_minute + retry::jittered(HEARTBEAT_EVERY / 2)))

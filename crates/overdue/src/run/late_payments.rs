@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{LatePaymentRule, ProcessRow, RuleOrigin, SILENT_AFTER, StoreError};
+use store::StoreError;
+use store::money::{LatePaymentRule, RuleOrigin};
+use store::monitoring::{ProcessRow, SILENT_AFTER};
 
 use super::other_processes::conflicting_process;
 use crate::failure::Failure;

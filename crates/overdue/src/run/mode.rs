@@ -15,7 +15,9 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{Mode, ProcessRow, SILENT_AFTER, StoreError, WatchPeriod};
+use store::StoreError;
+use store::mode::{Mode, WatchPeriod};
+use store::monitoring::{ProcessRow, SILENT_AFTER};
 use support::plural::{counted_as, plural};
 
 use super::other_processes::conflicting_process;
@@ -46,7 +48,7 @@ impl ProcessMode {
     /// Chooses the mode of a starting process, and starts a dry run if its settings require one. Never ends a dry run.
     pub(super) async fn choose(client: &Client, settings: ModeSettings, settles: bool) -> Result<Self, Failure> {
         // True if an operator set the mode with `overdue watch start` or `overdue go-live`.
-        let by_command = store::watch_period(client)
+        let by_command = store::mode::watch_period(client)
             .await?
             .is_some_and(|period| period.by_command);
         let starts_watch = settings.watch || (settings.watch_first && !by_command);
@@ -57,7 +59,7 @@ impl ProcessMode {
             reject_other_mode(client, Mode::Closing, Duration::ZERO).await?;
         }
 
-        let period = store::watch_period(client).await?;
+        let period = store::mode::watch_period(client).await?;
         let mode = match &period {
             _ if starts_watch => Mode::Watching,
             Some(period) if period.by_command || !settles => period.mode(),
@@ -116,7 +118,7 @@ impl Periodic for ModePoll {
 
     async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
         let process = self.process;
-        let period = store::watch_period(&self.client).await?;
+        let period = store::mode::watch_period(&self.client).await?;
         let stored = period.as_ref().map_or(Mode::Closing, WatchPeriod::mode);
         let by_command = period.as_ref().is_some_and(|period| period.by_command);
 
@@ -158,8 +160,8 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
         // none has a recent one, although all may be running.
         reject_other_mode(client, mode, SILENT_AFTER).await?;
 
-        if store::switch_mode(client, mode, SILENT_AFTER).await?
-            && let Some(period) = store::watch_period(client).await?
+        if store::mode::switch_mode(client, mode, SILENT_AFTER).await?
+            && let Some(period) = store::mode::watch_period(client).await?
             && mode == Mode::Closing
         {
             let recent = period.closed_at_once.unwrap_or_default();
@@ -177,7 +179,7 @@ pub(super) async fn enter(client: &Client, mode: Mode) -> Result<(), Failure> {
 
 /// Returns true if the stored mode differs, and a starting process may change it.
 async fn needs_switch(client: &Client, mode: Mode) -> Result<bool, StoreError> {
-    let watch = store::watch_period(client)
+    let watch = store::mode::watch_period(client)
         .await?
         .filter(|period| period.mode() == Mode::Watching);
 

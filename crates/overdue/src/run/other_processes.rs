@@ -4,7 +4,8 @@
 use std::time::{Duration, Instant};
 
 use database::Client;
-use store::{ProcessRow, Processes, StoreError};
+use store::StoreError;
+use store::monitoring::{ProcessRow, Processes};
 
 /// Interval between readings of the heartbeats.
 const READ_EVERY: Duration = Duration::from_millis(500);

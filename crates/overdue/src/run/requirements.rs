@@ -7,15 +7,15 @@ use database::{Purpose, SqlxPool};
 use doctor::copied_database::register_services;
 use doctor::ownership;
 use relay::Relay;
-use store::{Mode, ServiceKind};
+use store::mode::Mode;
+use store::registered_services::ServiceKind;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use super::context::Context;
-use super::early_schedule;
-use super::mode::ProcessMode;
+use super::mode::{self, ProcessMode};
 use super::server_wait::retry_during_outage;
-use super::{late_payments, mode};
+use super::{early_schedule, late_payments};
 use crate::failure::Failure;
 use crate::gateways::register_gateways;
 use crate::servers;
@@ -108,7 +108,9 @@ async fn check_database(context: &Context<'_>) -> Result<(), Failure> {
     }
 
     if context.runs(Role::Sweep) && !context.reconciles() {
-        store::StatementDays::new(client.clone()).turn_off().await?;
+        store::reconciliation::StatementDays::new(client.clone())
+            .turn_off()
+            .await?;
     }
 
     if !context.endpoints.is_empty() {

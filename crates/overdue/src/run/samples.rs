@@ -14,7 +14,7 @@ use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use relay::Backlog;
-use store::{ShopClock, Sightings};
+use store::orders::remote::{ShopClock, Sightings};
 use tokio::time::timeout;
 
 use crate::telemetry::dropped_lines;
@@ -107,12 +107,12 @@ impl Sampler {
 
     async fn counts(&self, queries: &mut Queries) -> Vec<Count> {
         let orders = queries
-            .run(store::overdue_counts(&self.client, store::REPORTING_GRACE))
+            .run(store::check::overdue_counts(&self.client, store::sql::REPORTING_GRACE))
             .await;
-        let timers = queries.run(store::timers_past_due(&self.client)).await;
-        let refunds = queries.run(store::refunds_needing_operator(&self.client)).await;
-        let parked = queries.run(store::parked_messages(&self.client)).await;
-        let pause = queries.run(store::current_pause(&self.client)).await;
+        let timers = queries.run(store::check::timers_past_due(&self.client)).await;
+        let refunds = queries.run(store::check::refunds_needing_operator(&self.client)).await;
+        let parked = queries.run(store::check::parked_messages(&self.client)).await;
+        let pause = queries.run(store::pause::current_pause(&self.client)).await;
 
         vec![
             Count {

@@ -3,7 +3,9 @@
 use database::{Client, Purpose, SqlxPool};
 use dry_run::WatchingStore;
 use order_actions::Decisions;
-use store::{Mode, Refunds, Timers};
+use store::mode::Mode;
+use store::money::Refunds;
+use store::timers::Timers;
 use worker::{MoneyGate, PipelineSettings, SharedStore, SharedTimers};
 
 use super::context::Context;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use store::EarlySchedule;
+use store::money::EarlySchedule;
 
 use super::duration::{HumanDuration, duration};
 use super::env::{self, ArgExt as _};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use order::LatePayments;
-use store::LatePaymentRule;
+use store::money::LatePaymentRule;
 
 use super::duration::{HumanDuration, positive};
 use super::env::{self, ArgExt as _};

@@ -2,7 +2,9 @@
 //! schema's version determines which of them exist.
 
 use database::Client;
-use store::{Mode, ServiceKind, StoreError, WatchPeriod};
+use store::StoreError;
+use store::mode::{Mode, WatchPeriod};
+use store::registered_services::ServiceKind;
 
 use super::layout;
 use crate::failure::Failure;
@@ -36,10 +38,12 @@ impl History {
         let watch = if version < SCHEMA_WITH_PERIOD {
             None
         } else {
-            store::watch_period(&client).await?
+            store::mode::watch_period(&client).await?
         };
         Ok(Some(Self {
-            has_run: store::registered_order_location(&client).await?.is_some(),
+            has_run: store::orders::order_location::registered_order_location(&client)
+                .await?
+                .is_some(),
             mode: Mode::of(&client).await?,
             watch,
             client,
@@ -78,13 +82,15 @@ impl History {
     }
 
     async fn conflict(&self, settings: &RoleSettings, orders: &OrderLocation) -> Result<Option<String>, Failure> {
-        if let Some(conflict) = store::order_location_conflict(&self.client, orders.registered()).await? {
+        if let Some(conflict) =
+            store::orders::order_location::order_location_conflict(&self.client, orders.registered()).await?
+        {
             return Ok(Some(conflict.to_string()));
         }
 
         let gateways = gateways(&settings.gateways)?.entries();
         let default = settings.gateways.default.map(GatewayName::as_str);
-        let conflicts = store::lasting_gateway_conflicts(&self.client, &gateways, default).await?;
+        let conflicts = store::money::gateways::lasting_gateway_conflicts(&self.client, &gateways, default).await?;
         Ok(conflicts.first().map(ToString::to_string))
     }
 
@@ -102,7 +108,8 @@ impl History {
         };
 
         // A live deployment may keep its registered shop, but must watch a new one first.
-        let known = store::registered_service_names(&self.client, ServiceKind::OrderService).await?;
+        let known =
+            store::registered_services::registered_service_names(&self.client, ServiceKind::OrderService).await?;
         if self.has_run && (known.is_empty() || known.contains(&address)) {
             return Ok(());
         }

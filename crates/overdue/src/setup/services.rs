@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
-use store::{ProcessRow, Processes};
+use store::monitoring::{ProcessRow, Processes};
 
 use super::layout::{self, CREDENTIALS, GROUP, LOGINS, PROGRAM, UNIT};
 use super::logins::Server;

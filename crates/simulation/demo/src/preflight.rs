@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use database::{Client, SqlxConnection};
-use store::{HEARTBEAT_EVERY, LocationConflict, Mode, OrderLocation, ProcessRow, Processes};
+use store::mode::Mode;
+use store::monitoring::{HEARTBEAT_EVERY, ProcessRow, Processes};
+use store::orders::order_location::{LocationConflict, OrderLocation};
 
 use crate::error::DemoError;
 
@@ -25,7 +27,7 @@ Create others for this shop (`make demo SHOP=mall` does that):
 
 /// Fails if Overdue's database stores orders itself, so that it cannot serve a shop with separate tables.
 pub async fn reject_other_shop(client: &Client) -> Result<(), DemoError> {
-    match store::order_location_conflict(client, OrderLocation::ShopService).await? {
+    match store::orders::order_location::order_location_conflict(client, OrderLocation::ShopService).await? {
         Some(LocationConflict::Registered(OrderLocation::Database)) => Err(DemoError::Settings(format!(
             "Overdue's database has the orders of another shop, and a shop with tables of its own needs a database \
              and a virtual host of its own\n{SEPARATE_ADVICE}"
@@ -36,10 +38,12 @@ pub async fn reject_other_shop(client: &Client) -> Result<(), DemoError> {
 
 /// Fails if this database watches the orders of a shop, because the demo would end the dry run and close them.
 pub async fn reject_watch(client: &Client) -> Result<(), DemoError> {
-    let watch = store::watch_period(client)
+    let watch = store::mode::watch_period(client)
         .await?
         .filter(|period| period.mode() == Mode::Watching);
-    let has_shop = store::registered_order_location(client).await?.is_some();
+    let has_shop = store::orders::order_location::registered_order_location(client)
+        .await?
+        .is_some();
 
     let is_watching_shop = watch.is_some_and(|watch| watch.by_command || has_shop);
     if !is_watching_shop {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use database::Client;
 use gateway_sim::{State, TradeEntry};
-use store::RecoveredPayment;
+use store::monitoring::RecoveredPayment;
 use support::plural::{counted, counted_as};
 
 use crate::error::DemoError;
@@ -26,7 +26,7 @@ impl Recoveries {
         let trade_nos: Vec<&str> = trades.keys().map(String::as_str).collect();
 
         let mut recoveries = Self::default();
-        for payment in store::recovered_payments(client, &trade_nos).await? {
+        for payment in store::monitoring::recovered_payments(client, &trade_nos).await? {
             match trades.get(&payment.trade_no).and_then(|trade| delay(&payment, trade)) {
                 Some(delay) if payment.is_early => recoveries.before_deadline.push(delay),
                 Some(delay) => recoveries.at_deadline.push(delay),

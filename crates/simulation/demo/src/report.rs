@@ -1,6 +1,6 @@
 //! The report at the end of the demo, and the helpers with which both simulated shops write theirs.
 
-use store::{Audit, Check};
+use store::check::{Audit, Check};
 use support::plural::{counted, counted_as};
 
 /// Report at the end of the demo.

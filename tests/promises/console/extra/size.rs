@@ -3,7 +3,10 @@
 use std::time::{Duration, Instant};
 
 use database::{Client, Purpose};
-use store::{OperatorActions, ParkedTable, PaymentRecords as _, PostgresStore, Processes, StoppedEndpoints};
+use store::monitoring::{OperatorActions, Processes};
+use store::orders::{PaymentRecords as _, PostgresStore};
+use store::parked::ParkedTable;
+use store::stopped_endpoints::StoppedEndpoints;
 use tests::{World, read_by};
 
 use crate::console::order_list::assert_pages_read_little;
@@ -152,7 +155,7 @@ async fn assert_counts_stop_at_their_limits(client: &Client) {
     assert!((5_000..6_000).contains(&reads.index_entries), "{reads:?}");
 
     // Three counts, each up to 10,000.
-    let reads = read_by(client, "orders", store::overview(client)).await;
+    let reads = read_by(client, "orders", store::monitoring::overview(client)).await;
     assert_eq!(reads.scanned_rows, 0);
     assert!((10_001..30_100).contains(&reads.index_entries), "{reads:?}");
 }
@@ -172,7 +175,7 @@ async fn assert_trail_cleanup_reads_only_old_steps(world: &World, client: &Clien
 
     let mut may_be_more = true;
     while may_be_more {
-        let delete_batch = async { may_be_more = store::delete_old_steps(client).await.unwrap() };
+        let delete_batch = async { may_be_more = store::monitoring::delete_old_steps(client).await.unwrap() };
         let reads = read_by(client, "order_trail", delete_batch).await;
 
         assert_eq!(reads.scanned_rows, 0);
@@ -191,12 +194,15 @@ async fn print_snapshot_latency(world: &World) {
     let parked = ParkedTable::new(client.clone());
     let minute = Duration::from_mins(1);
 
-    let overview = measure(RUNS, async || store::overview(&client).await.unwrap()).await;
+    let overview = measure(RUNS, async || store::monitoring::overview(&client).await.unwrap()).await;
     let processes = measure(RUNS, async || process_table.all().await.unwrap()).await;
-    let minutes = measure(RUNS, async || store::totals(&client, minute, 60).await.unwrap()).await;
+    let minutes = measure(RUNS, async || {
+        store::monitoring::totals(&client, minute, 60).await.unwrap()
+    })
+    .await;
     let groups = measure(RUNS, async || parked.groups_up_to(1_000).await.unwrap()).await;
     let others = measure(RUNS, async || {
-        store::registered_gateways(&client).await.unwrap();
+        store::money::gateways::registered_gateways(&client).await.unwrap();
         StoppedEndpoints::new(client.clone()).all().await.unwrap();
         OperatorActions::new(client.clone()).under_way(50).await.unwrap();
     })

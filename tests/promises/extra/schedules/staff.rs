@@ -6,7 +6,7 @@ use database::Purpose;
 use gateway_sim::State;
 use order::OrderId;
 use shop::PaymentDecision;
-use store::Refunds;
+use store::money::Refunds;
 use tests::World;
 
 use super::actors::open_and_pay;

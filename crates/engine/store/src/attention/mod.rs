@@ -10,9 +10,10 @@ use time::OffsetDateTime;
 
 pub use self::open_record::{OpenRecord, RecordFacts};
 pub use self::unrecorded_payment::UnrecordedPayment;
-use crate::reconciliation::IS_UNKNOWN;
+use crate::StoreError;
+use crate::parked::{ParkedGroup, ParkedTable};
+use crate::reconciliation::{IS_UNKNOWN, UnknownPayment};
 use crate::watch::GROUPS;
-use crate::{ParkedGroup, ParkedTable, StoreError, UnknownPayment};
 
 /// Reasons with which the message of an order is parked when its payment gets an entry.
 const ENTRY_REASONS: [ParkReason; 2] = [ParkReason::PaymentMismatch, ParkReason::RefundedAtGateway];

@@ -6,8 +6,8 @@ use database::Client;
 use order::Money;
 use postgres_from_row::FromRow;
 
-use crate::money::records;
-use crate::{RefundRecord, StoreError};
+use crate::StoreError;
+use crate::money::{RefundRecord, records};
 
 /// Entry or refund that has not ended.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -12,10 +12,11 @@ use tokio_postgres::Transaction;
 
 use self::rules::Rule;
 use super::balance::{Balance, BalancePeriod, balances};
-use crate::group::unbalanced_orders;
-use crate::orders::registered_order_location;
+use crate::StoreError;
+use crate::money::group::unbalanced_orders;
+use crate::orders::order_location::registered_order_location;
+use crate::reconciliation::{StatementCoverage, UnknownPayments, statement_coverage};
 use crate::sql::{begin_snapshot, bigint};
-use crate::{StatementCoverage, StoreError, UnknownPayments, statement_coverage};
 
 /// Result of all checks at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -7,7 +7,7 @@ use shop_types::GatewayName;
 use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 
-use crate::{CircuitState, CircuitTarget, ProcessRow};
+use crate::monitoring::{CircuitState, CircuitTarget, ProcessRow};
 
 /// Maximum age of a failure that counts. A failed call to a gateway is repeated within this time if it is still needed,
 /// so an older failure means that no call is waiting. Retries of a webhook may be further apart.

@@ -5,7 +5,9 @@ use database::Client;
 use support::finding::{Code, Finding};
 use support::plural::{counted_as, plural};
 
-use crate::{OrderLocation, Sightings, StoreError, registered_order_location};
+use crate::StoreError;
+use crate::orders::order_location::{OrderLocation, registered_order_location};
+use crate::orders::remote::Sightings;
 
 /// Returns a finding with the number of orders on hold and what to do about them, or `None` if there are none.
 pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, StoreError> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use support::finding::{Code, Finding};
 use support::plural::counted;
 
-use crate::{DelayedLoop, LOOP_DELAY_MAX, ProcessRow};
+use crate::monitoring::{DelayedLoop, LOOP_DELAY_MAX, ProcessRow};
 
 /// Whether a deployment needs a process with the role `webhooks`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum WebhooksRole {
 
 /// Returns a finding for each needed role without a running process, for each silent process (one whose heartbeats have
 /// stopped) that was not replaced, for each process that drops log lines, for each stopped loop, and for different
-/// versions. The sweep is not among the roles, because [`crate::has_sweep_leader()`] checks it by its lock.
+/// versions. The sweep is not among the roles, because [`crate::orders::sweep_lock::has_sweep_leader()`] checks it by its lock.
 #[must_use]
 pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> {
     let alive: Vec<&ProcessRow> = processes.iter().filter(|process| !process.is_silent()).collect();
@@ -163,7 +163,7 @@ pub(crate) mod tests {
     use time::OffsetDateTime;
 
     use super::*;
-    use crate::{Heartbeat, Lateness};
+    use crate::monitoring::{Heartbeat, Lateness};
 
     /// Returns a running process of version 1. Processes with a higher PID have started later.
     pub(crate) fn process(pid: u32, roles: &[&str]) -> ProcessRow {

@@ -7,7 +7,7 @@ use support::finding::{Code, Finding};
 use super::privileges::{missing_privileges, users_unable_to_insert_orders};
 use super::triggers::missing_triggers;
 use crate::StoreError;
-use crate::orders::sweep_lock_holders;
+use crate::orders::sweep_lock::sweep_lock_holders;
 
 /// Returns all problems in the setup. Changes nothing.
 pub async fn setup_findings(client: &Client) -> Result<Vec<Finding>, StoreError> {

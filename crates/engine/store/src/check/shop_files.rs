@@ -6,7 +6,7 @@ use support::finding::{Code, Diagnosis, Finding};
 use support::text::escape;
 
 use super::processes::name;
-use crate::{ProcessRow, Startup, Supervisor};
+use crate::monitoring::{ProcessRow, Startup, Supervisor};
 
 /// Roles whose work depends on the shop file.
 const ROLES: [&str; 4] = ["worker", "sweep", "api", "console"];
@@ -108,8 +108,8 @@ fn fix(host: &str, supervisor: &Supervisor) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::SILENT_AFTER;
     use crate::check::processes::tests::process;
+    use crate::monitoring::SILENT_AFTER;
 
     fn with_file(pid: u32, role: &str, file: &str) -> ProcessRow {
         let mut process = process(pid, &[role]);

@@ -74,7 +74,7 @@ pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
     Ok(findings)
 }
 
-/// Returns what to do if [`OrderList::lacks_index`](crate::OrderList::lacks_index) is true.
+/// Returns what to do if [`OrderList::lacks_index`](crate::orders::list::OrderList::lacks_index) is true.
 pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
     if owns_orders(client).await? {
         return Ok("run `overdue migrate`, which builds the index without blocking writes".to_owned());

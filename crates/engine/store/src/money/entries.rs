@@ -3,7 +3,8 @@
 
 use database::{Arguments, Client};
 
-use crate::{OperatorReason, StoreError};
+use crate::StoreError;
+use crate::money::OperatorReason;
 
 /// Entries that wait for an operator.
 #[derive(Clone)]

@@ -6,7 +6,7 @@
 mod early_schedule;
 mod entries;
 mod follow_ups;
-mod gateways;
+pub mod gateways;
 pub mod group;
 mod late_payment_rule;
 mod operator_reason;
@@ -21,12 +21,6 @@ mod trades;
 pub use self::early_schedule::EarlySchedule;
 pub use self::entries::{Entries, EntryChange};
 pub use self::follow_ups::{FollowUps, Recheck};
-pub use self::gateways::{
-    GatewayConflict, GatewayEntry, OpenTrades, RegisteredGateway, allow_other_account, disown_gateway, forget_gateway,
-    forget_mistaken_account, gateway_conflicts, gateway_of, give_up_gateway, lasting_gateway_conflicts, open_trades,
-    record_default_trades, register_gateways, registered_gateways, replaced_gateway, set_default_gateway,
-    unknown_gateways, unrecorded_trades, unserved_gateways,
-};
 pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
 pub use self::operator_reason::OperatorReason;
 pub use self::outcomes::{CurrentOutcome, PaymentStatus, payments_of_order};

@@ -4,7 +4,9 @@ use database::Client;
 use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 
-use crate::{Mode, StoreError, gateway_of, registered_gateways};
+use crate::StoreError;
+use crate::mode::Mode;
+use crate::money::gateways::{gateway_of, registered_gateways};
 
 /// Order that the shop has marked as paid.
 #[derive(Debug, Clone, PartialEq, Eq, FromRow)]

@@ -7,7 +7,8 @@ use support::rejection::Rejection;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-use crate::{OperatorReason, StoreError};
+use crate::StoreError;
+use crate::money::OperatorReason;
 
 /// Meaning of a row's state. The stored state is ambiguous, because `succeeded` includes resolved entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -4,7 +4,7 @@ use database::Client;
 use order::OrderId;
 
 use crate::StoreError;
-use crate::orders::registered_order_location;
+use crate::orders::order_location::registered_order_location;
 use crate::sql::order_ids;
 
 /// Access to trades by their number, which is the only key in a gateway's notification.

@@ -4,8 +4,9 @@ use database::Client;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
+use crate::StoreError;
+use crate::orders::sweep_lock::has_sweep_leader;
 use crate::sql::{REPORTING_GRACE, bigint, unsigned, with_overdue_orders};
-use crate::{StoreError, has_sweep_leader};
 
 /// Count with a maximum, such as [`COUNT_MAX`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

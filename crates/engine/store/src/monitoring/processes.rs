@@ -10,8 +10,9 @@ use time::OffsetDateTime;
 use tokio_postgres::Row;
 use tokio_postgres::types::ToSql;
 
+use crate::StoreError;
+use crate::monitoring::{CircuitState, CircuitTarget, DelayedLoop, Lateness, Startup, TOTALS_RETENTION};
 use crate::sql::{bigint, seconds, unsigned};
-use crate::{CircuitState, CircuitTarget, DelayedLoop, Lateness, Startup, StoreError, TOTALS_RETENTION};
 
 /// Processes that use a database.
 #[derive(Clone)]

@@ -8,8 +8,9 @@ use database::Client;
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
+use crate::StoreError;
+use crate::monitoring::{AmountTotals, Count, Lateness};
 use crate::sql::{bigint, seconds, unsigned};
-use crate::{AmountTotals, Count, Lateness, StoreError};
 
 /// Work of all processes in an interval, and the largest backlogs in it. `None` means a value that no process has
 /// counted.

@@ -9,8 +9,9 @@
 
 use database::Client;
 
+use crate::StoreError;
+use crate::mode::Mode;
 use crate::sql::DatabaseClock;
-use crate::{Mode, StoreError};
 
 /// Location of the orders.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,7 +81,7 @@ pub async fn set_function_search_paths(client: &Client) -> Result<(), StoreError
 
 /// Registers the location that this process has in its settings, unless one is registered. A remote location is
 /// registered only if no order is pending in this database. Orders that are overdue already are on hold from then on
-/// ([`crate::held_orders_finding()`]). Returns the conflict with the registered location, if any.
+/// ([`crate::check::held_orders_finding()`]). Returns the conflict with the registered location, if any.
 ///
 /// # Errors
 /// [`StoreError`] if the database cannot be queried, or if none is registered and the clocks differ.

@@ -2,7 +2,8 @@ use std::collections::HashMap;
 
 use order::OrderId;
 
-use crate::{ItemReply, LoadedOrder, Orders, StoreError};
+use crate::StoreError;
+use crate::orders::{ItemReply, LoadedOrder, Orders};
 
 /// Maximum number of orders that are synced at a time.
 const ORDERS_MAX: usize = 256;

@@ -10,7 +10,9 @@ use time::Date;
 use super::handling::HANDLING;
 use super::iso_date;
 use super::unknown_payments::UnknownTotal;
-use crate::{Mode, StoreError, gateways_in_use};
+use crate::StoreError;
+use crate::mode::Mode;
+use crate::money::gateways_in_use;
 
 /// Result of the daily reconciliation at one gateway.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

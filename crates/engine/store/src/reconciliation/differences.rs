@@ -6,8 +6,9 @@ use time::{Date, OffsetDateTime};
 use tokio_postgres::Error;
 
 use super::handling::{DifferenceKey, HANDLING, StoredHandling};
+use crate::StoreError;
+use crate::money::{OperatorReason, RefundKind};
 use crate::sql::array_of;
-use crate::{OperatorReason, RefundKind, StoreError};
 
 /// Differences of a database.
 #[derive(Clone)]

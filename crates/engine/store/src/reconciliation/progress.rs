@@ -4,7 +4,8 @@ use database::Client;
 use time::Date;
 
 use super::coverage::{StatementStatus, status};
-use crate::{StoreError, gateways_in_use};
+use crate::StoreError;
+use crate::money::gateways_in_use;
 
 /// Progress of the daily reconciliation at one gateway.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -10,8 +10,9 @@ use database::Client;
 use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
+use crate::StoreError;
+use crate::money::EarlySchedule;
 use crate::sql::DatabaseClock;
-use crate::{EarlySchedule, StoreError};
 
 /// Table of the reminders.
 #[derive(Clone)]

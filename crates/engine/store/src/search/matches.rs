@@ -2,7 +2,7 @@
 
 use order::Money;
 
-use crate::orders::ListedOrder;
+use crate::orders::list::ListedOrder;
 
 /// Records that have a number.
 #[derive(Debug, Clone, Default)]

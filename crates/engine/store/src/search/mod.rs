@@ -11,7 +11,7 @@ use tokio_postgres::types::{ToSql, Type};
 
 pub use self::matches::{MatchedField, OrphanPayment, OrphanState, RecordMatches};
 use crate::check::missing_transaction_index;
-use crate::orders::ListedOrder;
+use crate::orders::list::ListedOrder;
 use crate::reconciliation::IS_UNKNOWN;
 use crate::sql::{StoreError, bigint};
 

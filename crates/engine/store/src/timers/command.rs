@@ -8,7 +8,8 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::{TimerReply, Timers, kinds_and_subjects, locked_reply, timer_id};
-use crate::{ItemReply, Reply, StoreError};
+use crate::StoreError;
+use crate::orders::{ItemReply, Reply};
 
 /// Command that arms or cancels a timer.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,8 +8,8 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use super::{TimerReply, Timers, kinds_and_subjects, locked_reply, timer_id};
+use crate::orders::{ItemReply, Reply};
 use crate::sql::{accepted_clock_range, seconds};
-use crate::{ItemReply, Reply};
 
 /// Request to fire a timer.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -17,8 +17,9 @@ use tokio_postgres::Row;
 
 pub use self::command::TimerCommand;
 pub use self::fire::{FireRequest, FiredTimer};
+use crate::StoreError;
+use crate::orders::{ItemReply, PageCursor, PageRequest, Reply};
 use crate::sql::{DatabaseClock, bigint};
-use crate::{ItemReply, PageCursor, PageRequest, Reply, StoreError};
 
 /// Timers of a database.
 #[derive(Clone)]

@@ -12,7 +12,8 @@ use tokio_postgres::{IsolationLevel, Transaction};
 
 use super::delays::{Delays, delays};
 use super::missed_by_shop::MissedByShop;
-use crate::{StoreError, WatchRecords};
+use crate::StoreError;
+use crate::watch::WatchRecords;
 
 /// Decisions of the dry run compared with what the shop did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]

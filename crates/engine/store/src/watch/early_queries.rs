@@ -8,8 +8,10 @@ use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 
 use super::log::WatchLog;
+use crate::StoreError;
+use crate::money::EarlySchedule;
+use crate::orders::{EarlyQuery, PageCursor, ReceivedPayment};
 use crate::sql::{array_of, bigint, order_ids};
-use crate::{EarlyQuery, EarlySchedule, PageCursor, ReceivedPayment, StoreError};
 
 /// Attempt to pay a waiting order.
 #[derive(Debug, Clone, PartialEq, Eq, FromRow)]

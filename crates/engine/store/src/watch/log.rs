@@ -8,8 +8,9 @@ use order::{Deadline, OrderId, OrderStatus};
 use shop_types::ShopStatus;
 use time::OffsetDateTime;
 
+use crate::StoreError;
+use crate::orders::{Blocker, BlockerKind, Payment, TradeFinding, TradeNote};
 use crate::sql::{array_of, order_ids};
-use crate::{Blocker, BlockerKind, Payment, StoreError, TradeFinding, TradeNote};
 
 /// Tables of the dry run. The parameter `now` of its methods is the time of the order store, that is, of PostgreSQL or
 /// the shop, because that clock decides about deadlines.

@@ -5,9 +5,11 @@ use order::OrderId;
 use time::OffsetDateTime;
 
 use super::log::WatchLog;
-use crate::orders::pending_orders;
+use crate::StoreError;
+use crate::mode::{CATCH_UP, WatchPeriod};
+use crate::orders::remote::{PendingOrder, pending_orders};
+use crate::orders::{OverduePage, PageCursor, PageRequest};
 use crate::sql::{bigint, order_ids};
-use crate::{CATCH_UP, OverduePage, PageCursor, PageRequest, PendingOrder, StoreError, WatchPeriod};
 
 /// Maximum number of orders that one statement writes.
 const ORDERS_MAX: usize = 2048;

@@ -10,11 +10,12 @@ use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use database::ServerTime;
 use futures_util::future::BoxFuture;
 use moka::sync::Cache;
 use order::OrderId;
 use parking_lot::Mutex;
-use store::{ServerTime, StoreError};
+use store::StoreError;
 use trace::Throttle;
 
 use super::retry_until::{Interrupted, RetryUntil};

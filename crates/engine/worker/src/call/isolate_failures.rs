@@ -9,8 +9,10 @@ use std::fmt::Display;
 use std::hash::Hash;
 use std::time::Duration;
 
+use database::ServerTime;
 use futures_util::future::BoxFuture;
-use store::{ItemReply, Reply, ServerTime, StoreError};
+use store::StoreError;
+use store::orders::{ItemReply, Reply};
 use support::retry::{Delays, Policy};
 
 use super::failure_history::{

@@ -10,9 +10,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use database::ServerTime;
 use order::{OrderId, OrderStatus, PaymentState, Verdict};
 use shop_types::ShopStatus;
-use store::{CheckedPayment, ItemReply, LoadedOrder, OrderChecks, OrderPreview, QueryClaim, ServerTime, StoreError};
+use store::StoreError;
+use store::orders::order_checks::{CheckedPayment, OrderChecks, OrderPreview, QueryClaim};
+use store::orders::{ItemReply, LoadedOrder};
 use support::boxed;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;

@@ -2,7 +2,8 @@
 
 use order::{PaymentState, RetryReason, Verdict};
 use shop_types::ShopStatus;
-use store::{CheckedPayment, LoadedOrder};
+use store::orders::LoadedOrder;
+use store::orders::order_checks::CheckedPayment;
 
 use crate::gateway::trade_response::{TradeResponse, older_payment};
 

@@ -2,7 +2,8 @@
 
 use order::{Deadline, OrderId};
 use shop_types::ShopStatus;
-use store::{CheckedPayment, StoreError};
+use store::StoreError;
+use store::orders::order_checks::CheckedPayment;
 
 /// State of an order after a check.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use order::{Attempts, OrderId, OrderStatus, PaymentFacts};
-use store::{Actor, EarlyQuery, ItemReply, LoadedOrder, StoreError, sync_apart};
+use store::StoreError;
+use store::orders::{Actor, EarlyQuery, ItemReply, LoadedOrder, sync_apart};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -1,8 +1,9 @@
 //! Looks for the payment of a pending order by querying its trades, for early queries, reminders and checks. It closes
 //! no trade and stores nothing.
 
+use database::ServerTime;
 use order::{OrderId, PaymentFacts, PaymentState, Prepay};
-use store::{LoadedOrder, ServerTime};
+use store::orders::LoadedOrder;
 use time::OffsetDateTime;
 use tokio::time::{Instant, timeout_at};
 

@@ -5,14 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use database::ServerTime;
 use order::{Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentState};
 use parking_lot::{Mutex, MutexGuard};
 use shop_types::Revision;
-use store::{
+use store::StoreError;
+use store::orders::{
     Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyQuery, EarlyTimeout, ItemReply, LoadedOrder,
     OrderCopies, Orders, OverduePage, PageCursor, PageRequest, Payment, PaymentOutcome, PaymentRecords,
-    ReceivedPayment, Reply, ServerTime, StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote,
-    UnmatchedPayment,
+    ReceivedPayment, Reply, StoreCapabilities, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 use time::OffsetDateTime;
 use trace::TraceParent;

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 use gateway_clients::GatewayError;
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
-use store::{CircuitState, CircuitTarget};
+use store::monitoring::{CircuitState, CircuitTarget};
 use support::retry::{Delays, Policy};
 use time::OffsetDateTime;
 

@@ -4,12 +4,14 @@
 
 use std::time::{Duration, Instant};
 
+use database::ServerTime;
 use gateway_clients::{CloseReport, GatewayError, LastRequest, Phase, PhaseAction, TradeReport};
 use order::{
     CloseOutcome, GatewayAnswer, OrderId, ParkReason, PaymentFacts, Prepay, RetryReason, Step, Trade, TradeState,
     Verdict, next_step,
 };
-use store::{OrderStep, PauseGate, ServerTime};
+use store::monitoring::OrderStep;
+use store::pause::PauseGate;
 use support::retry::Policy;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};

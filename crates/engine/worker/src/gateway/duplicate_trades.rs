@@ -5,7 +5,7 @@
 //! recorded as closed. No gateway is called.
 
 use order::Verdict;
-use store::gateway_of;
+use store::money::gateways::gateway_of;
 
 use super::trade_response::{Observations, TradeResponse};
 

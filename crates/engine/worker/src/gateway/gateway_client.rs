@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use gateway_clients::{GatewayError, PaymentGateway};
 use order::{CloseRules, OrderId};
-use store::{CircuitState, OrderStep, StepLog};
+use store::monitoring::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
 use tokio::sync::SemaphorePermit;
 

@@ -1,8 +1,9 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use database::ServerTime;
 use order::OrderId;
-use store::{PauseGate, ServerTime};
+use store::pause::PauseGate;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -130,8 +131,8 @@ pub(crate) fn resume_panic(error: JoinError) -> Interrupted {
 
 #[cfg(test)]
 mod tests {
+    use database::ServerTime;
     use order::{TradeState, Verdict};
-    use store::ServerTime;
 
     use super::*;
     use crate::fakes::{FakeGateway, deadline, gateways, id, now, payment_facts};

@@ -5,7 +5,9 @@ use std::time::Duration;
 use gateway_clients::PaymentGateway;
 use order::{ParkReason, Verdict};
 use parking_lot::RwLock;
-use store::{CircuitState, DeploymentIdentity, GatewayEntry, RegisteredGateway, StepLog, gateway_of, replaced_gateway};
+use store::deployment_identity::DeploymentIdentity;
+use store::money::gateways::{GatewayEntry, RegisteredGateway, gateway_of, replaced_gateway};
+use store::monitoring::{CircuitState, StepLog};
 
 use super::account_reader::AccountReader;
 use super::gateway_client::GatewayClient;

@@ -7,7 +7,7 @@
 
 use gateway_clients::{GatewayError, Refund, RefundRequest, RefundState, legacy_refund_no, refund_no};
 use order::{OrderId, Trade, TradeState};
-use store::gateway_of;
+use store::money::gateways::gateway_of;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 

@@ -8,9 +8,10 @@ use order::{
     Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt,
     ReportedPayment, TradeState, Verdict,
 };
-use store::{
+use store::money::gateways::gateway_of;
+use store::orders::{
     Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, RecordedTrade, TradeClose, TradeFinding, TradeNote,
-    UnmatchedPayment, gateway_of,
+    UnmatchedPayment,
 };
 use time::OffsetDateTime;
 

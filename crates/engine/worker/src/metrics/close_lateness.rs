@@ -3,7 +3,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use prometheus_client::metrics::histogram::Histogram;
-use store::{LATENESS_BOUNDS_S, Lateness};
+use store::monitoring::{LATENESS_BOUNDS_S, Lateness};
 
 /// Time from the deadline of orders to their close.
 #[derive(Debug, Clone)]

@@ -5,7 +5,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::histogram::Histogram;
-use store::LATENESS_BOUNDS_S;
+use store::monitoring::LATENESS_BOUNDS_S;
 
 /// Histograms with a label for the kind of timer.
 pub(super) type HistogramFamily = Family<[(&'static str, String); 1], Histogram, fn() -> Histogram>;

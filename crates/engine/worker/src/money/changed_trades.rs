@@ -3,7 +3,10 @@
 use std::time::{Duration, Instant};
 
 use order::{Attempts, OrderId, RetryReason};
-use store::{Actor, OrderStep, Trades, gateway_of};
+use store::money::Trades;
+use store::money::gateways::gateway_of;
+use store::monitoring::OrderStep;
+use store::orders::Actor;
 use tokio_util::sync::CancellationToken;
 
 use super::notification_outcome::{NotificationError, NotificationOutcome};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::StoreError;
-use store::group::{DueReview, Groups};
+use store::money::group::{DueReview, Groups};
 
 use super::gate::MoneyGate;
 use crate::gateway::gateways::Gateways;

@@ -1,8 +1,8 @@
 //! Queries whether the merchant still has the money of a recorded payment.
 
 use order::{Trade, TradeState};
-use store::gateway_of;
-use store::group::{Funds, GroupPayment};
+use store::money::gateways::gateway_of;
+use store::money::group::{Funds, GroupPayment};
 
 use crate::gateway::close_protocol::describe_trade;
 use crate::gateway::gateway_client::{CallError, CallKind};

@@ -1,11 +1,13 @@
-//! Gathers the current facts about a group of orders and payments, and applies the rules of `store::group` to them.
+//! Gathers the current facts about a group of orders and payments, and applies the rules of `store::money::group` to them.
 
 use std::collections::HashMap;
 
 use gateway_clients::RefundState;
 use order::OrderId;
-use store::group::{Clearance, Decision, Funds, Group, GroupChange, GroupPayment, Row, RowState, Shown};
-use store::{CurrentOrder, EntryChange, RefundProgress, Refunds, StoreError};
+use store::StoreError;
+use store::money::group::{Clearance, Decision, Funds, Group, GroupChange, GroupPayment, Row, RowState, Shown};
+use store::money::{EntryChange, RefundProgress, Refunds};
+use store::orders::CurrentOrder;
 use support::boxed;
 
 use super::funds::query_funds;

@@ -1,6 +1,7 @@
 use gateway_clients::GatewayError;
 use order::OrderId;
-use store::{PaymentOutcome, StoreError};
+use store::StoreError;
+use store::orders::PaymentOutcome;
 
 /// Result of a notification that was accepted. The gateway must get a success response, or it sends the notification
 /// again.

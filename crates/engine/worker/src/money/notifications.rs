@@ -10,9 +10,10 @@ use std::time::{Duration, Instant};
 use gateway_clients::{Acknowledgement, Notification, NotifiedTrade, Refund};
 use http::HeaderMap;
 use order::{GatewayAnswer, OrderId, OrderStatus, PaymentFacts, PaymentState, Step, TradeState, Verdict, next_step};
-use store::{
-    Actor, ItemReply, LoadedOrder, Mismatch, OrderStep, Payment, PaymentOutcome, Refunds, Reply, TradeFinding,
-    TradeNote, Trades, UnmatchedPayment,
+use store::money::{Refunds, Trades};
+use store::monitoring::OrderStep;
+use store::orders::{
+    Actor, ItemReply, LoadedOrder, Mismatch, Payment, PaymentOutcome, Reply, TradeFinding, TradeNote, UnmatchedPayment,
 };
 use support::boxed;
 use time::OffsetDateTime;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use gateway_clients::NotifiedTrade;
 use order::{OrderId, PaymentFacts, PaymentState, Trade, TradeState};
-use store::{Mismatch, ReceivedPayment, gateway_of};
+use store::money::gateways::gateway_of;
+use store::orders::{Mismatch, ReceivedPayment};
 use time::OffsetDateTime;
 
 use crate::gateway::gateway_client::GatewayClient;

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use order::{OrderFacts, OrderId, OrderStatus};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::group::Groups;
-use store::{
-    Actor, CurrentOrder, FollowUps, ItemReply, Mismatch, OperatorReason, Recheck, StoreError, UnmatchedPayment,
-    sync_apart,
-};
+use store::StoreError;
+use store::money::group::Groups;
+use store::money::{FollowUps, OperatorReason, Recheck};
+use store::orders::{Actor, CurrentOrder, ItemReply, Mismatch, UnmatchedPayment, sync_apart};
 
 use crate::gateway::trade_response::{NO_SUCH_ORDER, payment_of};
 use crate::resolve::shared_store::SharedStore;

@@ -4,7 +4,9 @@
 use std::time::Duration;
 
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{Refunds, StoreError, gateway_of};
+use store::StoreError;
+use store::money::Refunds;
+use store::money::gateways::gateway_of;
 
 use super::refund_notification::{queried_progress, record_progress};
 use crate::gateway::gateway_client::GatewayClient;

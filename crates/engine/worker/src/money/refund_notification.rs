@@ -3,7 +3,8 @@
 
 use gateway_clients::{Refund, RefundRequest, RefundState};
 use order::OrderId;
-use store::{OperatorReason, RefundProgress, RefundRecord, Refunds, StoreError};
+use store::StoreError;
+use store::money::{OperatorReason, RefundProgress, RefundRecord, Refunds};
 
 use crate::gateway::gateway_client::{CallError, GatewayClient};
 use crate::gateway::refund_calls::query_refund;

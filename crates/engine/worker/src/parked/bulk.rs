@@ -8,7 +8,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use broker::{OutgoingMessage, PublishError, Publisher};
 use order::UnknownKind;
-use store::{IdRange, ParkedFilter, ParkedRow, ParkedTable, ParkedTransition, StoreError};
+use store::StoreError;
+use store::parked::{IdRange, ParkedFilter, ParkedRow, ParkedTable, ParkedTransition};
 use support::boxed;
 use tokio_util::sync::CancellationToken;
 

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use broker::{DeliveryTag, TimeoutMessage};
+use database::ServerTime;
 use order::{Attempts, Deadline, TimeoutId, TimeoutKind};
-use store::ServerTime;
 use time::OffsetDateTime;
 use trace::TraceParent;
 use tracing::Instrument;

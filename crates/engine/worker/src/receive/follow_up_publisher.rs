@@ -8,10 +8,10 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 use broker::{OutgoingMessage, Publisher};
+use database::ServerTime;
 use order::{Hop, Lanes, Shard, TimeoutId, TimeoutKind};
-use store::{OrderStep, ServerTime, StepLog};
-use support::retry;
-use support::retry::Policy;
+use store::monitoring::{OrderStep, StepLog};
+use support::retry::{self, Policy};
 use time::OffsetDateTime;
 
 use super::follow_ups::{FollowUp, ParkedPart};

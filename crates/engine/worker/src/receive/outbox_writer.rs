@@ -1,7 +1,9 @@
 use std::time::Duration;
 
 use broker::TimeoutMessage;
-use store::{EarlyTimeout, ServerTime, StoreError};
+use database::ServerTime;
+use store::StoreError;
+use store::orders::EarlyTimeout;
 use time::OffsetDateTime;
 use trace::Throttle;
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use store::ServerTime;
+use database::ServerTime;
 use tokio::sync::Mutex;
 
 use crate::call::retry_until::Interrupted;

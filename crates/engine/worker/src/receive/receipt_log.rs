@@ -2,7 +2,7 @@ use std::time::Instant;
 
 use broker::TimeoutMessage;
 use order::TimeoutId;
-use store::{OrderStep, StepLog};
+use store::monitoring::{OrderStep, StepLog};
 use support::plural::counted;
 use trace::Throttle;
 

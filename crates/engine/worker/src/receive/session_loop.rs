@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use broker::{Session, SessionEnd, TimeoutMessage};
-use store::ServerTime;
+use database::ServerTime;
 
 use super::batch_processor::BatchProcessor;
 use super::due_buffer::SessionBuffer;

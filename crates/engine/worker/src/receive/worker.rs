@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use broker::{Broker, Publisher};
 use order::{Lanes, Shard, TimeoutKind};
-use store::Actor;
+use store::orders::Actor;
 use support::boxed;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;

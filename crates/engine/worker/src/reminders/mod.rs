@@ -6,7 +6,7 @@ mod sender;
 
 use order::ReminderTimes;
 use periodic::Runner;
-use store::Reminders;
+use store::reminders::Reminders;
 use support::boxed;
 
 use self::search::{Ahead, Behind};

@@ -6,7 +6,9 @@ use std::time::Duration;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use order::{OrderId, OrderStatus, ParkReason, PaymentState, TradeState, Verdict};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{DueReminder, ItemReply, LoadedOrder, ReceivedPayment, ReminderAction, Reminders, StoreError, sync_apart};
+use store::StoreError;
+use store::orders::{ItemReply, LoadedOrder, ReceivedPayment, sync_apart};
+use store::reminders::{DueReminder, ReminderAction, Reminders};
 use time::OffsetDateTime;
 use tokio::time::Instant;
 

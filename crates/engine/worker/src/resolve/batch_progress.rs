@@ -1,8 +1,9 @@
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
+use database::ServerTime;
 use order::{Attempts, ParkReason};
-use store::{ItemReply, ServerTime};
+use store::orders::ItemReply;
 use time::OffsetDateTime;
 
 use crate::outcome::{BatchOutcome, Outcome};

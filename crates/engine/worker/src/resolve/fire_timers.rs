@@ -6,9 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use database::ServerTime;
 use futures_util::FutureExt;
 use order::{Attempts, ParkReason, TimeoutId, TimerDecision, TimerFacts, TimerId, decide_timer};
-use store::{FireRequest, FiredTimer, ItemReply, Reply, ServerTime};
+use store::orders::{ItemReply, Reply};
+use store::timers::{FireRequest, FiredTimer};
 use support::boxed;
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -188,7 +190,7 @@ mod tests {
 
     use database::{Client, DatabaseUrl, PoolSettings, Purpose};
     use order::TimerState;
-    use store::Timers;
+    use store::timers::Timers;
     use tokio_util::sync::CancellationToken;
 
     use super::*;

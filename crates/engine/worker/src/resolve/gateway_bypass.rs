@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use database::ServerTime;
 use order::{Attempts, OrderId, TimeoutId};
 use parking_lot::Mutex;
-use store::ServerTime;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
 use tracing::Instrument;

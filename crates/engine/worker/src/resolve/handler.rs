@@ -2,8 +2,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use database::ServerTime;
 use order::{Attempts, TimeoutId};
-use store::{Actor, ServerTime};
+use store::orders::Actor;
 use trace::TraceParent;
 
 use crate::call::retry_until::{Interrupted, RetryUntil};

@@ -8,7 +8,7 @@ use std::time::Duration;
 use moka::sync::Cache;
 use order::{Attempts, OrderId};
 use parking_lot::Mutex;
-use store::Actor;
+use store::orders::Actor;
 use support::boxed;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;

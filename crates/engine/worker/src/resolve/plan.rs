@@ -13,7 +13,7 @@ mod trade_query;
 mod trade_rules;
 
 use order::{Attempts, OrderId, ParkReason};
-use store::{Hold, ItemReply, LoadedOrder};
+use store::orders::{Hold, ItemReply, LoadedOrder};
 use time::OffsetDateTime;
 
 use self::order_planner::{OrderPlanner, unknown_order_outcome};

@@ -22,10 +22,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
+use database::ServerTime;
 use futures_util::future::BoxFuture;
 use order::{Attempts, OrderId, ParkReason, TimeoutId};
 use parking_lot::Mutex;
-use store::{ClosedOrder, ItemReply, LoadedOrder, PaymentOutcome, Reply, ServerTime, StoreError, UnmatchedPayment};
+use store::StoreError;
+use store::orders::{ClosedOrder, ItemReply, LoadedOrder, PaymentOutcome, Reply, UnmatchedPayment};
 use support::boxed;
 use support::plural::counted;
 use time::OffsetDateTime;

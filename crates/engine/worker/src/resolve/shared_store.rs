@@ -1,8 +1,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use database::ServerTime;
 use futures_util::future::BoxFuture;
-use store::{OrderStore, ServerTime, StoreError, UnmatchedPayment};
+use store::StoreError;
+use store::orders::{OrderStore, UnmatchedPayment};
 
 use crate::call::failure_history::{FailureHistory, Problem, ReadinessCheck};
 

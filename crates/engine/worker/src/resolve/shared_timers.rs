@@ -2,10 +2,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use database::ServerTime;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use order::TimerId;
-use store::{Reply, ServerTime, StoreError, TimerCommand, Timers};
+use store::StoreError;
+use store::orders::Reply;
+use store::timers::{TimerCommand, Timers};
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;

@@ -13,7 +13,9 @@ use std::time::{Duration, Instant};
 
 use database::Client;
 use periodic::{Lead, LoopName, Next, Periodic, Progress, Runner, Schedule, Warning};
-use store::{Backlog, BacklogState, StoreError, SweepLock};
+use store::StoreError;
+use store::orders::backlog::{Backlog, BacklogState};
+use store::orders::sweep_lock::SweepLock;
 use support::boxed;
 use trace::Throttle;
 

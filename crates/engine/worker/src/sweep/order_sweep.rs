@@ -11,7 +11,8 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
 use order::OrderId;
-use store::{Actor, OverduePage, PageRequest, StoreError};
+use store::StoreError;
+use store::orders::{Actor, OverduePage, PageRequest};
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 

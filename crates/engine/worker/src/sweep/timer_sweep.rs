@@ -2,7 +2,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 use order::{Attempts, TimerId};
-use store::{PageRequest, StoreError};
+use store::StoreError;
+use store::orders::PageRequest;
 
 use super::incomplete_round::{IncompleteRound, SERVER_WAIT_MAX};
 use super::sweep_back_off::SweepBackOff;

@@ -15,7 +15,9 @@ use connector::{Connector, Profile};
 use database::Client;
 use order::OrderId;
 use shop_types::{ShopOrder, ShopStatus};
-use store::{Mode, PaidOrder, StoreError};
+use store::StoreError;
+use store::mode::Mode;
+use store::money::PaidOrder;
 use time::{Duration, OffsetDateTime};
 
 use super::tally::{PaymentLookup, PaymentTally};
@@ -43,7 +45,7 @@ pub async fn recorded_payments(
         ..PaymentTally::default()
     };
     let mut without_payment = Vec::new();
-    for order in store::recent_paid_orders(client, mode, since, ORDERS_MAX).await? {
+    for order in store::money::recent_paid_orders(client, mode, since, ORDERS_MAX).await? {
         match &order.payment_gateway {
             Some(gateway) => tally.add(&order.id, PaymentLookup::Found(gateway.clone())),
             None => without_payment.push(order),

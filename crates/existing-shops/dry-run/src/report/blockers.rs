@@ -1,6 +1,6 @@
 //! Finds blockers in the dry run's report: problems to fix before Overdue is allowed to close orders.
 
-use store::{Comparison, OrderGroup};
+use store::watch::{Comparison, OrderGroup};
 use support::finding::{Code, Finding};
 use support::plural::{counted_as, plural};
 
@@ -145,7 +145,8 @@ fn group_blocker(code: Code, group: &OrderGroup, problem: &str, advice: &str) ->
 
 #[cfg(test)]
 mod tests {
-    use store::{Delays, WatchPeriod};
+    use store::mode::WatchPeriod;
+    use store::watch::Delays;
     use time::OffsetDateTime;
 
     use super::*;

@@ -81,7 +81,7 @@ pub(super) async fn add_payments(
     client: &Client,
     tables: Option<&dyn Connector>,
 ) -> Result<(), StoreError> {
-    let gateways = store::gateways_in_use(client).await?;
+    let gateways = store::money::gateways_in_use(client).await?;
 
     report.paid_orders = recorded_payments(client, tables, report.since).await?;
     report.merge(report.paid_orders.evidence(&gateways, "overdue watch"));

@@ -11,7 +11,9 @@ mod stock_sample;
 use std::time::Duration;
 
 use connector::Connector;
-use store::{Mode, StoreError, WatchPeriod, WatchRecords};
+use store::StoreError;
+use store::mode::{Mode, WatchPeriod};
+use store::watch::WatchRecords;
 use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 
@@ -54,7 +56,7 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         .filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH)
         .map(|within| end - within);
 
-    let comparison = store::compare(reader.client(), records, since, orders_max).await?;
+    let comparison = store::watch::compare(reader.client(), records, since, orders_max).await?;
     let own_timeout = tables.and_then(|tables| tables.profile().own_timeout.clone());
     let mut report = Report {
         since,

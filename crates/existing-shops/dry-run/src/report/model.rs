@@ -1,5 +1,6 @@
 use serde::Serialize;
-use store::{Comparison, WatchPeriod};
+use store::mode::WatchPeriod;
+use store::watch::Comparison;
 use support::finding::{Evidence, Finding};
 use time::OffsetDateTime;
 

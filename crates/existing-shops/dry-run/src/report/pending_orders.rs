@@ -6,7 +6,10 @@ use std::time::Duration;
 
 use order::OrderId;
 use serde::Serialize;
-use store::{CATCH_UP, PendingOrder, StoreError, WatchLog};
+use store::StoreError;
+use store::mode::CATCH_UP;
+use store::orders::remote::PendingOrder;
+use store::watch::WatchLog;
 
 use crate::OrderReader;
 
@@ -58,7 +61,7 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<(Pending
     };
     for part in orders.chunks(ORDERS_MAX) {
         let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
-        let seen = store::watched_among(reader.client(), &ids).await?;
+        let seen = store::watch::watched_among(reader.client(), &ids).await?;
         let seen: HashMap<&str, _> = seen.iter().map(|order| (order.order_id.as_str(), order)).collect();
 
         for PendingOrder { id, deadline, .. } in part {

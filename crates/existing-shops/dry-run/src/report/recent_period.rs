@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use connector::Connector;
 use database::Client;
-use store::{Comparison, StoreError, WatchRecords};
+use store::StoreError;
+use store::watch::{Comparison, WatchRecords};
 use time::OffsetDateTime;
 
 use super::blockers::has_blocking_orders;
@@ -33,7 +34,7 @@ pub async fn period_without_order_blockers(
         let period = candidates[middle];
 
         let since = Some(OffsetDateTime::now_utc() - period);
-        let comparison = store::compare(client, WatchRecords::Latest, since, 0).await?;
+        let comparison = store::watch::compare(client, WatchRecords::Latest, since, 0).await?;
         let paid_orders = recorded_payments(client, tables, since).await?;
 
         if has_order_blockers(&comparison, &paid_orders) {

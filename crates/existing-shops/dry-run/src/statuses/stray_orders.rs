@@ -7,7 +7,8 @@ use connector::{Connector, Sample, SampleDetail, SampledOrder};
 use database::Client;
 use order::OrderId;
 use shop_types::ShopStatus;
-use store::{KnownOrder, StoreError, known_orders};
+use store::StoreError;
+use store::orders::remote::{KnownOrder, known_orders};
 use support::finding::{Code, Finding};
 use time::{Duration, OffsetDateTime};
 

@@ -4,7 +4,7 @@ use connector::{SampledOrder, StatusColumn};
 use order::OrderId;
 use shop_types::ShopStatus::{self, Closed, Paid, Pending, Unclassified};
 use shop_types::Trade;
-use store::KnownOrder;
+use store::orders::remote::KnownOrder;
 use time::{Duration, OffsetDateTime};
 
 use super::*;

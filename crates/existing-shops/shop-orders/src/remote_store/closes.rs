@@ -6,9 +6,11 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 use connector::{CloseResult, Closed};
+use database::ServerTime;
 use order::OrderId;
 use shop_types::ShopStatus;
-use store::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, ServerTime, StoreError, StoreResult};
+use store::StoreError;
+use store::orders::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, StoreResult};
 use trace::TraceParent;
 
 use super::RemoteStore;

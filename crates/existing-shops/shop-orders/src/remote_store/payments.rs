@@ -3,11 +3,11 @@
 use std::collections::{HashMap, HashSet};
 
 use connector::PayResult;
+use database::ServerTime;
 use order::{OrderId, PaymentFacts, PaymentState};
 use shop_types::{ShopRecord, ShopStatus, ShopView};
-use store::{
-    Actor, ItemReply, Orders as _, Payment, PaymentOutcome, ReceivedPayment, Reply, ServerTime, StoreError, StoreResult,
-};
+use store::StoreError;
+use store::orders::{Actor, ItemReply, Orders as _, Payment, PaymentOutcome, ReceivedPayment, Reply, StoreResult};
 use time::OffsetDateTime;
 use trace::TraceParent;
 

@@ -5,10 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
+use database::ServerTime;
 use order::{Money, OrderId};
-use store::{
-    EarlyQuery, EarlyTimeout, Mismatch, OverduePage, PageRequest, Payment, PaymentRecords, ReceivedPayment, ServerTime,
-    StoreError, TimeoutRecords, TradeNote, UnmatchedPayment,
+use store::StoreError;
+use store::orders::{
+    EarlyQuery, EarlyTimeout, Mismatch, OverduePage, PageRequest, Payment, PaymentRecords, ReceivedPayment,
+    TimeoutRecords, TradeNote, UnmatchedPayment,
 };
 
 use super::RemoteStore;

@@ -4,9 +4,12 @@
 use std::collections::{HashMap, HashSet};
 
 use connector::OrderError;
+use database::ServerTime;
 use order::OrderId;
 use shop_types::{ShopOrder, ShopStatus};
-use store::{ItemReply, LoadedOrder, Pauses, Reply, ServerTime, StoreError, StoreResult};
+use store::StoreError;
+use store::orders::{ItemReply, LoadedOrder, Reply, StoreResult};
+use store::pause::Pauses;
 
 use super::RemoteStore;
 use crate::identity::separate_new_orders;

@@ -2,7 +2,8 @@
 
 use connector::Connector;
 use order::OrderId;
-use store::{HookCalls, StoreError};
+use store::StoreError;
+use store::orders::remote::HookCalls;
 
 use crate::tables::store_error;
 

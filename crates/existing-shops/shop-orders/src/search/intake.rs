@@ -6,7 +6,10 @@ use std::sync::Arc;
 use connector::{Connector, FoundOrder, FoundOrders};
 use order::{Deadline, Money, OrderId, OrderStatus, Prepay};
 use shop_types::{PaymentAttempt, ShopOrder};
-use store::{ItemReply, ShopRechecks, ShopSearch, StoreError, TimeoutRecords as _, WatchLog, sync_apart};
+use store::StoreError;
+use store::orders::remote::{ShopRechecks, ShopSearch};
+use store::orders::{ItemReply, TimeoutRecords as _, sync_apart};
+use store::watch::WatchLog;
 use time::OffsetDateTime;
 use tokio::sync::Notify;
 

@@ -23,7 +23,9 @@ use std::time::Duration;
 use connector::Connector;
 use database::Client;
 use periodic::Warning;
-use store::{HookCalls, ShopRechecks, ShopSearch, StoreError, TradeCloses, WatchLog};
+use store::StoreError;
+use store::orders::remote::{HookCalls, ShopRechecks, ShopSearch, TradeCloses};
+use store::watch::WatchLog;
 use time::OffsetDateTime;
 use trace::Throttle;
 
@@ -55,7 +57,10 @@ impl OrderSearch {
     #[must_use]
     pub fn new(connector: Arc<dyn Connector>, client: &Client) -> Self {
         let shop = TableBackend::new(Arc::clone(&connector), client.clone());
-        let store = RemoteStore::new(Arc::new(shop), store::RemoteOrderTable::new(client.clone()));
+        let store = RemoteStore::new(
+            Arc::new(shop),
+            store::orders::remote::RemoteOrderTable::new(client.clone()),
+        );
         let deadlines = Deadlines::new(Arc::clone(&connector), client.clone());
         let trades = TradeNumbers::new(Arc::clone(&connector), client.clone());
         let intake = Intake {

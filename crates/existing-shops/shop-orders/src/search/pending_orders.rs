@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 
 use order::OrderId;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{PendingOrder, StoreError, WatchLog};
+use store::StoreError;
+use store::orders::remote::PendingOrder;
+use store::watch::WatchLog;
 
 use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};

@@ -14,7 +14,9 @@ use connector::ErrorKind;
 use order::OrderId;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use shop_types::ShopStatus;
-use store::{ItemReply, ShopRecheck, StoreError, sync_apart};
+use store::StoreError;
+use store::orders::remote::ShopRecheck;
+use store::orders::{ItemReply, sync_apart};
 
 use super::hook_review::review_hook_calls;
 use super::{OrderSearch, RETRY_EVERY, warn_of_interruption};

@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use connector::TablePart;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{SearchState, StoreError};
+use store::StoreError;
+use store::orders::remote::SearchState;
 
 use super::{OrderSearch, PAUSE_FACTOR, RETRY_EVERY, warn_of_interruption};
 use crate::tables::{Source, store_error};

@@ -8,7 +8,10 @@ use std::time::Instant;
 use connector::Connector;
 use database::Client;
 use order::OrderId;
-use store::{RemoteOrderTable, RemoteTrade, StoreError, WatchLog, WatchedAttempt, registered_gateways};
+use store::StoreError;
+use store::money::gateways::registered_gateways;
+use store::orders::remote::{RemoteOrderTable, RemoteTrade};
+use store::watch::{WatchLog, WatchedAttempt};
 use tokio::sync::Mutex;
 use trace::Throttle;
 

@@ -24,9 +24,10 @@ use connector::{CloseResult, Lookup, PayResult};
 use order::OrderId;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
-use store::{
-    Actor, CloseRequest, OverduePage, PageCursor, PageRequest, PaidWith, Payment, PendingOrder, StoreError,
-    TradeCloseLog, TradeNote,
+use store::StoreError;
+use store::orders::remote::PendingOrder;
+use store::orders::{
+    Actor, CloseRequest, OverduePage, PageCursor, PageRequest, PaidWith, Payment, TradeCloseLog, TradeNote,
 };
 use time::OffsetDateTime;
 

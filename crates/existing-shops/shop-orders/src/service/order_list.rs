@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use order::{Deadline, OrderId, OrderStatus};
 use serde::Deserialize as _;
-use store::{ListedOrder, OrderFilter, OrderList, PageCursor, Pauses, StoreError};
+use store::StoreError;
+use store::orders::PageCursor;
+use store::orders::list::{ListedOrder, OrderFilter, OrderList};
+use store::pause::Pauses;
 use tokio::time::timeout;
 
 use super::contract::{ITEMS_MAX, OverdueItem};

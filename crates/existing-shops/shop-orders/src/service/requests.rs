@@ -3,7 +3,7 @@
 
 use order::OrderId;
 use serde_json::{Map, Value, json};
-use store::{Actor, CloseRequest, Payment};
+use store::orders::{Actor, CloseRequest, Payment};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 

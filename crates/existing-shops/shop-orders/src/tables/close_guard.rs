@@ -7,7 +7,8 @@ use std::time::Duration;
 use async_trait::async_trait;
 use connector::CloseGuard;
 use order::OrderId;
-use store::{CloseRequest, RemoteOrderTable};
+use store::orders::CloseRequest;
+use store::orders::remote::RemoteOrderTable;
 
 /// Longest time for which the shop's rows stay locked while Overdue's database does not respond.
 const QUERY_MAX: Duration = Duration::from_secs(3);

@@ -17,9 +17,11 @@ use connector::{CloseResult, Connector, FoundOrders, Lookup, OrderError, PayResu
 use database::Client;
 use order::{Deadline, OrderId};
 use shop_types::{PaymentAttempt, Revision, Safeguards, ShopOrder, ShopStatus};
-use store::{
-    Actor, CloseRequest, HookCalls, KnownOrder, OverduePage, PageRequest, PaidWith, Payment, PendingOrder,
-    RemoteOrderTable, StoreError, TimeoutRecords as _, TradeCloseLog, TradeCloses, TradeNote, registered_gateways,
+use store::StoreError;
+use store::money::gateways::registered_gateways;
+use store::orders::remote::{HookCalls, KnownOrder, PendingOrder, RemoteOrderTable, TradeCloses};
+use store::orders::{
+    Actor, CloseRequest, OverduePage, PageRequest, PaidWith, Payment, TimeoutRecords as _, TradeCloseLog, TradeNote,
 };
 use time::OffsetDateTime;
 

@@ -10,7 +10,8 @@ use std::collections::{HashMap, HashSet};
 use connector::{Lookup, OrderError, PayResult};
 use order::OrderId;
 use shop_types::{MissedPayment, Recording, ShopRecord, ShopStatus, ShopView, Trade};
-use store::{Actor, PaidWith, Payment, StoreError};
+use store::StoreError;
+use store::orders::{Actor, PaidWith, Payment};
 
 use super::hooks::{HookSession, PaymentAttempts, hold_back};
 use super::reading::{Orders, Reading};

@@ -6,7 +6,8 @@ use connector::{Connector, Lookup, Profile};
 use database::Client;
 use order::{Deadline, OrderId};
 use shop_types::{ShopOrder, ShopStatus};
-use store::{KnownOrder, StoreError, known_orders};
+use store::StoreError;
+use store::orders::remote::{KnownOrder, known_orders};
 use time::OffsetDateTime;
 
 use super::errors::store_error;

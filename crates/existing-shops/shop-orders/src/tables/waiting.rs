@@ -6,7 +6,10 @@
 use connector::{Connector, FoundOrders, TablePart};
 use database::Client;
 use order::OrderId;
-use store::{Mode, ShopSearch, StoreError, WatchLog, watch_period};
+use store::StoreError;
+use store::mode::{Mode, watch_period};
+use store::orders::remote::ShopSearch;
+use store::watch::WatchLog;
 
 use super::errors::store_error;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use helpdesk::{Action, ActionResult};
 use order::Operator;
-use store::{ActionEnd, ActionStart, NewAction, OperatorActions};
+use store::monitoring::{ActionEnd, ActionStart, NewAction, OperatorActions};
 use support::retry::Policy;
 use tokio::time::{interval, timeout};
 use worker::BulkProgress;

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Error, Result};
 use helpdesk::{Action, ActionError, ActionResult};
-use store::{Checks, NewAction};
+use store::check::Checks;
+use store::monitoring::NewAction;
 use tokio::time::timeout;
 
 use super::action_request::{ActionId, ActionRequest, Outcome};

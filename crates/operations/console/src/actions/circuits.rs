@@ -2,7 +2,8 @@
 
 use anyhow::{Result, ensure};
 use helpdesk::{ActionError, ActionResult};
-use store::{CircuitTarget, Processes, StoppedEndpoints};
+use store::monitoring::{CircuitTarget, Processes};
+use store::stopped_endpoints::StoppedEndpoints;
 
 use super::action_request::ActionRequest;
 use super::errors::invalid_form;

@@ -7,7 +7,9 @@ use helpdesk::{ActionError, ActionResult, TradeWarning};
 use order::{Deadline, OrderId};
 use order_actions::deadline_after;
 use shop::{OrderError, OrderView};
-use store::{Actor, CheckedPayment, NewAction};
+use store::monitoring::NewAction;
+use store::orders::Actor;
+use store::orders::order_checks::CheckedPayment;
 use worker::CheckError;
 
 use super::action_request::{ActionId, ActionRequest};

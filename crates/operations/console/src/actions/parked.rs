@@ -6,7 +6,8 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use broker::Publisher;
 use helpdesk::{Action, ActionError, ActionResult};
-use store::{NewAction, OperatorActions, ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
+use store::monitoring::{NewAction, OperatorActions};
+use store::parked::{ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
 use worker::{BulkProgress, ParkedSelection, RequeueResult, move_parked, requeue};
 
 use super::action_request::{ActionId, ActionRequest, Outcome, to_bigint};

@@ -3,13 +3,14 @@
 use anyhow::{Context as _, Result, bail};
 use database::Client;
 use helpdesk::{ActionError, ActionResult};
-use store::{PauseResult, StoreError};
+use store::StoreError;
+use store::pause::PauseResult;
 
 use super::action_request::{ActionId, ActionRequest, Outcome};
 use super::errors::{explained, invalid_form};
 
 pub(super) async fn pause(request: &ActionRequest) -> Result<ActionResult> {
-    match store::pause(&request.console.context.client).await? {
+    match store::pause::pause(&request.console.context.client).await? {
         PauseResult::Begun => Ok(ActionResult::Paused),
         PauseResult::AlreadyPaused(_) => bail!(ActionError::AlreadyPaused),
         PauseResult::DryRun => bail!(ActionError::PauseInDryRun),
@@ -36,7 +37,7 @@ async fn end_pause(client: &Client, deadlines: &str) -> Result<ActionResult> {
         _ => return Err(invalid_form("`deadlines` must be `keep`, or be left out")),
     };
 
-    let resumed = match store::resume(client, returns_time).await {
+    let resumed = match store::pause::resume(client, returns_time).await {
         Err(error @ (StoreError::Slow(_) | StoreError::Busy(_))) => {
             return Err(explained(ActionError::ResumeBlocked, error));
         }

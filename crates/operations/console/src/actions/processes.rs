@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use helpdesk::{ActionError, ActionResult};
-use store::Processes;
+use store::monitoring::Processes;
 
 use super::action_request::ActionRequest;
 

@@ -7,7 +7,9 @@ use helpdesk::{Action, ActionError, ActionResult};
 use order::{Deadline, OrderId};
 use order_actions::{DecisionKind, DecisionRequest, DecisionState};
 use shop::PaymentDecision;
-use store::{NewAction, OpenProblems, Refunds};
+use store::attention::OpenProblems;
+use store::money::Refunds;
+use store::monitoring::NewAction;
 
 use super::action_request::{ActionId, ActionRequest};
 use super::decision::{current_offer, required_note, signed_note};

@@ -2,7 +2,7 @@
 //! result.
 
 use helpdesk::Action;
-use store::NewAction;
+use store::monitoring::NewAction;
 use support::plural::counted;
 
 use crate::access::Visitor;

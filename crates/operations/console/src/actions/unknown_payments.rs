@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use helpdesk::{ActionError, ActionResult};
 use reconcile::ListedOrder;
-use store::{UnknownPayments, UnknownTotal};
+use store::reconciliation::{UnknownPayments, UnknownTotal};
 use time::Date;
 
 use super::action_request::ActionRequest;

@@ -3,7 +3,8 @@
 use askama::Template;
 use axum::response::Response;
 use helpdesk::ActionDescription;
-use store::{ActionRow, OperatorActions, StoreError};
+use store::StoreError;
+use store::monitoring::{ActionRow, OperatorActions};
 
 use crate::console::ConsoleState;
 use crate::layout::{Layout, render};

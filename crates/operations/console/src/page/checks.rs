@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;
-use store::Checks;
+use store::check::Checks;
 use support::finding::Diagnosis;
 use time::OffsetDateTime;
 

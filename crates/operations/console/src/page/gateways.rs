@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::response::Response;
-use store::{CircuitState, CircuitTarget, StoppedEndpoint};
+use store::monitoring::{CircuitState, CircuitTarget};
+use store::stopped_endpoints::StoppedEndpoint;
 use time::OffsetDateTime;
 
 use crate::format::{number, plain};

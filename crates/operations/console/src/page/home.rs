@@ -3,7 +3,9 @@
 use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
 use helpdesk::{AttentionItem, AttentionPage};
-use store::{PeriodResult, Results, StatementProgress, StatementStatus, StoreError};
+use store::StoreError;
+use store::monitoring::{PeriodResult, Results};
+use store::reconciliation::{StatementProgress, StatementStatus};
 
 use crate::console::ConsoleState;
 use crate::format::{money, number, plain};
@@ -60,17 +62,19 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 
     let starts = [0, PERIOD_DAYS - 1].map(|days_ago| layout.locale.start_of_day(days_ago));
     let results = async {
-        let today = store::results_since(client, starts[0]).await?;
-        let month = store::results_since(client, starts[1]).await?;
+        let today = store::monitoring::results_since(client, starts[0]).await?;
+        let month = store::monitoring::results_since(client, starts[1]).await?;
         Ok::<_, StoreError>([today, month])
     };
 
     let (attention, results, statements) = tokio::join!(
         console.attention.get(snapshot, item_count, Box::pin(items)),
         console.results.get(snapshot, starts, Box::pin(results)),
-        console
-            .statements
-            .get(snapshot, (), Box::pin(store::statement_progress(client))),
+        console.statements.get(
+            snapshot,
+            (),
+            Box::pin(store::reconciliation::statement_progress(client))
+        ),
     );
 
     render(&HomePage {
@@ -216,7 +220,7 @@ mod tests {
     #[test]
     fn a_dry_run_shows_only_results_from_before_it() {
         let mut database = database();
-        database.mode = store::Mode::Watching;
+        database.mode = store::mode::Mode::Watching;
         let mut page = healthy();
         page.layout.snapshot.database = responding(database);
 

@@ -21,7 +21,7 @@ struct PausePage {
 
 pub(crate) async fn show(console: ConsoleState, mut layout: Layout) -> Response {
     // The page does not refresh, so it must not rely on a snapshot that may be old.
-    let pause = within_timeout(store::current_pause(&console.context.client)).await;
+    let pause = within_timeout(store::pause::current_pause(&console.context.client)).await;
     if let Ok(since) = pause {
         layout.paused_since = since;
     }

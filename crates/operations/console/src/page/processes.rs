@@ -2,7 +2,8 @@
 
 use askama::Template;
 use axum::response::Response;
-use store::{ProcessRow, Processes, StoreError};
+use store::StoreError;
+use store::monitoring::{ProcessRow, Processes};
 use time::OffsetDateTime;
 
 use crate::console::ConsoleState;

@@ -3,7 +3,8 @@
 use askama::Template;
 use axum::response::Response;
 use helpdesk::{AttentionCursor, AttentionPage, HelpdeskError, refund_cause, refund_error};
-use store::{RecordStatus, RefundRecord, Refunds, StoreError};
+use store::StoreError;
+use store::money::{RecordStatus, RefundRecord, Refunds};
 
 use crate::console::{Console, ConsoleState};
 use crate::format::{encode, money};

@@ -2,7 +2,7 @@
 
 use askama::Template;
 use axum::response::Response;
-use store::{Lateness, Totals};
+use store::monitoring::{Lateness, Totals};
 use time::OffsetDateTime;
 
 use crate::console::ConsoleState;

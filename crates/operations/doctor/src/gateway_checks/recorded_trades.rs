@@ -5,7 +5,8 @@
 
 use gateway_clients::{GatewayError, PaymentGateway};
 use order::TradeState;
-use store::{StoreError, Trades};
+use store::StoreError;
+use store::money::Trades;
 use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 use worker::Gateways;

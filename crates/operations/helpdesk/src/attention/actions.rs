@@ -3,7 +3,8 @@
 
 use order::OrderId;
 use shop_types::ShopStatus;
-use store::{OpenRecord, OperatorReason, RefundKind, RefundRecord};
+use store::attention::OpenRecord;
+use store::money::{OperatorReason, RefundKind, RefundRecord};
 use support::rejection::Rejection;
 
 use super::item::{AttentionItem, AttentionSubject};

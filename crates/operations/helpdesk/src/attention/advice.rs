@@ -1,6 +1,7 @@
 //! The advice on a problem. `entry_advice` has that on entries.
 
-use store::{OrderLocation, UnknownPayment};
+use store::orders::order_location::OrderLocation;
+use store::reconciliation::UnknownPayment;
 
 use super::entry_advice::entry_advice;
 use super::item::{AttentionItem, AttentionSubject};

@@ -1,7 +1,8 @@
 //! The advice on an entry: a first step, and then a sentence for each offered action that suits the reason.
 
 use shop_types::ShopStatus;
-use store::{OpenRecord, OperatorReason as Reason};
+use store::attention::OpenRecord;
+use store::money::OperatorReason as Reason;
 
 use super::actions::{
     AttentionAction, ReturnBlocker, has_status, is_fully_refunded, is_undecided_payment, return_blocker,

@@ -2,7 +2,11 @@
 
 use order::Money;
 use serde::{Deserialize, Serialize};
-use store::{OpenRecord, OrderLocation, ParkedGroup, RecordStatus, RefundRecord, UnknownPayment, UnrecordedPayment};
+use store::attention::{OpenRecord, UnrecordedPayment};
+use store::money::{RecordStatus, RefundRecord};
+use store::orders::order_location::OrderLocation;
+use store::parked::ParkedGroup;
+use store::reconciliation::UnknownPayment;
 use time::OffsetDateTime;
 
 use super::cursor::AttentionCursor;

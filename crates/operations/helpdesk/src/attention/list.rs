@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use store::{Mode, OpenProblems, OrderLocation, ProblemRange};
+use store::attention::{OpenProblems, ProblemRange};
+use store::mode::Mode;
+use store::orders::order_location::OrderLocation;
 use support::boxed;
 
 use super::cursor::AttentionCursor;
@@ -130,7 +132,7 @@ impl Helpdesk {
     }
 
     async fn attention_deployment(&self) -> Result<Deployment, HelpdeskError> {
-        let location = store::registered_order_location(&self.client).await?;
+        let location = store::orders::order_location::registered_order_location(&self.client).await?;
 
         Ok(Deployment {
             location: location.unwrap_or(OrderLocation::Database),
@@ -164,9 +166,9 @@ impl Helpdesk {
             subjects.extend(groups.into_iter().map(subject));
         }
 
-        let count = store::count_held_orders(&self.client, Some(COUNT_MAX + 1)).await?;
+        let count = store::check::count_held_orders(&self.client, Some(COUNT_MAX + 1)).await?;
         if count > 0 && !deployment.is_watching {
-            let is_zone_in_doubt = store::is_time_zone_in_doubt(&self.client).await?;
+            let is_zone_in_doubt = store::check::is_time_zone_in_doubt(&self.client).await?;
             subjects.push(AttentionSubject::OldOrders {
                 count,
                 is_zone_in_doubt,

@@ -1,6 +1,6 @@
 //! The cause of a refund, and the gateway's objection to it.
 
-use store::RefundRecord;
+use store::money::RefundRecord;
 use support::rejection::Rejection;
 
 use crate::{Language, Locale, localized};

@@ -1,6 +1,7 @@
 //! The sentence that describes a problem.
 
-use store::{OpenRecord, OperatorReason as Reason, RecordStatus, RefundRecord};
+use store::attention::OpenRecord;
+use store::money::{OperatorReason as Reason, RecordStatus, RefundRecord};
 use support::plural::plural;
 
 use super::actions::is_fully_refunded;

@@ -1,6 +1,6 @@
 //! Actions that operators can start, and their names.
 
-use store::ActionRow;
+use store::monitoring::ActionRow;
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
 use crate::language::Language;

@@ -1,7 +1,7 @@
 //! Description of a recorded action in the language of its reader.
 
 use serde::Deserialize;
-use store::ActionRow;
+use store::monitoring::ActionRow;
 
 use super::action::Action;
 use super::result::ActionResult;

@@ -157,7 +157,7 @@ impl ActionError {
                 "暂未能从商城读取该订单，本次未做任何更改，请稍后重试"
             ),
             Self::DryRun => language
-                .choose(store::WATCHING, "试运行期间 Overdue 不会修改订单")
+                .choose(store::sql::WATCHING, "试运行期间 Overdue 不会修改订单")
                 .to_owned(),
             Self::OlderProcesses(names) => {
                 let names = names.join(", ");

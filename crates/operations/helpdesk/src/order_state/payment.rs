@@ -1,7 +1,7 @@
 //! The payments of an order, and what has become of each.
 
 use order::Money;
-use store::{CurrentOutcome, OperatorReason};
+use store::money::{CurrentOutcome, OperatorReason};
 use time::OffsetDateTime;
 
 use super::current_order::{CurrentOrder, Standing};

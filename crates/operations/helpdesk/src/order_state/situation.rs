@@ -1,7 +1,7 @@
 //! The most important fact about an order, which its headline states.
 
-use store::PaidWith;
-use store::group::Difference;
+use store::money::group::Difference;
+use store::orders::PaidWith;
 
 use super::current_order::{CurrentOrder, Standing};
 use super::facts::{OrderFacts, ShopReading};
@@ -140,8 +140,8 @@ fn is_unbalanced(facts: &OrderFacts) -> bool {
     let mut group = facts.group.clone();
     if let ShopReading::Found(found) = &facts.shop {
         let copies = group.orders.iter_mut().filter(|order| order.id == found.id.as_str());
-        for copy in copies.filter(|copy| !matches!(copy.state, store::CurrentOrder::Paid(_))) {
-            copy.state = store::CurrentOrder::Paid(PaidWith::Unnamed);
+        for copy in copies.filter(|copy| !matches!(copy.state, store::orders::CurrentOrder::Paid(_))) {
+            copy.state = store::orders::CurrentOrder::Paid(PaidWith::Unnamed);
         }
     }
 

@@ -8,7 +8,10 @@ mod sentences;
 
 use connector::{KeyMatches, OrderKey, SkipReason};
 use shop_types::{ShopOrder, ShopStatus};
-use store::{ListedOrder, MatchedField, OrderHistory, Pauses, RecordMatches};
+use store::orders::history::OrderHistory;
+use store::orders::list::ListedOrder;
+use store::pause::Pauses;
+use store::search::{MatchedField, RecordMatches};
 use support::boxed;
 
 pub use self::result::{SearchGap, SearchHit, SearchResult};
@@ -28,7 +31,7 @@ impl Helpdesk {
     #[boxed]
     pub async fn search(&self, text: &SearchText) -> Result<SearchResult, HelpdeskError> {
         let (records, at_shop) = tokio::join!(
-            store::search_records(&self.client, text.spellings(), RECORDS_MAX),
+            store::search::search_records(&self.client, text.spellings(), RECORDS_MAX),
             at_shop::find(&self.shop, text.spellings(), HITS_MAX + 1),
         );
 
@@ -59,7 +62,7 @@ impl Helpdesk {
             ShopAccess::Service(_) => Some(SearchGap::ServiceHasOnlyIds),
             ShopAccess::Tables(tables) => (!tables.profile().has_numbers).then_some(SearchGap::NoNumbers),
             ShopAccess::None => {
-                let location = store::registered_order_location(&self.client).await?;
+                let location = store::orders::order_location::registered_order_location(&self.client).await?;
                 location
                     .is_some_and(|location| location.is_remote())
                     .then_some(SearchGap::ShopNotConfigured)

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use connector::SkipReason;
-use store::{ListedOrder, MatchedField, OrphanPayment};
+use store::orders::list::ListedOrder;
+use store::search::{MatchedField, OrphanPayment};
 use time::OffsetDateTime;
 
 /// Orders and payments that have a number, and the places that were not searched.

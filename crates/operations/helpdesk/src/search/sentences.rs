@@ -1,7 +1,7 @@
 //! Results of a search in the reader's language.
 
 use connector::SkipReason;
-use store::{MatchedField, OrphanPayment, OrphanState};
+use store::search::{MatchedField, OrphanPayment, OrphanState};
 
 use super::result::{SearchGap, SearchHit, SearchResult};
 use super::search_text::{BadSearchText, SearchText};

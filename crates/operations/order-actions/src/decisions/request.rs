@@ -3,7 +3,7 @@
 use order::OrderId;
 use shop::{OrderError, PaymentDecision};
 use sqlx::PgConnection;
-use store::group::Decision;
+use store::money::group::Decision;
 
 /// Decision that an operator requests.
 #[derive(Debug, Clone)]

@@ -4,7 +4,7 @@ use order::{Operator, OrderId};
 use shop::{OrderError, PaymentDecision};
 use sqlx::postgres::PgRow;
 use sqlx::{PgConnection, Row as _};
-use store::group::{Funds, Shown};
+use store::money::group::{Funds, Shown};
 
 use super::request::{DecisionKind, DecisionRequest};
 

@@ -2,10 +2,9 @@
 
 use database::Client;
 use order::Money;
-use store::{
-    Difference, DifferenceEntry, DifferenceKey, DifferenceKind, Differences, OperatorReason, RefundKind, StoreError,
-    UnknownPayment,
-};
+use store::StoreError;
+use store::money::{OperatorReason, RefundKind};
+use store::reconciliation::{Difference, DifferenceEntry, DifferenceKey, DifferenceKind, Differences, UnknownPayment};
 
 use crate::inputs::{ListedOrder, OrderState, Subject};
 use crate::report::{Item, ItemKind};

@@ -12,7 +12,8 @@ use std::time::Duration;
 use database::Client;
 use gateway_statements::Period;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{StatementDays, StoreError};
+use store::StoreError;
+use store::reconciliation::StatementDays;
 use time::{Date, OffsetDateTime};
 
 use self::calendar::Calendar;
@@ -47,7 +48,7 @@ impl Periodic for DailyReconciliation {
 
     async fn round(&mut self, progress: &Progress) -> Result<Next, StoreError> {
         // A clock that is ahead would store a future day, and all days before it would be skipped.
-        if store::clock_difference(&self.client).await?.is_some() {
+        if store::check::clock_difference(&self.client).await?.is_some() {
             return Ok(Next::Standby);
         }
 

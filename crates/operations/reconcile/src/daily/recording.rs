@@ -1,7 +1,8 @@
 //! Stores the items of a report. Every write can be repeated without effect.
 
 use database::Client;
-use store::{Difference, DifferenceKey, Differences, StoreError, UnknownPayment, UnknownPayments};
+use store::StoreError;
+use store::reconciliation::{Difference, DifferenceKey, Differences, UnknownPayment, UnknownPayments};
 use time::Date;
 
 use super::entry::entry_of;

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use gateway_statements::Period;
-use store::{DayResult, gateway_of};
+use store::money::gateways::gateway_of;
+use store::reconciliation::DayResult;
 
 use crate::report::{GapKind, Report};
 

@@ -3,7 +3,8 @@
 use gateway_statements::Period;
 use order::{Deadline, OrderId};
 use shop_types::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
-use store::{CopiedOrder, OrderRecord};
+use store::orders::history::OrderRecord;
+use store::orders::remote::CopiedOrder;
 use time::{Duration, OffsetDateTime};
 
 use crate::inputs::{ListedOrder, ListedTrade, OrderPage, OrderState};

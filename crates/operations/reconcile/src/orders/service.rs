@@ -9,7 +9,8 @@ use gateway_statements::Period;
 use order::OrderId;
 use shop_orders::{OrderBackend, take_result};
 use shop_types::{PaymentAttempt, ShopOrder, ShopStatus};
-use store::{OrderHistory, OrderRecord, StoreError};
+use store::StoreError;
+use store::orders::history::{OrderHistory, OrderRecord};
 
 use super::conversion::{add_remembered_trades, default_trade, of_records, of_shop, order_ids};
 use super::stored::pruning_omissions;

@@ -9,7 +9,8 @@ use database::Client;
 use gateway_statements::Period;
 use order::Deadline;
 use shop_types::{Listing, ShopOrder, ShopStatus};
-use store::{KnownOrder, OrderHistory, OrderRecord};
+use store::orders::history::{OrderHistory, OrderRecord};
+use store::orders::remote::KnownOrder;
 
 use super::conversion::{add_remembered_trades, of_shop, order_ids};
 use super::stored::pruning_omissions;

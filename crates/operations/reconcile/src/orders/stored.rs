@@ -3,7 +3,7 @@
 use async_trait::async_trait;
 use database::Client;
 use gateway_statements::Period;
-use store::OrderHistory;
+use store::orders::history::OrderHistory;
 
 use super::conversion::of_records;
 use crate::error::ReconcileError;

@@ -8,7 +8,9 @@
 
 use clap::ValueEnum;
 use database::Client;
-use store::{Mode, OpenTrades, Processes, RegisteredGateway};
+use store::mode::Mode;
+use store::money::gateways::{OpenTrades, RegisteredGateway};
+use store::monitoring::Processes;
 
 use crate::failure::Failure;
 use crate::output::print;
@@ -30,7 +32,7 @@ pub(crate) struct OpenTradeFlags {
 
 /// Parses the name of a gateway or of a replaced account.
 pub(super) fn registered_name(text: &str) -> Result<String, String> {
-    if store::gateway_of(text) != text {
+    if store::money::gateways::gateway_of(text) != text {
         return Ok(text.to_owned());
     }
     GatewayName::from_str(text, true).map(|name| name.as_str().to_owned())
@@ -41,25 +43,26 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keep_trades:
     name.check_as_default().map_err(Failure::settings)?;
 
     let name = name.as_str();
-    let registered = store::registered_gateways(client).await?;
+    let registered = store::money::gateways::registered_gateways(client).await?;
     let previous = registered
         .iter()
         .find(|gateway| gateway.is_default && gateway.name != name);
     if let Some(previous) = previous {
-        if let Some(owner) = previous.foreign_owner(&store::DeploymentIdentity::of(client).await?) {
+        if let Some(owner) = previous.foreign_owner(&store::deployment_identity::DeploymentIdentity::of(client).await?)
+        {
             return Err(copied_database_error(&previous.name, &owner));
         }
 
         // The trades at the previous gateway are kept, unless Overdue is still watching and has never settled an order.
         // In that case the shop alone handles the trades.
-        let period = store::watch_period(client).await?;
+        let period = store::mode::watch_period(client).await?;
         let has_only_watched = period.is_some_and(|period| period.is_first && period.mode() == Mode::Watching);
         if !has_only_watched {
             keep_default_trades(client, &previous.name, name, keep_trades).await?;
         }
     }
 
-    if !store::set_default_gateway(client, name).await? {
+    if !store::money::gateways::set_default_gateway(client, name).await? {
         return Err(Failure::negative(format!(
             "the gateway {name} is not registered: first start a process with settings of the gateway"
         )));
@@ -76,7 +79,7 @@ pub(super) async fn set_default(client: &Client, name: GatewayName, keep_trades:
 /// new gateway `name`, because the customer may pay at either. Fails if there are such orders and `--keep-trades` was
 /// not given.
 async fn keep_default_trades(client: &Client, previous: &str, name: &str, keep_trades: bool) -> Result<(), Failure> {
-    let trades = store::unrecorded_trades(client).await?;
+    let trades = store::money::gateways::unrecorded_trades(client).await?;
     if trades.count > 0 && !keep_trades {
         return Err(Failure::negative(format!(
             "customers may have begun to pay these orders at {previous}, since they are pending and have no row in \
@@ -86,19 +89,19 @@ async fn keep_default_trades(client: &Client, previous: &str, name: &str, keep_t
     }
 
     let gateways: Vec<&str> = [previous, name].into_iter().filter(|name| *name != "none").collect();
-    store::record_default_trades(client, &gateways).await?;
+    store::money::gateways::record_default_trades(client, &gateways).await?;
     Ok(())
 }
 
 /// Removes the account of a gateway. If it has open trades, the command fails unless a flag selects their handling:
 /// `--copy` marks them as closed, and `--gone` leaves them to an operator.
 pub(super) async fn forget(client: &Client, name: &str, flags: OpenTradeFlags) -> Result<(), Failure> {
-    let registered = store::registered_gateways(client).await?;
+    let registered = store::money::gateways::registered_gateways(client).await?;
     let Some(gateway) = registered.iter().find(|gateway| gateway.name == name) else {
         return Err(Failure::negative(format!("the gateway {name} is not registered")));
     };
 
-    let foreign_owner = gateway.foreign_owner(&store::DeploymentIdentity::of(client).await?);
+    let foreign_owner = gateway.foreign_owner(&store::deployment_identity::DeploymentIdentity::of(client).await?);
     if flags.copy {
         // A snapshot of a whole server has the identity of the original, so `--copy` is also accepted for a database
         // that seems to be the original, unless processes are running on it.
@@ -106,7 +109,7 @@ pub(super) async fn forget(client: &Client, name: &str, flags: OpenTradeFlags) -
             ensure_no_running_processes(client).await?;
         }
 
-        store::disown_gateway(client, store::gateway_of(name)).await?;
+        store::money::gateways::disown_gateway(client, store::money::gateways::gateway_of(name)).await?;
         print(format_args!(
             "the payments at {name} that were copied with this database are never queried; the next process that \
              starts with settings of the gateway registers its own account"
@@ -119,7 +122,7 @@ pub(super) async fn forget(client: &Client, name: &str, flags: OpenTradeFlags) -
     }
 
     if flags.gone {
-        let account_name = store::give_up_gateway(client, name).await?;
+        let account_name = store::money::gateways::give_up_gateway(client, name).await?;
         print(format_args!(
             "an operator decides about the payments at {account_name}: pending orders are parked at their deadline, \
              and `overdue refunds list` shows the refunds"
@@ -148,15 +151,15 @@ async fn remove_account(client: &Client, gateway: &RegisteredGateway) -> Result<
 
     // At a gateway that issues the trade numbers, an account can also be removed if it was registered by mistake.
     let issues_trade_numbers = GatewayName::from_str(name, true).is_ok_and(GatewayName::issues_trade_numbers);
-    let is_forgotten = store::forget_gateway(client, name).await?
-        || (issues_trade_numbers && store::forget_mistaken_account(client, name).await?);
+    let is_forgotten = store::money::gateways::forget_gateway(client, name).await?
+        || (issues_trade_numbers && store::money::gateways::forget_mistaken_account(client, name).await?);
 
     if !is_forgotten {
-        let trades = store::open_trades(client, name).await?;
+        let trades = store::money::gateways::open_trades(client, name).await?;
         if gateway.replaced_at.is_none() {
             // Although the command fails, a process with another account may start within the next 24 hours. The open
             // trades then stay with the old account.
-            store::allow_other_account(client, name).await?;
+            store::money::gateways::allow_other_account(client, name).await?;
         }
         return Err(open_trades_error(gateway, &trades));
     }
@@ -183,7 +186,7 @@ fn copied_database_error(name: &str, owner: &str) -> Failure {
 /// Returns the error for deleting an account with open trades.
 fn open_trades_error(gateway: &RegisteredGateway, trades: &OpenTrades) -> Failure {
     let name = &gateway.name;
-    let settings = match store::gateway_of(name) {
+    let settings = match store::money::gateways::gateway_of(name) {
         "http" => format!("{PREVIOUS_PREFIX}HTTP_GATEWAY_…"),
         gateway => format!("{PREVIOUS_PREFIX}{}_…", gateway.to_uppercase()),
     };

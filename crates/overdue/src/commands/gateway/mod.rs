@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Subcommand;
 use gateway_clients::ProbeTrades;
 use signed_http::Environment;
-use store::RegisteredGateway;
+use store::money::gateways::RegisteredGateway;
 use time::format_description::well_known::Rfc3339;
 
 use self::change::OpenTradeFlags;
@@ -86,7 +86,7 @@ pub(crate) enum Args {
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args {
         Args::List { database, json } => {
-            let gateways = store::registered_gateways(&migrated_client(&database).await?).await?;
+            let gateways = store::money::gateways::registered_gateways(&migrated_client(&database).await?).await?;
             let if_empty =
                 "no gateway is registered: the first process that starts with settings of a gateway registers it";
             let table = table(&["gateway", "account", "default", "since"], gateways.iter().map(row));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use api::CheckView;
 use order::OrderId;
-use store::OrderChecks;
+use store::orders::order_checks::OrderChecks;
 use worker::{CheckError, CheckReport, OrderChecker};
 
 use super::session::{Session, SessionArgs};

@@ -3,7 +3,8 @@
 
 use clap::Args;
 use database::Client;
-use store::{OrderLocation, OrderStock};
+use store::orders::held_orders::OrderStock;
+use store::orders::order_location::OrderLocation;
 use support::plural::counted;
 
 use crate::failure::Failure;
@@ -26,9 +27,10 @@ pub(crate) struct OldStock {
 /// Releases the orders on hold to the sweep, and prints their number and the expected duration.
 pub(super) async fn close_old(database: &DatabaseSettings, stock: &OldStock) -> Result<(), Failure> {
     let client = servers::migrated_client(database).await?;
-    let is_service = store::registered_order_location(&client).await? == Some(OrderLocation::ShopService);
-    let may_be_unlisted = is_service && store::held_at_switch(&client).await?.is_some();
-    let is_time_zone_unconfirmed = store::is_time_zone_in_doubt(&client).await?;
+    let is_service =
+        store::orders::order_location::registered_order_location(&client).await? == Some(OrderLocation::ShopService);
+    let may_be_unlisted = is_service && store::orders::held_orders::held_at_switch(&client).await?.is_some();
+    let is_time_zone_unconfirmed = store::check::is_time_zone_in_doubt(&client).await?;
 
     let count = release(&client, stock).await?;
     match count {
@@ -60,27 +62,31 @@ async fn release(client: &Client, stock: &OldStock) -> Result<i64, Failure> {
     servers::reject_watch(client).await?;
 
     let reject_flag = |reason| Failure::settings(format!("{reason}: run the command without --without-stock"));
-    match store::registered_order_location(client).await? {
+    match store::orders::order_location::registered_order_location(client).await? {
         Some(OrderLocation::ShopService) => {
             // `close_held_orders` counts Overdue's copies of the orders, which exist only for orders that the sweep has
             // reached. The number that was stored at the end of the dry run may therefore be higher.
-            let count_at_switch = store::held_at_switch(client).await?;
+            let count_at_switch = store::orders::held_orders::held_at_switch(client).await?;
             if count_at_switch.is_some() && stock.without_stock {
                 return Err(reject_flag("the shop's service decides about the stock"));
             }
 
-            let count = store::close_held_orders(client, OrderStock::Release).await?;
+            let count = store::orders::held_orders::close_held_orders(client, OrderStock::Release).await?;
             Ok(count.max(count_at_switch.unwrap_or_default()))
         }
         Some(OrderLocation::ShopTables(_)) if stock.without_stock => {
             Err(reject_flag("the shop file defines what a close changes"))
         }
-        Some(OrderLocation::ShopTables(_)) => store::close_held_shop_orders(client).await?.ok_or_else(|| {
-            let advice = "wait until the log of `overdue run` has reported their number, and try again";
-            Failure::negative(format!("Overdue has not read all orders of the shop yet: {advice}"))
-        }),
-        _ if stock.with_stock => Ok(store::close_held_orders(client, OrderStock::Release).await?),
-        _ if stock.without_stock => Ok(store::close_held_orders(client, OrderStock::LeaveUnchanged).await?),
+        Some(OrderLocation::ShopTables(_)) => store::orders::held_orders::close_held_shop_orders(client)
+            .await?
+            .ok_or_else(|| {
+                let advice = "wait until the log of `overdue run` has reported their number, and try again";
+                Failure::negative(format!("Overdue has not read all orders of the shop yet: {advice}"))
+            }),
+        _ if stock.with_stock => Ok(store::orders::held_orders::close_held_orders(client, OrderStock::Release).await?),
+        _ if stock.without_stock => {
+            Ok(store::orders::held_orders::close_held_orders(client, OrderStock::LeaveUnchanged).await?)
+        }
         _ => Err(Failure::settings(
             "choose --with-stock if the stock of these orders is reserved in this database, or --without-stock if it \
              is not",

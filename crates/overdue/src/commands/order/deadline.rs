@@ -6,7 +6,8 @@ use database::Purpose;
 use helpdesk::{Language, Situation, TradeWarning};
 use order::{Operator, OrderId};
 use order_actions::{Deadlines, deadline_after};
-use store::{Actor, Mode};
+use store::mode::Mode;
+use store::orders::Actor;
 use time::OffsetDateTime;
 
 use super::decide::operator;

@@ -6,7 +6,7 @@ use database::Purpose;
 use order::{Operator, OrderId, OrderStatus};
 use order_actions::{DecisionKind, DecisionRequest, DecisionState, Decisions};
 use shop::{OrderError, PaymentDecision};
-use store::{RecordStatus, Refunds};
+use store::money::{RecordStatus, Refunds};
 use worker::{MoneyGate, SharedStore};
 
 use super::orders::Orders;

@@ -37,12 +37,16 @@ impl Orders {
         match OrderLocation::for_reading(&self.shop)?.shop() {
             None => {
                 let client = servers::single_client(&self.database)?;
-                let registered = store::registered_order_location(&client).await?;
+                let registered = store::orders::order_location::registered_order_location(&client).await?;
 
                 Ok(match registered {
-                    Some(store::OrderLocation::ShopService) => Some("the shop's service".to_owned()),
-                    Some(store::OrderLocation::ShopTables(_)) => Some("the shop's database".to_owned()),
-                    Some(store::OrderLocation::Database) | None => None,
+                    Some(store::orders::order_location::OrderLocation::ShopService) => {
+                        Some("the shop's service".to_owned())
+                    }
+                    Some(store::orders::order_location::OrderLocation::ShopTables(_)) => {
+                        Some("the shop's database".to_owned())
+                    }
+                    Some(store::orders::order_location::OrderLocation::Database) | None => None,
                 })
             }
             location => Ok(location),

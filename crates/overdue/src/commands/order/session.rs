@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use database::{Client, Purpose};
 use order::OrderId;
-use store::OrderChecks;
+use store::orders::order_checks::OrderChecks;
 use tokio_util::sync::CancellationToken;
 use worker::{OrderChecker, PassiveClose, SharedStore};
 

@@ -6,7 +6,7 @@ use order::{Deadline, OrderId};
 use serde::Serialize;
 use serde_json::{Value, json};
 use shop::{OrderError, OrderView, TimelineEntry};
-use store::CurrentOutcome;
+use store::money::CurrentOutcome;
 use time::OffsetDateTime;
 
 use super::explanation::Explanation;
@@ -62,7 +62,9 @@ pub(super) async fn show(args: &ShowArgs) -> Result<(), Failure> {
     let stored = unless_unknown(shop::show(&mut connection, &id).await)?;
     let timeline = unless_unknown(shop::timeline(&mut connection, &id).await)?.unwrap_or_default();
     let unclassified = match stored {
-        Some(_) => !store::unclassified_among(&client, &[id.as_str()]).await?.is_empty(),
+        Some(_) => !store::orders::remote::unclassified_among(&client, &[id.as_str()])
+            .await?
+            .is_empty(),
         None => state.order.standing == Standing::Unclassified,
     };
 
@@ -190,7 +192,7 @@ fn trade_lines(order: &OrderView) -> impl Iterator<Item = Line> {
 async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<Line>, Failure> {
     let mut lines = Vec::new();
 
-    for payment in store::payments_of_order(client, id).await? {
+    for payment in store::money::payments_of_order(client, id).await? {
         let amount = payment
             .amount()
             .map_or_else(|| "an unknown amount".to_owned(), |amount| amount.readable());

@@ -11,7 +11,7 @@ use database::Purpose;
 use doctor::ownership;
 use helpdesk::ParkedAdvice;
 use order::ParkReason;
-use store::{IdRange, PARKED_RETENTION, ParkedState, ParkedTable, ParkedTransition};
+use store::parked::{IdRange, PARKED_RETENTION, ParkedState, ParkedTable, ParkedTransition};
 use support::plural::{counted, counted_as, plural};
 use tokio_util::sync::CancellationToken;
 use worker::{BulkProgress, ParkedRecorder, RequeueResult};

@@ -1,7 +1,7 @@
 //! Flags with which the `overdue parked` commands select messages.
 
 use order::{OrderId, TimerId};
-use store::{ParkedFilter, ParkedState, ParkedTable};
+use store::parked::{ParkedFilter, ParkedState, ParkedTable};
 use worker::ParkedSelection;
 
 use crate::failure::Failure;

@@ -3,7 +3,7 @@
 
 use helpdesk::{Language, ParkedAdvice};
 use serde_json::{Value, json};
-use store::{ParkedGroup, ParkedRow};
+use store::parked::{ParkedGroup, ParkedRow};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 

@@ -9,7 +9,8 @@ use std::io::{self, BufWriter, ErrorKind, stdout};
 use clap::Subcommand;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use database::Client;
-use store::{CurrentOutcome, PaymentFilter, PaymentListSummary, StoreError};
+use store::StoreError;
+use store::money::{CurrentOutcome, PaymentFilter, PaymentListSummary};
 use support::plural::counted;
 use time::OffsetDateTime;
 
@@ -117,7 +118,7 @@ async fn write_list(client: &Client, filter: &PaymentFilter, format: Format) -> 
     let mut writer = PaymentWriter::new(BufWriter::new(stdout()), format)?;
 
     let write = |payment| writer.write(&payment).map_err(ListError::Write);
-    let summary = store::list_payments(client, filter, GRACE, write).await?;
+    let summary = store::money::list_payments(client, filter, GRACE, write).await?;
 
     writer.finish()?;
     Ok(summary)

@@ -3,7 +3,7 @@
 use database::Client;
 use order::{Operator, OrderId};
 use reconcile::{ListedOrder, OrderState};
-use store::{UnknownPayment, UnknownPayments};
+use store::reconciliation::{UnknownPayment, UnknownPayments};
 use time::Date;
 use time::macros::format_description;
 

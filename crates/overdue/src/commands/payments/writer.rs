@@ -3,7 +3,7 @@
 
 use std::io::{self, Write};
 
-use store::ListedPayment;
+use store::money::ListedPayment;
 
 use crate::csv_writer::{Cell, CsvWriter};
 use crate::export::{Format, JsonArray};

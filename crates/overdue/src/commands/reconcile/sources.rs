@@ -6,7 +6,7 @@ use connector::Connector;
 use database::Client;
 use reconcile::{Account, OrderSource, Records, ShopOrders, StoredRecords};
 use shop_orders::ShopHooks;
-use store::ServiceKind;
+use store::registered_services::ServiceKind;
 
 use crate::failure::Failure;
 use crate::gateways::{gateways, registered_gateways};
@@ -100,7 +100,7 @@ async fn connect(database: &DatabaseSettings, location: &OrderLocation) -> Resul
     let client = servers::migrated_client(database).await?;
     servers::check_columns(&client).await?;
 
-    match store::order_location_conflict(&client, location.registered()).await? {
+    match store::orders::order_location::order_location_conflict(&client, location.registered()).await? {
         Some(conflict) => Err(Failure::settings(conflict)),
         None => Ok(client),
     }
@@ -112,7 +112,7 @@ async fn warn_of_other_address(location: &OrderLocation, client: &Client) -> Res
         return Ok(());
     };
 
-    let known = store::registered_service_names(client, ServiceKind::OrderService).await?;
+    let known = store::registered_services::registered_service_names(client, ServiceKind::OrderService).await?;
     if !known.contains(&address) {
         print_to_stderr(format_args!(
             "warning: this deployment has not used {place} at {}, so its records may be about other orders",

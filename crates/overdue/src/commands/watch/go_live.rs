@@ -3,7 +3,8 @@
 use std::io::{IsTerminal as _, stdin, stdout};
 
 use database::Client;
-use store::{Mode, Processes};
+use store::mode::Mode;
+use store::monitoring::Processes;
 use support::finding::{Code, Finding};
 
 use super::text;
@@ -11,9 +12,9 @@ use crate::diagnosis::Scope;
 use crate::failure::Failure;
 use crate::order_location::OrderLocation;
 use crate::output::print;
+use crate::servers;
 use crate::settings::{HumanDuration, positive};
-use crate::watch_report::Extent;
-use crate::{servers, watch_report};
+use crate::watch_report::{self, Extent};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -60,7 +61,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         return Err(Failure::negative("the dry run continues"));
     }
 
-    store::set_mode(&client, Mode::Closing).await?;
+    store::mode::set_mode(&client, Mode::Closing).await?;
     print("\nOverdue is live. Running processes follow within seconds. To go back, run `overdue watch start`.");
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! `overdue watch start`: switches all processes to a dry run, in which they change no orders.
 
-use store::{Mode, StoreError};
+use store::StoreError;
+use store::mode::Mode;
 
 use crate::failure::Failure;
 use crate::output::print;
@@ -15,7 +16,7 @@ pub(super) async fn run(database: &DatabaseSettings) -> Result<(), Failure> {
     let previous_mode = Mode::of(&client).await?;
 
     for attempt in 1.. {
-        match store::set_mode(&client, Mode::Watching).await {
+        match store::mode::set_mode(&client, Mode::Watching).await {
             Ok(()) => break,
             Err(StoreError::Busy(_) | StoreError::Slow(_)) if attempt < ATTEMPTS_MAX => {}
             Err(error) => return Err(error.into()),

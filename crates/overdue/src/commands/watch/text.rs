@@ -6,7 +6,7 @@ use std::time::Duration;
 use console::{duration, number};
 use dry_run::{PendingOrders, Report, StockSample};
 use order::Deadline;
-use store::{Comparison, Delays, MissedByShop, OrderGroup, WatchedOrder};
+use store::watch::{Comparison, Delays, MissedByShop, OrderGroup, WatchedOrder};
 use support::finding::Evidence;
 use support::plural::{counted, plural};
 use time::OffsetDateTime;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{DeploymentIdentity, StoreError};
+use store::StoreError;
+use store::deployment_identity::DeploymentIdentity;
 use worker::Gateways;
 
 /// Interval between readings of the registered accounts. An order whose trade is missing closes only after two reports
@@ -45,7 +46,7 @@ impl Periodic for Accounts {
             unknown => unknown.insert(DeploymentIdentity::of(&self.client).await?),
         };
 
-        let registered = store::registered_gateways(&self.client).await?;
+        let registered = store::money::gateways::registered_gateways(&self.client).await?;
         self.gateways.assign(&registered, identity);
         Ok(Next::Scheduled)
     }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use api::{OrderService, Replica};
 use database::{Purpose, SqlxPool};
 use order_actions::Deadlines;
-use store::{OrderChecks, Refunds, Trades};
+use store::money::{Refunds, Trades};
+use store::orders::order_checks::OrderChecks;
 use worker::{Notifications, OrderChecker, PassiveClose};
 
 use crate::failure::Failure;

@@ -96,7 +96,9 @@ impl CheckRunner for Checks {
 
     async fn audit(&self) -> Result<String, String> {
         let client = servers::single_client(&self.0.database).map_err(|failure| failure.to_string())?;
-        let audit = store::audit(&client, GRACE).await.map_err(|error| error.to_string())?;
+        let audit = store::check::audit(&client, GRACE)
+            .await
+            .map_err(|error| error.to_string())?;
         serde_json::to_string(&audit).map_err(|error| error.to_string())
     }
 

@@ -20,7 +20,9 @@ use ::webhook::EndpointStates;
 use ::worker::send_reminders;
 use database::{Client, Purpose};
 use futures_util::FutureExt as _;
-use store::{Mode, Reminders, Startup};
+use store::mode::Mode;
+use store::monitoring::Startup;
+use store::reminders::Reminders;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -39,9 +41,8 @@ use super::server_wait::{respond_during, retry_during_outage};
 use super::stores::Stores;
 use super::tasks::Tasks;
 use crate::failure::{Failure, Kind};
-use crate::servers;
 use crate::settings::{HttpSettings, LaneSettings, Role, RoleSettings};
-use crate::supervisor;
+use crate::{servers, supervisor};
 
 /// The roles that run in this process.
 pub(crate) struct Roles {

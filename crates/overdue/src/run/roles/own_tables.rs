@@ -5,12 +5,12 @@ use support::finding::Finding;
 
 /// Logs missing indexes and problems of views, because both slow the roles down or stop them.
 pub(super) async fn warn_of_findings(client: Client) {
-    match store::slow_lookups(&client).await {
+    match store::check::slow_lookups(&client).await {
         Ok(findings) => findings.into_iter().for_each(warn),
         Err(error) => tracing::warn!(%error, "cannot check whether indexes are missing"),
     }
 
-    match store::view_findings(&client).await {
+    match store::check::view_findings(&client).await {
         Ok(findings) => findings.into_iter().for_each(warn),
         Err(error) => tracing::warn!(%error, "cannot check the views"),
     }

@@ -4,7 +4,7 @@ use broker::Broker;
 use database::SqlxPool;
 use futures_util::FutureExt as _;
 use relay::{Relay, RelayMetrics, RelaySettings};
-use store::Mode;
+use store::mode::Mode;
 
 use crate::run::context::Context;
 use crate::run::tasks::Tasks;

@@ -2,7 +2,7 @@
 
 use broker::Broker;
 use futures_util::FutureExt as _;
-use store::StoppedEndpoints;
+use store::stopped_endpoints::StoppedEndpoints;
 use webhook::{EndpointStates, WebhookMetrics, Webhooks};
 
 use crate::failure::Failure;

@@ -3,7 +3,9 @@
 use broker::Broker;
 use database::Purpose;
 use futures_util::{FutureExt as _, TryFutureExt as _};
-use store::{Mode, ParkedTable, Refunds};
+use store::mode::Mode;
+use store::money::Refunds;
+use store::parked::ParkedTable;
 use worker::{CommandHandler, ParkedRecorder, Refunder, Worker, query_early};
 
 use crate::failure::Failure;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use database::{Client, SqlxPool};
 use mall_sim::{Line, Mall, NewOrder, SeedData};
 use shop::Counts;
-use store::Audit;
+use store::check::Audit;
 use support::boxed;
 
 use super::customer::Customer;

@@ -15,7 +15,7 @@ use std::time::Duration;
 use connector_mysql::MySqlUrl;
 use database::{Client, SqlxPool};
 use mall_sim::{Mall, SeedData};
-use store::ShopSearch;
+use store::orders::remote::ShopSearch;
 use support::boxed;
 use time::OffsetDateTime;
 

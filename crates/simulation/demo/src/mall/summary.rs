@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_sim::{HookCounts, State};
 use mall_sim::{Counts, Reconciliation, SeedData};
-use store::Audit;
+use store::check::Audit;
 use support::plural::{counted, counted_as};
 
 use crate::recovery::Recoveries;
@@ -236,7 +236,7 @@ mod tests {
                 is_stock_remote: true,
                 checks: Vec::new(),
                 balances: Vec::new(),
-                balance_period: store::BalancePeriod::empty(std::time::UNIX_EPOCH.into()),
+                balance_period: store::check::BalancePeriod::empty(std::time::UNIX_EPOCH.into()),
                 statements: Vec::new(),
             },
         }

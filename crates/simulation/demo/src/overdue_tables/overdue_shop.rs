@@ -7,7 +7,7 @@ use std::time::Duration;
 use database::{Client, SqlxPool};
 use order::OrderId;
 use shop::{Counts, Item, NewOrder, Stock};
-use store::Audit;
+use store::check::Audit;
 use support::boxed;
 use tokio::sync::watch;
 

@@ -2,7 +2,7 @@
 
 use gateway_sim::HookCounts;
 use shop::{Counts, Stock, Summary};
-use store::Audit;
+use store::check::Audit;
 use support::plural::{counted, counted_as};
 
 use crate::gateway::LedgerCounts;
@@ -164,7 +164,7 @@ pub(super) fn payments_match_orders(visits: &VisitCounts, counts: Counts, ledger
 mod tests {
     use std::time::Duration;
 
-    use store::Check;
+    use store::check::Check;
 
     use super::*;
     use crate::report;
@@ -221,7 +221,7 @@ mod tests {
             },
             audit: Audit {
                 balances: Vec::new(),
-                balance_period: store::BalancePeriod::empty(std::time::UNIX_EPOCH.into()),
+                balance_period: store::check::BalancePeriod::empty(std::time::UNIX_EPOCH.into()),
                 statements: Vec::new(),
                 clean: true,
                 orders: 10,

@@ -10,8 +10,10 @@ use database::Client;
 use order::{Money, OrderId, ReportedPayment};
 use tokio_postgres::Row;
 
+use crate::StoreError;
+use crate::money::OperatorReason;
+use crate::orders::ReceivedPayment;
 use crate::sql::accepted_clock_range;
-use crate::{OperatorReason, ReceivedPayment, StoreError};
 
 /// Queries for payments that need a follow-up.
 #[derive(Clone)]

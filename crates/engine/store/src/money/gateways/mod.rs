@@ -20,7 +20,9 @@ pub use self::change::{
 pub use self::register::{
     GatewayConflict, GatewayEntry, gateway_conflicts, lasting_gateway_conflicts, register_gateways,
 };
-use crate::{CircuitTarget, DeploymentIdentity, ProcessRow, StoreError};
+use crate::StoreError;
+use crate::deployment_identity::DeploymentIdentity;
+use crate::monitoring::{CircuitTarget, ProcessRow};
 
 /// Placeholder name for "no gateway".
 const NONE: &str = "none";
@@ -46,7 +48,7 @@ pub struct RegisteredGateway {
     pub replaced_at: Option<OffsetDateTime>,
     /// True if the account cannot be queried, so that an operator decides about its trades.
     pub is_gone: bool,
-    /// Database that registered the account, as the text of a [`crate::SchemaId`]. `None` if it is unknown.
+    /// Database that registered the account, as the text of a [`crate::deployment_identity::SchemaId`]. `None` if it is unknown.
     pub owner: Option<String>,
 }
 

@@ -4,7 +4,8 @@
 use database::{Arguments, Client};
 
 use super::{NONE, RegisteredGateway, gateway_of, registered_gateways};
-use crate::{DeploymentIdentity, StoreError};
+use crate::StoreError;
+use crate::deployment_identity::DeploymentIdentity;
 
 /// Gateway in the settings of a process.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -13,8 +13,8 @@
 
 use super::payment::Standing;
 use super::{Funds, Group, GroupOrder, GroupPayment, Notice, RefundOrigin, RowState};
-use crate::OperatorReason::{self, KeptPaymentChanged, PaidAfterRefund, PaymentMissing, ResolvedButWaiting};
-use crate::{CurrentOrder, PaidWith};
+use crate::money::OperatorReason::{self, KeptPaymentChanged, PaidAfterRefund, PaymentMissing, ResolvedButWaiting};
+use crate::orders::{CurrentOrder, PaidWith};
 
 /// Violation of the invariant, with the order and the payment that it concerns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

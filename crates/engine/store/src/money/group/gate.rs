@@ -5,11 +5,11 @@
 
 use super::balance::Backing;
 use super::{Funds, Group, GroupOrder, GroupPayment, Refund, RefundOrigin, RowState};
-use crate::OperatorReason::{
+use crate::money::OperatorReason::{
     self, InvalidReport, JointPayment, KeptPaymentChanged, OnlyPayment, PaidAfterClose, RefundedAtGateway, SurplusNow,
     SurplusUnverified, UnclearSurplus,
 };
-use crate::{CurrentOrder, PaidWith};
+use crate::orders::{CurrentOrder, PaidWith};
 
 /// Result of the check. Of several, the last variant takes precedence.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,8 +9,10 @@ use tokio_postgres::Transaction;
 use super::payment::Standing;
 use super::stored::parse_group;
 use super::{Difference, Funds, Group, GroupOrder, GroupPayment, Row};
+use crate::StoreError;
+use crate::money::{Entries, EntryChange, OperatorReason};
+use crate::orders::{CurrentOrder, PaidWith};
 use crate::sql::{accepted_clock_range, bigint};
-use crate::{CurrentOrder, Entries, EntryChange, OperatorReason, PaidWith, StoreError};
 
 const LOAD: &str = include_str!("load_groups.sql");
 

@@ -20,7 +20,7 @@ pub(crate) use self::groups::unbalanced_orders;
 pub use self::groups::{DueReview, Groups};
 pub use self::payment::{Entry, Funds, GroupPayment, Notice, Refund, RefundOrigin, Row, RowState};
 pub use self::review::GroupChange;
-use crate::{CurrentOrder, PaidWith};
+use crate::orders::{CurrentOrder, PaidWith};
 
 /// Orders and payments that are connected through trades.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::OperatorReason;
+use crate::money::OperatorReason;
 
 /// Payment that a gateway has reported. It has one state and one remaining amount for all its orders.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize)]

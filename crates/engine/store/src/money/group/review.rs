@@ -6,13 +6,14 @@ use super::payment::Standing;
 use super::{
     Clearance, Difference, Entry, Funds, Group, GroupOrder, GroupPayment, Notice, Refund, Row, RowState, Shown,
 };
-use crate::OperatorReason::{
+use crate::money::EntryChange;
+use crate::money::OperatorReason::{
     self, AssignedByOperator, BeforeStart, CancelledAgain, CancelledByShop, FoundInStatement, InvalidReport,
     JointPayment, KeptPaymentChanged, MissedByShop, OldOrder, OnlyPayment, OtherPayment, PaidAfterClose,
     PaidAfterRefund, RefundFailed, RefundReversed, RefundedAtGateway, ResolvedButWaiting, SharedTransaction,
     SurplusNow, UnclassifiedOrder, UnclearSurplus, UnknownOrder, WrongAmount,
 };
-use crate::{CurrentOrder, EntryChange};
+use crate::orders::CurrentOrder;
 
 /// Change that a review calls for.
 #[derive(Debug, Clone, PartialEq, Eq)]

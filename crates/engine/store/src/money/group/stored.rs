@@ -3,7 +3,9 @@
 use serde::{Deserialize, Deserializer};
 
 use super::{Group, GroupOrder, GroupPayment, Notice};
-use crate::{CurrentOrder, OperatorReason, PaidWith, StoreError};
+use crate::StoreError;
+use crate::money::OperatorReason;
+use crate::orders::{CurrentOrder, PaidWith};
 
 #[derive(Deserialize)]
 struct StoredGroup {

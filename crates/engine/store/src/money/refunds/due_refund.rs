@@ -5,7 +5,7 @@ use std::time::Duration;
 use order::{Money, OrderId};
 use tokio_postgres::Row;
 
-use crate::RefundStep;
+use crate::money::RefundStep;
 use crate::sql::seconds;
 
 /// Refund whose next step is due.

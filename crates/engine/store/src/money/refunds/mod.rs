@@ -14,8 +14,9 @@ use self::progress::RefundUpdate;
 pub use self::progress::{RefundProgress, RefundStep};
 use super::group::Groups;
 use super::refund_record::records;
+use crate::StoreError;
+use crate::money::{Entries, FollowUps, OperatorReason, RefundRecord};
 use crate::sql::accepted_clock_range;
-use crate::{Entries, FollowUps, OperatorReason, RefundRecord, StoreError};
 
 /// Refunds of payments that do not pay an order.
 #[derive(Clone)]

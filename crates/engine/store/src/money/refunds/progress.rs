@@ -5,7 +5,7 @@ use std::time::Duration;
 use support::rejection::Rejection;
 use time::OffsetDateTime;
 
-use crate::OperatorReason;
+use crate::money::OperatorReason;
 
 /// Step of a refund.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

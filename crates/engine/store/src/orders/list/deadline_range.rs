@@ -2,7 +2,7 @@
 //! they have separate ranges, which a list reads last.
 
 use super::order_list::OrderFilter;
-use crate::PageCursor;
+use crate::orders::PageCursor;
 
 /// Deadlines that one statement reads.
 #[derive(Debug, Clone, PartialEq, Eq)]

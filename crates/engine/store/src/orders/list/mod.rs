@@ -15,8 +15,9 @@ use tokio_postgres::{Row, Transaction};
 use self::deadline_range::DeadlineRange;
 pub use self::deadline_state::{DeadlineState, deadline_states};
 pub use self::order_list::{ListRequest, ListedOrder, OrderFilter, OrderList, PARKED_ORDERS_MAX};
+use crate::StoreError;
+use crate::orders::PageCursor;
 use crate::sql::bigint;
-use crate::{PageCursor, StoreError};
 
 /// Maximum cost, in the planner's units, of a list with ended orders. With an index, the cost stays far below. Without
 /// one, a table of about 100,000 orders reaches it.

@@ -6,7 +6,7 @@ use order::{Money, OrderStatus};
 use time::OffsetDateTime;
 use tokio_postgres::Row;
 
-use crate::PageCursor;
+use crate::orders::PageCursor;
 
 /// Orders that a list shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

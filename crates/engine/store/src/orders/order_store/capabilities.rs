@@ -8,7 +8,8 @@ use super::blocker::BlockerLog;
 use super::closing::{Actor, ClosedOrder, LoadedOrder};
 use super::reply::{Reply, StoreResult};
 use super::trade_close::TradeCloseLog;
-use crate::{PauseGate, StoreError};
+use crate::StoreError;
+use crate::pause::PauseGate;
 
 /// Optional parts of an order store. The default has none.
 #[derive(Clone, Copy, Default)]

@@ -4,8 +4,9 @@
 use database::{Client, ServerTime};
 use trace::TraceParent;
 
+use crate::StoreError;
+use crate::orders::EarlyTimeout;
 use crate::sql::{DatabaseClock, accepted_clock_range, array_of};
-use crate::{EarlyTimeout, StoreError};
 
 /// Puts timeouts back into the outbox, and returns the database's time. Each row is written as if a relay had claimed
 /// it until the end of its `wait`, so that no relay publishes it earlier. The call fails without a change if the

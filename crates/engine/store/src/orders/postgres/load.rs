@@ -7,8 +7,8 @@ use order::{Deadline, Money, OrderFacts, OrderId, OrderStatus, PaymentFacts, Pay
 use tokio_postgres::Row;
 use trace::causes;
 
+use crate::orders::{Creation, Hold, ItemReply, LoadedOrder, RecordedTrade, Reply, StoreResult};
 use crate::sql::DatabaseClock;
-use crate::{Creation, Hold, ItemReply, LoadedOrder, RecordedTrade, Reply, StoreResult};
 
 pub(super) const LOAD: &str = include_str!("load.sql");
 

@@ -14,7 +14,7 @@ mod locks;
 mod overdue;
 mod payments;
 mod ready;
-mod remote;
+pub mod remote;
 mod settle;
 mod uuid_spellings;
 
@@ -32,22 +32,17 @@ use self::payments::{
     cancelled_authorizations, early_queries, open_payments, received_payments, recovered_payments, trade_notes,
     unmatched_payments,
 };
-pub(crate) use self::remote::pending_orders;
-pub use self::remote::{
-    Attempt, BegunClose, BegunCloses, CallEnd, CopiedOrder, HookCalls, HookClaim, KnownOrder, LastCall, OvertakenCall,
-    PendingOrder, RemoteOrderTable, RemoteTrade, ReusedIds, SearchState, ShopClock, ShopOutage, ShopRecheck,
-    ShopRechecks, ShopSearch, Sighting, SightingContext, Sightings, StatusChange, TradeCloses, known_orders,
-    unclassified_among,
-};
-use self::settle::close::ClosedBy;
-use self::settle::{WITHHELD_PAYMENTS, close, pay};
+use self::settle::close::{self, ClosedBy};
+use self::settle::{WITHHELD_PAYMENTS, pay};
 use self::uuid_spellings::UuidSpellings;
-use crate::sql::DatabaseClock;
-use crate::{
+use crate::StoreError;
+use crate::orders::{
     Actor, CloseRequest, ClosedOrder, CurrentOrder, DirectClose, EarlyQuery, EarlyTimeout, ItemReply, LoadedOrder,
-    Mismatch, Orders, OverduePage, PageRequest, PauseGate, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment,
-    StoreCapabilities, StoreError, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
+    Mismatch, Orders, OverduePage, PageRequest, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment,
+    StoreCapabilities, StoreResult, TimeoutRecords, TradeNote, UnmatchedPayment,
 };
+use crate::pause::PauseGate;
+use crate::sql::DatabaseClock;
 
 /// Order store in PostgreSQL: Overdue's own tables, or views over those of a shop.
 #[derive(Clone)]

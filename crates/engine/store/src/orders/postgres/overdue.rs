@@ -5,8 +5,9 @@ use std::collections::HashSet;
 use database::Client;
 use order::OrderId;
 
+use crate::StoreError;
+use crate::orders::{OverduePage, PageCursor, PageRequest};
 use crate::sql::{bigint, order_ids, with_overdue_orders};
-use crate::{OverduePage, PageCursor, PageRequest, StoreError};
 
 /// Reads a page of overdue orders from the index of pending orders by deadline.
 pub(super) async fn page(client: &Client, page: &PageRequest) -> Result<OverduePage, StoreError> {

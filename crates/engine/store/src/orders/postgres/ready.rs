@@ -8,11 +8,11 @@ use database::{Client, ServerTime};
 use super::load;
 use super::locks::OrderLocks;
 use super::payments::{received_payments, trade_notes, unmatched_payments};
-use super::settle::close::ClosedBy;
-use super::settle::{close, pay};
-use crate::orders::unfit_columns;
+use super::settle::close::{self, ClosedBy};
+use super::settle::pay;
+use crate::StoreError;
+use crate::orders::{Actor, unfit_columns};
 use crate::sql::{DatabaseClock, arguments};
-use crate::{Actor, StoreError};
 
 /// Runs each statement without orders. This finds problems that concern every order, such as a missing privilege, table
 /// or column, a view that cannot be updated, or an unsuitable type, but no problem of a single order. Returns the

@@ -7,7 +7,7 @@ use std::collections::hash_map::Entry;
 use order::OrderId;
 use parking_lot::Mutex;
 
-use crate::Reply;
+use crate::orders::Reply;
 
 /// Map from an ID as a message spells it to the ID as `orders` spells it. `PostgresStore::load` adds the IDs whose
 /// spellings differ. A call that changes orders then uses `translate`, and `Translation::reply` to convert back.
@@ -87,10 +87,11 @@ impl<T> Translation<T> {
 
 #[cfg(test)]
 mod tests {
+    use database::ServerTime;
     use time::OffsetDateTime;
 
     use super::*;
-    use crate::{ItemReply, ServerTime};
+    use crate::orders::ItemReply;
 
     #[test]
     fn the_reply_goes_to_the_spelling_whose_item_was_kept() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use order::{OrderId, OrderStatus};
 use shop_types::Revision;
-use store::{Actor, CloseRequest, ClosedOrder, OrderStore, StoreResult};
+use store::orders::{Actor, CloseRequest, ClosedOrder, OrderStore, StoreResult};
 
 use super::*;
 use crate::call::failure_history::FIRST_FAILURE_DELAY;

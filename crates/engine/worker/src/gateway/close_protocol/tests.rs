@@ -1,8 +1,8 @@
 //! Rejected closes, against a gateway in memory.
 
+use database::ServerTime;
 use gateway_clients::GatewayError;
 use order::{TradeState, Verdict};
-use store::ServerTime;
 
 use super::run_close_protocol;
 use crate::fakes::{FakeGateway, gateways, id, now, overdue, payment_facts};

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{ClearedPage, ParkedTable, StoreError};
+use store::StoreError;
+use store::parked::{ClearedPage, ParkedTable};
 
 /// Time between two deletions of old rows.
 const DELETE_INTERVAL: Duration = Duration::from_hours(1);

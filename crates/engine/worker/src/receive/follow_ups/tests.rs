@@ -1,4 +1,4 @@
-use store::ServerTime;
+use database::ServerTime;
 
 use super::*;
 use crate::fakes::{id, now};

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use order::Verdict;
-use store::{LoadedOrder, TradeFinding, TradeNote};
+use store::orders::{LoadedOrder, TradeFinding, TradeNote};
 use time::OffsetDateTime;
 
 use super::trade_rules::TradeRules;

@@ -6,7 +6,7 @@ use order::{
     Attempts, Deadline, Decision, GatewayReport, OrderId, OrderStatus, ParkReason, PaymentFacts, Receipt, Retry,
     RetryReason, Verdict, decide,
 };
-use store::{CloseRequest, LoadedOrder};
+use store::orders::{CloseRequest, LoadedOrder};
 use support::plural::counted;
 use time::OffsetDateTime;
 

@@ -1,7 +1,7 @@
 //! The steps that planning collects for a batch.
 
 use order::{OrderId, ParkReason};
-use store::{CloseRequest, Payment, TradeClose, TradeNote, UnmatchedPayment};
+use store::orders::{CloseRequest, Payment, TradeClose, TradeNote, UnmatchedPayment};
 
 use super::trade_rules::AfterClose;
 use crate::gateway::trade_response::TradeQuery;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use order::{Deadline, OrderFacts, OrderStatus, PaymentFacts, Prepay, ReportedPayment, RetryReason, Verdict};
 use shop_types::Revision;
-use store::TradeFinding;
+use store::orders::TradeFinding;
 use time::OffsetDateTime;
 
 use super::*;

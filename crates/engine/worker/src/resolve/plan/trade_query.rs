@@ -1,7 +1,7 @@
 //! Part of the plan that decides what the close protocol may do with a trade.
 
 use order::{OrderId, OrderStatus, PaymentFacts};
-use store::LoadedOrder;
+use store::orders::LoadedOrder;
 use time::OffsetDateTime;
 
 use crate::gateway::trade_response::TradeQuery;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use order::{Attempts, Deadline, OrderFacts, OrderId, ParkReason, Prepay, Verdict};
-use store::{TradeFinding, TradeNote};
+use store::orders::{TradeFinding, TradeNote};
 use time::OffsetDateTime;
 
 use crate::gateway::trade_response::TradeResponse;

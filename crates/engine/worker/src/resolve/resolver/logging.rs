@@ -4,7 +4,8 @@ use std::collections::HashMap;
 use std::time::Instant;
 
 use order::OrderId;
-use store::{ClosedOrder, ItemReply, OrderStep, Reply, StepLog};
+use store::monitoring::{OrderStep, StepLog};
+use store::orders::{ClosedOrder, ItemReply, Reply};
 use trace::Throttle;
 
 use crate::outcome::Outcome;

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use order::{Attempts, OrderId, ParkReason, Verdict};
-use store::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeClose, TradeFinding, TradeNote};
+use store::orders::{ItemReply, LoadedOrder, Payment, PaymentOutcome, Reply, TradeClose, TradeFinding, TradeNote};
 use support::retry::Delays;
 use time::OffsetDateTime;
 

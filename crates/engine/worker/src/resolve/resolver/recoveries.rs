@@ -1,6 +1,7 @@
 //! Counts recovered payments: those that a query has found, and with which Overdue has paid a waiting order.
 
-use store::{ItemReply, Payment, PaymentOutcome, Reply, StoreError};
+use store::StoreError;
+use store::orders::{ItemReply, Payment, PaymentOutcome, Reply};
 
 use super::Resolver;
 use crate::resolve::order_source::OrderSource;

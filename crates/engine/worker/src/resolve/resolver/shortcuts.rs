@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 use order::{OrderId, OrderStatus};
-use store::{DirectClose, ItemReply, OrderCopies};
+use store::orders::{DirectClose, ItemReply, OrderCopies};
 
 use super::Resolver;
 use super::order_progress::OrderProgress;

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use gateway_clients::{GatewayError, PaymentGateway};
 use order::{OrderStatus, RetryReason, TradeState};
 use prometheus_client::metrics::counter::Counter;
-use store::TradeFinding;
+use store::orders::TradeFinding;
 use tokio_util::sync::CancellationToken;
 
 use super::*;

@@ -212,7 +212,7 @@ async fn a_store_that_cannot_list_overdue_orders_has_no_sweep() {
 async fn parking_is_requested_for_an_unreadable_order() {
     let late = due_since(overdue(), GRACE * 2);
     let store = FakeStore::with(&[("bad", late.clone()), ("good", late)]);
-    let unreadable = store::ItemReply::Rejected("no amount".to_owned());
+    let unreadable = store::orders::ItemReply::Rejected("no amount".to_owned());
     store.state().replies.insert(id("bad"), [unreadable].into());
 
     run_round(&mut order_sweep(&store, &Gateways::none())).await.unwrap();

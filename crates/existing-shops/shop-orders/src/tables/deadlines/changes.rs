@@ -3,7 +3,7 @@
 
 use order::Deadline;
 use shop_types::{OrderTimes, ShopStatus};
-use store::KnownOrder;
+use store::orders::remote::KnownOrder;
 use time::OffsetDateTime;
 
 /// Returns the deadline of a waiting order whose row gives the deadline `stated`.

@@ -14,7 +14,9 @@ use connector::{Connector, FoundOrders, Lookup};
 use database::Client;
 use order::{Deadline, OrderId};
 use shop_types::{OrderTimes, ShopStatus};
-use store::{KnownOrder, Pauses, ShopClock, SightingContext, Sightings, StoreError, known_orders};
+use store::StoreError;
+use store::orders::remote::{KnownOrder, ShopClock, SightingContext, Sightings, known_orders};
+use store::pause::Pauses;
 use time::{Duration, OffsetDateTime};
 use trace::Throttle;
 

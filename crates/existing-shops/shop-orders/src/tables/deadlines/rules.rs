@@ -7,7 +7,7 @@
 
 use order::Deadline;
 use shop_types::OrderTimes;
-use store::{Sighting, SightingContext};
+use store::orders::remote::{Sighting, SightingContext};
 use time::{Duration, OffsetDateTime};
 
 use crate::zone_shift::{ZONE_SPAN, ZONE_STEP, is_zone_shift};

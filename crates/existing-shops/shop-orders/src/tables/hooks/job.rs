@@ -5,7 +5,7 @@ use std::time::Instant;
 use connector::{HookAction, OrderError};
 use order::{Deadline, OrderId};
 use shop_types::{Revision, ShopOrder, ShopStatus};
-use store::HookClaim;
+use store::orders::remote::HookClaim;
 use time::OffsetDateTime;
 
 use crate::tables::reading::Orders;

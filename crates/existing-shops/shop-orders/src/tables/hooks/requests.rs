@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use connector::{CloseGuard, CloseResult, Closed, HookAction, OrderError};
 use order::OrderId;
 use shop_types::{ShopRecord, ShopStatus, Trade};
-use store::{CloseRequest, HookCalls, Payment, StoreError};
+use store::StoreError;
+use store::orders::remote::HookCalls;
+use store::orders::{CloseRequest, Payment};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::unbounded_channel;
 

@@ -7,7 +7,7 @@ use std::time::Instant;
 use connector::{CloseGuard, Connector, Hook, HookResponse};
 use order::OrderId;
 use parking_lot::Mutex;
-use store::{CallEnd, HookCalls, HookClaim};
+use store::orders::remote::{CallEnd, HookCalls, HookClaim};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use trace::Throttle;
 

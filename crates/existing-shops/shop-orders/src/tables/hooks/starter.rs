@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use order::OrderId;
-use store::{CallEnd, HookClaim, StoreError};
+use store::StoreError;
+use store::orders::remote::{CallEnd, HookClaim};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::UnboundedSender;
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use connector::HookResponse;
 use order::OrderId;
 use shop_types::ShopStatus;
-use store::{CallEnd, HookClaim};
+use store::orders::remote::{CallEnd, HookClaim};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::UnboundedReceiver;
 

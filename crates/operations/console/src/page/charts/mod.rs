@@ -12,7 +12,7 @@ mod tests;
 use std::time::Duration;
 
 use askama::Template;
-use store::{AmountTotals, Count, Totals};
+use store::monitoring::{AmountTotals, Count, Totals};
 use time::OffsetDateTime;
 
 use self::axis::Unit;
@@ -53,7 +53,8 @@ impl<'a> Charts<'a> {
         }
 
         let query = async {
-            let totals = store::totals(&console.context.client, period.interval(), period.intervals()).await;
+            let totals =
+                store::monitoring::totals(&console.context.client, period.interval(), period.intervals()).await;
             totals.map(|totals| (totals, layout.now))
         };
         let loaded = console.totals.get(&layout.snapshot, period.interval(), query).await;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use helpdesk::Locale;
-use store::TOTALS_RETENTION;
+use store::monitoring::TOTALS_RETENTION;
 use time::OffsetDateTime;
 
 use crate::snapshot::MINUTES;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use store::{Count, Totals};
+use store::monitoring::{Count, Totals};
 use time::OffsetDateTime;
 
 use super::period::Period;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use store::{AmountTotals, Count, Lateness, Totals};
+use store::monitoring::{AmountTotals, Count, Lateness, Totals};
 
 use super::axis::{Axis, Unit};
 use super::{Charts, Period};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use store::Count;
+use store::monitoring::Count;
 
 use crate::format::{count, duration_in, group_size, number, rate, short_number, sum};
 use crate::layout::Layout;

@@ -2,7 +2,8 @@ use std::time::Duration;
 
 use askama::Template;
 use broker::QueueState;
-use store::{CircuitState, CircuitTarget, Count, ParkedGroup};
+use store::monitoring::{CircuitState, CircuitTarget, Count};
+use store::parked::ParkedGroup;
 
 use super::drawing::{self, PlacedCard};
 use super::line_breaks::width_of;

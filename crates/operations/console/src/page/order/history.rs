@@ -2,7 +2,8 @@
 //! actions, parked messages, and the trail: the steps that relay, worker and webhooks have recorded in the step log.
 
 use helpdesk::ActionDescription;
-use store::{ActionRow, ParkedEntry};
+use store::monitoring::ActionRow;
+use store::parked::ParkedEntry;
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;

@@ -7,7 +7,7 @@ mod tests;
 use helpdesk::Locale;
 use order::{Deadline, Hop, Lanes, TimerState};
 use shop::OrderView;
-use store::{RecordStatus, RefundRecord};
+use store::money::{RecordStatus, RefundRecord};
 use time::OffsetDateTime;
 
 use super::records::OrderRecords;

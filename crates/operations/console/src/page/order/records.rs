@@ -4,7 +4,9 @@ use helpdesk::{OrderState, Step};
 use order::OrderId;
 use outbox::{Timer, TimerFilter};
 use shop::{OrderError, OrderView, TimelineEntry};
-use store::{ActionRow, OperatorActions, OrderStepRow, ParkedEntry, ParkedTable, RefundRecord, Refunds};
+use store::money::{RefundRecord, Refunds};
+use store::monitoring::{ActionRow, OperatorActions, OrderStepRow};
+use store::parked::{ParkedEntry, ParkedTable};
 
 use crate::console::Console;
 
@@ -72,10 +74,10 @@ pub(super) async fn load(console: &Console, order: &OrderId, state: &OrderState)
     let timers = outbox::timers(&mut connection, &filter, ROWS_MAX as usize).await?;
     drop(connection);
 
-    let steps = store::order_steps(client, id, STEPS_MAX).await?;
+    let steps = store::monitoring::order_steps(client, id, STEPS_MAX).await?;
     let actions = OperatorActions::new(client.clone()).about(id, ROWS_MAX).await?;
     let parked = ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await?;
-    let in_outbox = store::waiting_in_outbox(client, id).await?;
+    let in_outbox = store::monitoring::waiting_in_outbox(client, id).await?;
 
     Ok(OrderRecords {
         order: view,

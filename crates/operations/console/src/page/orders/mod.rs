@@ -10,7 +10,7 @@ use anyhow::Result;
 use askama::Template;
 use axum::response::Response;
 use helpdesk::{BadSearchText, SearchText};
-use store::{OrderFilter, PARKED_ORDERS_MAX};
+use store::orders::list::{OrderFilter, PARKED_ORDERS_MAX};
 
 use self::line_notes::LineNotes;
 use self::selection::Selection;

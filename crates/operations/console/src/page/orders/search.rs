@@ -7,7 +7,8 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use helpdesk::{BadSearchText, Locale, SearchResult, SearchText, describe_orphan};
 use order::{Deadline, Money};
 use shop::OrderLine;
-use store::{ListedOrder, OrphanPayment, OrphanState};
+use store::orders::list::ListedOrder;
+use store::search::{OrphanPayment, OrphanState};
 
 use super::line_notes::{LineNotes, apply_pauses};
 use crate::console::Console;

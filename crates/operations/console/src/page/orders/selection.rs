@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use order::OrderStatus;
-use store::{OrderFilter, PageCursor};
+use store::orders::PageCursor;
+use store::orders::list::OrderFilter;
 
 use crate::format::encode;
 use crate::parameters::Parameters;

@@ -4,7 +4,9 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
-use store::{ListRequest, OrderFilter, OrderList, Pauses, StoreError};
+use store::StoreError;
+use store::orders::list::{ListRequest, OrderFilter, OrderList};
+use store::pause::Pauses;
 use time::OffsetDateTime;
 use tokio::time::timeout;
 
@@ -65,12 +67,12 @@ async fn load_as_stated(console: &Console, selection: &Selection, orders_max: us
         after: selection.after.clone(),
         orders_max,
     };
-    let mut page = match store::list_orders(client, &request).await {
+    let mut page = match store::orders::list::list_orders(client, &request).await {
         // The query planner may have chosen a worse index of the shop's table.
         Err(StoreError::Slow(reason)) if selection.filter != OrderFilter::Parked => {
             bail!(
                 "{reason}; if no transaction locks the orders, {}",
-                store::list_index_advice(client).await?
+                store::check::list_index_advice(client).await?
             )
         }
         page => page?,
@@ -84,7 +86,7 @@ async fn load_as_stated(console: &Console, selection: &Selection, orders_max: us
     console.mark_unclassified(statuses).await?;
 
     let index_advice = if page.lacks_index {
-        Some(store::list_index_advice(client).await?)
+        Some(store::check::list_index_advice(client).await?)
     } else {
         None
     };

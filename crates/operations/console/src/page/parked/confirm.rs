@@ -2,7 +2,8 @@
 
 use askama::Template;
 use axum::response::Response;
-use store::{ParkedState, ParkedTable, StoreError};
+use store::StoreError;
+use store::parked::{ParkedState, ParkedTable};
 
 use super::selection::{back_path, selected_messages};
 use crate::console::ConsoleState;

@@ -3,7 +3,7 @@
 use askama::Template;
 use axum::response::Response;
 use helpdesk::ParkedAdvice;
-use store::ParkedGroup;
+use store::parked::ParkedGroup;
 
 use super::selection::can_requeue;
 use crate::console::ConsoleState;

@@ -2,7 +2,8 @@
 
 use askama::Template;
 use axum::response::Response;
-use store::{IdRange, ParkedEntry, ParkedFilter, ParkedState, ParkedTable, StoreError};
+use store::StoreError;
+use store::parked::{IdRange, ParkedEntry, ParkedFilter, ParkedState, ParkedTable};
 
 use super::selection::operator_of;
 use crate::console::ConsoleState;

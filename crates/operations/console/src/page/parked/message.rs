@@ -5,7 +5,8 @@ use axum::extract::Path;
 use axum::response::Response;
 use helpdesk::ParkedAdvice;
 use serde_json::Value;
-use store::{ParkedRow, ParkedTable, StoreError};
+use store::StoreError;
+use store::parked::{ParkedRow, ParkedTable};
 
 use super::selection::{can_requeue, operator_of};
 use crate::console::ConsoleState;

@@ -1,7 +1,7 @@
 //! Selection of parked messages, as the confirmation page and the actions read it from their parameters.
 
 use order::ParkReason;
-use store::ParkedFilter;
+use store::parked::ParkedFilter;
 use worker::ParkedSelection;
 
 use crate::parameters::Parameters;

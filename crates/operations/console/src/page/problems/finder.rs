@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use broker::QueueState;
 use helpdesk::ActionDescription;
-use store::{CircuitState, CircuitTarget, Overview, WebhooksRole, process_findings};
+use store::check::{WebhooksRole, process_findings};
+use store::monitoring::{CircuitState, CircuitTarget, Overview};
 use support::finding::Code;
 use time::OffsetDateTime;
 

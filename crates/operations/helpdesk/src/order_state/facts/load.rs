@@ -8,11 +8,14 @@ use database::Client;
 use order::{Deadline, OrderId, ParkReason};
 use shop_orders::OrderBackend as _;
 use shop_types::ShopStatus;
-use store::group::Groups;
-use store::{
-    CircuitTarget, CopiedOrder, HookCalls, ItemReply, OrderChecks, OrderStep, ParkedTable, Pauses, PostgresStore,
-    Processes, StoreError,
-};
+use store::StoreError;
+use store::money::group::Groups;
+use store::monitoring::{CircuitTarget, OrderStep, Processes};
+use store::orders::order_checks::OrderChecks;
+use store::orders::remote::{CopiedOrder, HookCalls};
+use store::orders::{ItemReply, PostgresStore};
+use store::parked::ParkedTable;
+use store::pause::Pauses;
 
 use super::rows::{Context, Obstacles, OrderFacts, OrderTrade, ParkedMessage, ShopReading};
 use crate::helpdesk::{Helpdesk, ShopAccess};
@@ -139,7 +142,7 @@ async fn obstacles(client: &Client, id: &OrderId, facts: &OrderFacts) -> Result<
     let call = HookCalls::new(client.clone()).last(&[id]).await?.remove(id);
     let running = || OrderError::Unfinished.to_string();
 
-    let steps = store::order_steps(client, id.as_str(), ROWS_MAX).await?;
+    let steps = store::monitoring::order_steps(client, id.as_str(), ROWS_MAX).await?;
     let attempts = [OrderStep::Blocked, OrderStep::GatewayQueried].map(OrderStep::as_str);
     let last_attempt = steps.iter().rfind(|step| attempts.contains(&step.step.as_str()));
 

@@ -3,8 +3,8 @@
 use order::Money;
 use postgres_from_row::FromRow;
 use shop_types::ShopOrder;
-use store::group::Group;
-use store::{CurrentOutcome, OperatorReason};
+use store::money::group::Group;
+use store::money::{CurrentOutcome, OperatorReason};
 use time::OffsetDateTime;
 
 /// Input from which the state of an order is derived.

@@ -2,7 +2,7 @@
 
 use order::{Deadline, OrderId};
 use shop_types::{ShopOrder, ShopStatus};
-use store::CurrentOutcome;
+use store::money::CurrentOutcome;
 use time::{Duration, OffsetDateTime};
 
 use crate::order_state::facts::{
@@ -37,7 +37,7 @@ impl Location {
         };
 
         OrderFacts {
-            group: store::group::Group::default(),
+            group: store::money::group::Group::default(),
             context: Context {
                 now: minute(20),
                 is_remote: self.is_remote(),

@@ -1,7 +1,7 @@
 //! Facts for every situation, each with the expected code and step, and a part of the English headline.
 
 use shop_types::ShopStatus::{Cancelled, Closed, Paid, Pending, Unclassified};
-use store::CurrentOutcome::{Applied, Deciding, LeftToShop, Operator, Refunded, Refunding, Unknown};
+use store::money::CurrentOutcome::{Applied, Deciding, LeftToShop, Operator, Refunded, Refunding, Unknown};
 
 use super::builder::{Location, minute};
 use crate::order_state::facts::{OrderFacts, ParkedMessage, ShopReading};

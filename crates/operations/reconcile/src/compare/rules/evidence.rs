@@ -2,7 +2,7 @@
 
 use gateway_statements::Period;
 use shop_types::GatewayName;
-use store::Creation;
+use store::orders::Creation;
 use time::Duration;
 
 use crate::compare::coverage::{Coverage, Rows};

@@ -39,7 +39,7 @@ impl Periodic for HeldOrders {
     }
 
     async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
-        if let Some(finding) = store::held_orders_finding(&self.client).await?
+        if let Some(finding) = store::check::held_orders_finding(&self.client).await?
             && self.reported.as_ref() != Some(&finding)
         {
             tracing::warn!(advice = finding.advice, "{}: {}", finding.object, finding.problem);

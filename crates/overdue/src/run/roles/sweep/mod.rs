@@ -9,7 +9,7 @@ mod tidy;
 use database::Client;
 use futures_util::FutureExt as _;
 use reconcile::DailyReconciliation;
-use store::Mode;
+use store::mode::Mode;
 use worker::Sweep;
 
 use self::prune::Prune;

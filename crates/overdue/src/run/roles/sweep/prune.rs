@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{Leadership, LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{Pruning, StoreError};
+use store::StoreError;
+use store::orders::pruning::Pruning;
 use worker::WorkerMetrics;
 
 /// The pause after a run is `REST_FACTOR` times as long as the run took, within these limits. It grows with the run

@@ -13,7 +13,8 @@ use dry_run::{Follower, OrderDiscovery};
 use futures_util::future::OptionFuture;
 use periodic::Runner;
 use shop_orders::{OrderSearch, UpcomingOrders};
-use store::{Mode, WatchLog};
+use store::mode::Mode;
+use store::watch::WatchLog;
 
 use super::held_orders::HeldOrders;
 use crate::order_location::OrderLocation;
@@ -31,7 +32,7 @@ pub(super) async fn run(
 ) {
     // `period` is the current or last dry run, or `None` if the deployment has never watched.
     let period = loop {
-        match store::watch_period(&client).await {
+        match store::mode::watch_period(&client).await {
             Ok(period) => break period,
             Err(_) => tokio::time::sleep(RETRY_EVERY).await,
         }

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use store::{OperatorActions, OrderChecks, Processes, StatementDays, StoreError};
+use store::StoreError;
+use store::monitoring::{OperatorActions, Processes};
+use store::orders::order_checks::OrderChecks;
+use store::reconciliation::StatementDays;
 
 /// Interval between searches for orders that the shop's own SQL has deleted or reopened, and whose stock is to be
 /// settled.
@@ -35,8 +38,8 @@ impl Periodic for StockRepairs {
     }
 
     async fn round(&mut self, _: &Progress) -> Result<Next, StoreError> {
-        store::settle_reopened_stock(&self.0).await?;
-        store::return_freed_stock(&self.0).await?;
+        store::orders::stock_repairs::settle_reopened_stock(&self.0).await?;
+        store::orders::stock_repairs::return_freed_stock(&self.0).await?;
         Ok(Next::Scheduled)
     }
 
@@ -60,15 +63,15 @@ impl Periodic for Tidy {
         let client = &self.0;
 
         // If the clocks of process and database differ, recent rows could seem old. The sweep then gives up the lead.
-        if store::clock_difference(client).await?.is_some() {
+        if store::check::clock_difference(client).await?.is_some() {
             return Ok(Next::Standby);
         }
 
         Processes::new(client.clone()).tidy().await?;
         OperatorActions::new(client.clone()).tidy().await?;
-        store::tidy_unreserved_orders(client).await?;
+        store::orders::stock_repairs::tidy_unreserved_orders(client).await?;
 
-        while store::delete_old_steps(client).await? {
+        while store::monitoring::delete_old_steps(client).await? {
             progress.rest(PAUSE).await;
         }
         while StatementDays::new(client.clone()).delete_old().await? {

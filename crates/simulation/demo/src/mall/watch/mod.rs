@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use database::Client;
 use shop::Counts;
-use store::Comparison;
+use store::watch::Comparison;
 use support::boxed;
 use support::plural::counted;
 use tokio::sync::Mutex;
@@ -89,7 +89,8 @@ impl DemoShop for ShopWithJob {
             return Ok(false);
         }
 
-        let comparison = store::compare(&self.client, store::WatchRecords::Latest, None, u32::MAX).await?;
+        let comparison =
+            store::watch::compare(&self.client, store::watch::WatchRecords::Latest, None, u32::MAX).await?;
         Ok(self.facts(comparison).await?.problems().is_empty())
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_sim::State;
 use mall_sim::{OrderState, StoredOrder};
-use store::{Comparison, OrderGroup, WatchedOrder};
+use store::watch::{Comparison, OrderGroup, WatchedOrder};
 
 /// Data that is collected at the end of the demo.
 pub(super) struct Facts {

@@ -1,14 +1,14 @@
 use super::{PAID, group, paid_with, payment};
-use crate::CurrentOrder::{Ended, Paid, Pending, Unclassified};
-use crate::OperatorReason::{
+use crate::money::OperatorReason::{
     KeptPaymentChanged, MissedByShop, OlderThanOrder, OnlyPayment, OtherPayment, PaidAfterRefund, ResolvedButWaiting,
     UnclearSurplus, WrongAmount,
 };
-use crate::PaidWith::Unqueried;
-use crate::group::Funds::{Reduced, Returned};
-use crate::group::RefundOrigin::{Late, Operator, SecondPayment};
-use crate::group::RowState::{self, Accepted, Open, Requested, Resolved, Sent};
-use crate::group::{Difference, Group};
+use crate::money::group::Funds::{Reduced, Returned};
+use crate::money::group::RefundOrigin::{Late, Operator, SecondPayment};
+use crate::money::group::RowState::{self, Accepted, Open, Requested, Resolved, Sent};
+use crate::money::group::{Difference, Group};
+use crate::orders::CurrentOrder::{Ended, Paid, Pending, Unclassified};
+use crate::orders::PaidWith::Unqueried;
 
 fn differences(group: &Group) -> String {
     let describe = |difference: Difference<'_>| {

@@ -1,15 +1,15 @@
 use super::{PAID, group, paid_with, payment};
-use crate::CurrentOrder::{self, Ended, Missing, Paid, Pending, Unclassified, Unreadable};
-use crate::OperatorReason::{
+use crate::money::OperatorReason::{
     self, InvalidReport, JointPayment, KeptPaymentChanged, MissedByShop, OnlyPayment, OtherPayment, SurplusNow,
     SurplusUnverified, UnclearSurplus, WrongAmount,
 };
-use crate::PaidWith::{Stored, Unqueried};
-use crate::group::Decision::{Accept, Return};
-use crate::group::Funds::{self, Contested, Intact, Reduced, Returned, Unknown, Unreported};
-use crate::group::RefundOrigin::{Late, Operator, OperatorWhileUnpaid, SecondPayment};
-use crate::group::RowState::{self, Accepted, Requested, Resolved};
-use crate::group::{Clearance, Decision, Group, GroupPayment, Shown};
+use crate::money::group::Decision::{self, Accept, Return};
+use crate::money::group::Funds::{self, Contested, Intact, Reduced, Returned, Unknown, Unreported};
+use crate::money::group::RefundOrigin::{Late, Operator, OperatorWhileUnpaid, SecondPayment};
+use crate::money::group::RowState::{self, Accepted, Requested, Resolved};
+use crate::money::group::{Clearance, Group, GroupPayment, Shown};
+use crate::orders::CurrentOrder::{self, Ended, Missing, Paid, Pending, Unclassified, Unreadable};
+use crate::orders::PaidWith::{Stored, Unqueried};
 
 fn describe(clearance: Clearance) -> &'static str {
     match clearance {

@@ -5,7 +5,8 @@ mod gate;
 mod review;
 
 use super::{Entry, Funds, Group, GroupOrder, GroupPayment, Notice, Refund, RefundOrigin, Row, RowState};
-use crate::{CurrentOrder, OperatorReason, PaidWith};
+use crate::money::OperatorReason;
+use crate::orders::{CurrentOrder, PaidWith};
 
 const PAID: CurrentOrder = CurrentOrder::Paid(PaidWith::Unnamed);
 

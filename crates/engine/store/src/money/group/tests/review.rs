@@ -1,15 +1,15 @@
 use super::{PAID, group, paid_with, payment};
-use crate::CurrentOrder::{Ended, Missing, Pending, Unclassified, Unreadable};
-use crate::EntryChange::{self, Advise, EndKept, EndNotice, EndReturned, Reduce, RepeatAcceptance};
-use crate::OperatorReason::{
+use crate::money::EntryChange::{self, Advise, EndKept, EndNotice, EndReturned, Reduce, RepeatAcceptance};
+use crate::money::OperatorReason::{
     BeforeStart, CancelledAgain, CancelledByShop, FoundInStatement, InvalidReport, JointPayment, KeptPaymentChanged,
     MissedByShop, OldOrder, OlderThanOrder, OnlyPayment, OtherPayment, PaidAfterClose, PaidAfterRefund,
     RefundedAtGateway, ResolvedButWaiting, UnclassifiedOrder, UnclearSurplus, UnknownOrder, WrongAmount,
 };
-use crate::group::Funds::{Contested, Intact, Reduced, Returned, Unknown};
-use crate::group::RefundOrigin::{Late, SecondPayment};
-use crate::group::RowState::{Open, Resolved, Sent};
-use crate::group::{Difference, Group, GroupChange};
+use crate::money::group::Funds::{Contested, Intact, Reduced, Returned, Unknown};
+use crate::money::group::RefundOrigin::{Late, SecondPayment};
+use crate::money::group::RowState::{Open, Resolved, Sent};
+use crate::money::group::{Difference, Group, GroupChange};
+use crate::orders::CurrentOrder::{Ended, Missing, Pending, Unclassified, Unreadable};
 
 /// Returns the only change, which must be that of an open row.
 fn change(group: &Group) -> Option<EntryChange> {

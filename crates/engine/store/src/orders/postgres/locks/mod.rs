@@ -18,8 +18,9 @@ use tokio_postgres::{Error, Row};
 
 use self::locked_rows::{LockedRow, LockedRows};
 use self::pipelined_transaction::{COMMIT, PipelinedTransaction, begin};
+use crate::StoreError;
+use crate::orders::ItemReply;
 use crate::sql::{Columns, DatabaseClock, Failure, arguments};
-use crate::{ItemReply, StoreError};
 
 /// Result of a statement that has run for those orders of a call that could be locked.
 pub(crate) struct BatchResult {

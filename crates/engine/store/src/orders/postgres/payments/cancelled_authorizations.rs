@@ -3,8 +3,9 @@
 use database::Client;
 
 use super::report_columns::report_columns;
+use crate::StoreError;
+use crate::orders::UnmatchedPayment;
 use crate::sql::arguments;
-use crate::{StoreError, UnmatchedPayment};
 
 /// Creates an entry for an operator, once per authorization. No money was received, so there is nothing to decide.
 /// Returns true if the entry is new.

@@ -6,8 +6,9 @@ use database::Client;
 use order::OrderId;
 
 use super::received_payments;
+use crate::StoreError;
+use crate::orders::{EarlyQuery, ReceivedPayment};
 use crate::sql::bigint;
-use crate::{EarlyQuery, ReceivedPayment, StoreError};
 
 /// Time within which a found payment is expected to be decided. The sweep takes over afterwards, so this must exceed
 /// the delay of `overdue_recordable_at`.

@@ -5,8 +5,9 @@ use std::time::Duration;
 use database::Client;
 
 use super::report_columns::{report_columns, storable};
+use crate::StoreError;
+use crate::orders::ReceivedPayment;
 use crate::sql::{arguments, array_of};
-use crate::{ReceivedPayment, StoreError};
 
 /// Stores reported payments before they are decided, so that none is lost. The decision is expected within `wait`.
 pub(crate) async fn record(client: &Client, payments: &[ReceivedPayment], wait: Duration) -> Result<(), StoreError> {

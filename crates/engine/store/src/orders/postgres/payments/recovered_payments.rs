@@ -4,8 +4,9 @@ use database::Client;
 use order::Money;
 use tokio_postgres::Row;
 
+use crate::StoreError;
+use crate::orders::Payment;
 use crate::sql::array_of;
-use crate::{Payment, StoreError};
 
 /// Counts those payments that are recovered and not counted yet, and returns their amounts.
 pub(crate) async fn count(client: &Client, payments: &[Payment]) -> Result<Vec<Money>, StoreError> {

@@ -2,7 +2,7 @@
 
 use order::{Money, is_currency};
 
-use crate::ReceivedPayment;
+use crate::orders::ReceivedPayment;
 use crate::sql::{Columns, array_of};
 
 /// Returns order IDs, gateways, trade numbers, transactions, amounts, currencies and times of the payments.

@@ -2,8 +2,9 @@
 
 use database::Client;
 
+use crate::StoreError;
+use crate::orders::{TradeFinding, TradeNote};
 use crate::sql::{accepted_clock_range, array_of};
-use crate::{StoreError, TradeFinding, TradeNote};
 
 /// Prefix of the numbers of trades that belong to a combined payment: `combined:PAYMENT:TRADE`.
 const COMBINED: &str = "combined:";

@@ -3,8 +3,9 @@
 use database::Client;
 
 use super::report_columns::{report_columns, storable};
+use crate::StoreError;
+use crate::orders::UnmatchedPayment;
 use crate::sql::arguments;
-use crate::{StoreError, UnmatchedPayment};
 
 /// Decides about payments that cannot be credited to an order. Returns true if one of them needs an operator.
 pub(crate) async fn record(client: &Client, payments: &[UnmatchedPayment]) -> Result<bool, StoreError> {

@@ -17,8 +17,9 @@ use database::{Arguments, Client};
 use order::{Deadline, OrderId};
 use time::OffsetDateTime;
 
+use crate::StoreError;
+use crate::orders::CloseRequest;
 use crate::sql::array_of;
-use crate::{CloseRequest, StoreError};
 
 /// Table of the closes that Overdue has started in a shop that does not remember them itself.
 #[derive(Clone)]

@@ -38,11 +38,10 @@ use self::upsert_columns::{ORDERS_MAX, UPSERT, UpsertColumns};
 use super::PostgresStore;
 use super::settle::close::{self, ClosedBy};
 use super::settle::{WITHHELD_PAYMENTS, pay};
+use crate::StoreError;
+use crate::orders::{Actor, CloseRequest, ClosedOrder, Orders as _, PageCursor, Payment, PaymentOutcome, StoreResult};
+use crate::pause::PauseGate;
 use crate::sql::{array_of, order_ids};
-use crate::{
-    Actor, CloseRequest, ClosedOrder, Orders as _, PageCursor, PauseGate, Payment, PaymentOutcome, StoreError,
-    StoreResult,
-};
 
 /// Table of the rows about remote orders.
 #[derive(Clone)]
@@ -89,7 +88,7 @@ impl RemoteOrderTable {
         &self.store
     }
 
-    /// Returns the position after the [backlog](crate::Backlog), if the sweep has reduced that in the last two minutes.
+    /// Returns the position after the [backlog](crate::orders::backlog::Backlog), if the sweep has reduced that in the last two minutes.
     pub async fn after_backlog(&self) -> Result<Option<PageCursor>, StoreError> {
         let find = "select (select backlog_before::text from order_book
                             where backlog_progress_at > statement_timestamp() - interval '2 minutes')";

@@ -7,9 +7,10 @@ use order::{Deadline, Money, OrderId, PaymentState};
 use shop_types::ShopStatus;
 use time::OffsetDateTime;
 
+use crate::StoreError;
 use crate::orders::postgres::PostgresStore;
+use crate::orders::{ItemReply, LoadedOrder};
 use crate::sql::order_ids;
-use crate::{ItemReply, LoadedOrder, StoreError};
 
 /// Access to the copies whose order may have been replaced, and to the table `replaced_orders`.
 pub struct ReusedIds {

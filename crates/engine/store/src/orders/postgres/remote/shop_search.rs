@@ -10,8 +10,10 @@ use shop_types::ShopOrder;
 use time::OffsetDateTime;
 
 use super::{ORDERS_MAX, UPSERT, UpsertColumns};
+use crate::StoreError;
+use crate::orders::PageCursor;
+use crate::orders::backlog::Backlog;
 use crate::sql::bigint;
-use crate::{Backlog, PageCursor, StoreError};
 
 /// Stored state of the search for orders in the tables of a shop: its position, and the orders that it has found.
 #[derive(Clone)]

@@ -9,7 +9,8 @@ use postgres_from_row::FromRow;
 use time::OffsetDateTime;
 
 use super::shop_clock::ShopClock;
-use crate::{CATCH_UP, StoreError};
+use crate::StoreError;
+use crate::mode::CATCH_UP;
 
 /// The table `shop_sightings`, and the columns of `order_book` that summarize it.
 #[derive(Clone)]

@@ -5,8 +5,9 @@ use database::Client;
 use order::OrderId;
 use support::finding::{Code, Finding};
 
+use crate::StoreError;
+use crate::orders::{TradeClose, TradeCloseLog};
 use crate::sql::{array_of, order_ids};
-use crate::{StoreError, TradeClose, TradeCloseLog};
 
 /// Maximum number of orders that the finding names.
 const NAMED_MAX: usize = 50;

@@ -7,8 +7,8 @@ use order::{OrderId, PaymentFacts, Prepay};
 use trace::TraceParent;
 
 use crate::orders::postgres::locks::{BatchResult, locked};
+use crate::orders::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, StoreResult};
 use crate::sql::{Columns, array_of, seconds};
-use crate::{Actor, CloseRequest, ClosedOrder, ItemReply, Reply, StoreResult};
 
 pub(crate) static CLOSE: LazyLock<String> =
     LazyLock::new(|| super::include_release_stock(include_str!("close_orders.sql")));

@@ -7,9 +7,10 @@ use order::OrderId;
 use shop_types::ShopView;
 use trace::TraceParent;
 
+use crate::StoreError;
 use crate::orders::postgres::locks::{BatchResult, locked};
+use crate::orders::{Actor, ItemReply, Payment, PaymentOutcome, Reply, StoreResult};
 use crate::sql::{Columns, array_of};
-use crate::{Actor, ItemReply, Payment, PaymentOutcome, Reply, StoreError, StoreResult};
 
 pub(crate) static PAY: LazyLock<String> =
     LazyLock::new(|| super::include_release_stock(include_str!("record_payments.sql")));

@@ -89,7 +89,7 @@ fn only_trades_that_the_same_gateway_has_reported_count_as_seen() {
         ("wechat", "other", false, (false, false)),
         ("alipay", "other", true, (false, false)),
     ] {
-        order.trades = vec![store::RecordedTrade {
+        order.trades = vec![store::orders::RecordedTrade {
             gateway: gateway.to_owned(),
             trade_no: trade_no.to_owned(),
             is_seen,

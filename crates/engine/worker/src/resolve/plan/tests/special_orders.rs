@@ -1,7 +1,7 @@
 //! Plans for orders that are on hold, extended or long overdue, and for trades with a history.
 
 use order::{PaymentState, Receipt};
-use store::{Creation, RecordedTrade};
+use store::orders::{Creation, RecordedTrade};
 
 use super::*;
 use crate::fakes::cny;
@@ -33,7 +33,7 @@ fn an_order_on_hold_stays_pending_unless_a_message_overrides_a_first_start_hold(
 
 #[test]
 fn money_that_was_returned_needs_an_operator_only_while_its_order_is_pending() {
-    use store::Mismatch::{Refunded, Returned};
+    use store::orders::Mismatch::{Refunded, Returned};
 
     for (status, left_minor, mismatch) in [
         (OrderStatus::Pending, 0, Refunded),

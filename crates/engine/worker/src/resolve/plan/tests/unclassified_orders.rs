@@ -1,6 +1,6 @@
 //! Orders that meet no condition of the shop file.
 
-use store::RecordedTrade;
+use store::orders::RecordedTrade;
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! The state of a batch between its rounds.
 
 use order::{PaymentFacts, Receipt, Verdict};
-use store::TradeFinding;
+use store::orders::TradeFinding;
 
 use super::*;
 use crate::call::failure_history::FailureHistory;

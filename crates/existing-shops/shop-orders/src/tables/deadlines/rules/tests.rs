@@ -1,6 +1,6 @@
 //! All times are minutes since the row was first seen.
 
-use store::ShopClock;
+use store::orders::remote::ShopClock;
 
 use super::*;
 
