@@ -2,8 +2,7 @@
 
 use connector::SkipReason;
 use database::Purpose;
-use helpdesk::{Helpdesk, SearchGap, ShopAccess};
-use store::search::MatchedField;
+use helpdesk::{Helpdesk, MatchedField, SearchGap, ShopAccess};
 use tests::{Proxy, World, eventually, found_orders, search};
 
 use crate::shop::{Shop, findings, load, problems};

@@ -12,9 +12,9 @@ use store::money::{RefundProgress, Refunds};
 use store::orders::order_location::{OrderLocation, register_order_location};
 use store::orders::sweep_lock::{SweepLock, has_sweep_leader};
 use store::orders::{Actor, EarlyTimeout, ItemReply};
-use store::timers::{FireRequest, Timers};
 use tests::{Stock, World, eventually};
 use time::OffsetDateTime;
+use worker::timers::{FireRequest, Timers};
 
 use crate::closing::close_request;
 use crate::sweep::start_sweep_process;

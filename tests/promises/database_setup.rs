@@ -140,7 +140,7 @@ async fn the_advice_fixes_unlogged_tables_row_security_and_missing_privileges() 
         "may insert orders, but not",
     ] {
         let find_problem = async || {
-            let findings = store::check::setup_findings(&client).await.unwrap();
+            let findings = doctor::database_setup::setup_findings(&client).await.unwrap();
             findings.into_iter().find(|finding| finding.problem.contains(problem))
         };
         let finding = find_problem().await.expect(problem);
@@ -168,7 +168,7 @@ async fn roles_used_only_by_another_database_are_not_checked() {
     let create = "do $$ begin create role overdue_mirror; exception when duplicate_object then null; end $$";
     world.execute(create).await;
 
-    let findings = store::check::setup_findings(&world.client(1, Purpose::Shop))
+    let findings = doctor::database_setup::setup_findings(&world.client(1, Purpose::Shop))
         .await
         .unwrap();
     assert!(

@@ -81,7 +81,7 @@ async fn every_role_that_serves_metrics_can_count_overdue_orders() {
     let roles = DatabaseRoles::create(&world).await;
 
     for role in ["relay", "worker", "api", "webhooks", "console"] {
-        let counts = store::check::overdue_counts(&roles.client(role, Purpose::Shop), Duration::ZERO).await;
+        let counts = doctor::health::overdue_counts(&roles.client(role, Purpose::Shop), Duration::ZERO).await;
         assert!(counts.is_ok(), "{role}: {counts:?}");
     }
 

@@ -6,10 +6,10 @@ use database::Purpose;
 use gateway_sim::{Call, InjectedFault};
 use reqwest::StatusCode;
 use serde_json::{Value, json};
-use store::reminders::{ReminderAction, ReminderSearch, Reminders};
 use tests::{
     DatabaseRoles, EndpointFile, Receiver, ShopService, World, endpoint, eventually, fast_gateway_command, simulator,
 };
+use worker::reminders::table::{ReminderAction, ReminderSearch, Reminders};
 
 use crate::api::Server;
 use crate::event_items::outbox_events;

@@ -87,7 +87,7 @@ pub(crate) fn start_remote_sweep(world: &World, shop: &ShopService, gateways: &G
     let shutdown = CancellationToken::new();
     let client = world.client(2, Purpose::Settle);
     let timers = SharedTimers::new(
-        store::timers::Timers::new(client.clone()),
+        worker::timers::Timers::new(client.clone()),
         None,
         gateways.metrics(),
         shutdown.clone(),

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use database::Purpose;
 use periodic::Runner;
-use store::timers::Timers;
 use tests::{Process, Stock, WorkerCounters, World, eventually, fast_gateway_settings, gateways, simulator};
 use tokio_util::sync::CancellationToken;
+use worker::timers::Timers;
 use worker::{GatewaySettings, Gateways, SharedTimers, Sweep, SweepSettings, WorkerMetrics};
 
 pub(crate) const FAST_SWEEP: SweepSettings = SweepSettings {

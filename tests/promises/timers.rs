@@ -10,10 +10,10 @@ use order::{Deadline, TimerId, TimerState};
 use outbox::{Timer, TimerDue, arm_timer, cancel_timer, timer};
 use serde_json::Value;
 use store::orders::ItemReply;
-use store::timers::{FireRequest, Timers};
 use tests::{AmqpClient, Roles, World, eventually};
 use time::OffsetDateTime;
 use worker::OutcomeKind;
+use worker::timers::{FireRequest, Timers};
 
 use crate::events::{assert_message, asyncapi_document};
 

@@ -1,4 +1,4 @@
-//! `store/src/attention`: the rows of the list of problems, and their order.
+//! `helpdesk/src/attention/records`: the rows of the list of problems, and their order.
 
 use database::Purpose;
 use helpdesk::{AttentionCursor, Helpdesk, Language, Locale, ShopAccess};

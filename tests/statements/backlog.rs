@@ -27,7 +27,7 @@ async fn released_backlog() -> (World, Backlog) {
 }
 
 async fn late_count(world: &World) -> i64 {
-    let counts = store::check::overdue_counts(&world.client(1, Purpose::Shop), REPORTING_GRACE).await;
+    let counts = doctor::health::overdue_counts(&world.client(1, Purpose::Shop), REPORTING_GRACE).await;
     counts.unwrap().without_trade
 }
 

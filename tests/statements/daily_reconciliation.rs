@@ -2,12 +2,11 @@
 
 use database::Purpose;
 use order::{OrderStatus, ReportedPayment};
-use reconcile::{ListedOrder, OrderState, assign_payment};
+use reconcile::{DayResult, ListedOrder, OrderState, StatementDays, assign_payment};
 use store::money::{Entries, Refunds};
 use store::orders::{Mismatch, ReceivedPayment, UnmatchedPayment};
 use store::reconciliation::{
-    DayResult, DifferenceKey, DifferenceKind, Differences, StatementDays, StatementStatus, StoredHandling,
-    UnknownPayment, UnknownPayments,
+    DifferenceKey, DifferenceKind, Differences, StatementStatus, StoredHandling, UnknownPayment, UnknownPayments,
 };
 use tests::World;
 use time::{Date, Duration, OffsetDateTime};

@@ -3,9 +3,9 @@
 use database::Purpose;
 use order::{Deadline, TimerId};
 use store::orders::ItemReply;
-use store::timers::{FireRequest, TimerCommand, Timers};
 use tests::{World, read_by};
 use time::OffsetDateTime;
+use worker::timers::{FireRequest, TimerCommand, Timers};
 
 use crate::rows::{arrange, assert_rows};
 

@@ -1,13 +1,13 @@
 //! `monitoring/*.sql`: the counts of the console, and the totals per minute.
 
+use console::queries::Overview;
 use database::Purpose;
-use store::monitoring::Overview;
 use tests::World;
 
 use crate::rows::{arrange, assert_rows, insert_orders};
 
 async fn overview(world: &World) -> Overview {
-    store::monitoring::overview(&world.client(1, Purpose::Shop))
+    console::queries::overview(&world.client(1, Purpose::Shop))
         .await
         .unwrap()
 }

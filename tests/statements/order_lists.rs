@@ -1,8 +1,9 @@
 //! `orders/list`: the orders that the console lists.
 
+use console::queries::{ListRequest, PARKED_ORDERS_MAX, list_orders};
 use database::{Client, Purpose};
 use order::OrderStatus;
-use store::orders::list::{ListRequest, OrderFilter, PARKED_ORDERS_MAX, list_orders};
+use store::orders::order_list::OrderFilter;
 use tests::{World, read_by};
 
 use crate::rows::{arrange, insert_orders};

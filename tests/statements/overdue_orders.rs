@@ -56,10 +56,10 @@ async fn sweep_counts_overview_and_audit_find_the_same_orders() {
         expected.map(id)
     );
 
-    let counts = store::check::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
+    let counts = doctor::health::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
     assert_eq!((counts.without_trade, counts.at_gateway), (2, 1));
     assert_eq!(
-        store::monitoring::overview(&client).await.unwrap().overdue.count.number,
+        console::queries::overview(&client).await.unwrap().overdue.count.number,
         3
     );
 
@@ -81,10 +81,10 @@ async fn delays_that_a_pause_explains_raise_no_alarm() {
     ] {
         arrange(&world, pause).await;
 
-        let counts = store::check::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
+        let counts = doctor::health::overdue_counts(&client, REPORTING_GRACE).await.unwrap();
         assert_eq!((counts.without_trade, counts.at_gateway), (0, 0), "{pause}");
         assert_eq!(
-            store::monitoring::overview(&client).await.unwrap().overdue.count.number,
+            console::queries::overview(&client).await.unwrap().overdue.count.number,
             0,
             "{pause}"
         );
@@ -96,7 +96,7 @@ async fn delays_that_a_pause_explains_raise_no_alarm() {
 
     arrange(&world, "update pauses set ended_at = now() - interval '2 minutes'").await;
     assert_eq!(
-        store::monitoring::overview(&client).await.unwrap().overdue.count.number,
+        console::queries::overview(&client).await.unwrap().overdue.count.number,
         3
     );
     world.close().await;

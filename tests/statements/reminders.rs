@@ -2,8 +2,8 @@
 
 use database::Purpose;
 use order::Deadline;
-use store::reminders::{DueReminder, ReminderAction, ReminderSearch, Reminders};
 use tests::World;
+use worker::reminders::table::{DueReminder, ReminderAction, ReminderSearch, Reminders};
 
 use crate::rows::{HOUR, arrange, assert_rows, id, insert_orders, query_strings};
 

@@ -1,7 +1,8 @@
 //! `results.sql` and `tidy.sql`: the totals on the console's start page.
 
+use console::queries::Results;
 use database::Purpose;
-use store::monitoring::{AmountTotals, Processes, Results};
+use store::monitoring::{AmountTotals, Processes};
 use store::orders::Actor;
 use tests::World;
 use time::{Duration, OffsetDateTime};
@@ -10,7 +11,7 @@ use crate::rows::{arrange, assert_rows, id, insert_orders};
 
 async fn results(world: &World, days: i64) -> Results {
     let start = OffsetDateTime::now_utc() - Duration::days(days);
-    store::monitoring::results_since(&world.client(1, Purpose::Shop), start)
+    console::queries::results_since(&world.client(1, Purpose::Shop), start)
         .await
         .unwrap()
 }

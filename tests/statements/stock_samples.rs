@@ -1,7 +1,7 @@
 //! `stock_sample.sql` and `trial_order.sql`: the orders with which checks show what a close does to the stock.
 
 use database::Purpose;
-use store::watch::SampledItem;
+use dry_run::stock_changes::SampledItem;
 use tests::{World, read};
 
 use crate::rows::{arrange, assert_table, insert_orders};
@@ -24,7 +24,7 @@ async fn world_with_orders(ids: &str) -> World {
 }
 
 async fn sample(world: &World) -> Vec<SampledItem> {
-    store::watch::stock_sample(&world.client(1, Purpose::Shop), 10)
+    dry_run::stock_changes::stock_sample(&world.client(1, Purpose::Shop), 10)
         .await
         .unwrap()
 }
@@ -84,7 +84,7 @@ async fn the_trial_close_prefers_an_order_with_a_deadline_and_reserved_stock() {
         insert into unreserved_orders (order_id) values ('unreserved')";
     arrange(&world, differences).await;
 
-    let choice = read("crates/engine/store/src/check/trial_order.sql");
+    let choice = read("crates/operations/doctor/src/database_setup/trial_order.sql");
 
     assert_table(&world, &choice, &[["reserved", "true"]]).await;
     world.close().await;

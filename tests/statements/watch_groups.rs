@@ -1,8 +1,9 @@
 //! `watch/groups.sql`: how the dry run report groups orders, by comparing Overdue's decisions with the shop's own job.
 
 use database::Purpose;
+use dry_run::comparison::{Comparison, OrderGroup};
 use serde_json::json;
-use store::watch::{Comparison, OrderGroup, WatchRecords};
+use store::watch::WatchRecords;
 use tests::World;
 
 use crate::rows::arrange;
@@ -29,7 +30,7 @@ async fn build_report(world: &World, common: &str, cases: &[(&str, &str)]) -> Co
     }
     arrange(world, &statements).await;
 
-    store::watch::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100)
+    dry_run::comparison::compare(&world.client(1, Purpose::Shop), WatchRecords::Latest, None, 100)
         .await
         .unwrap()
 }

@@ -1,9 +1,10 @@
 //! The order list: filters, sorting and pagination, for orders in Overdue's table, behind a view, or in a service.
 
+use console::queries::ListRequest;
 use database::Purpose;
 use order::OrderStatus;
 use store::orders::PageCursor;
-use store::orders::list::{ListRequest, OrderFilter};
+use store::orders::order_list::OrderFilter;
 use tests::{Fault, SHOP_KEY, ShopService, World, read, read_by};
 
 use super::stage::TestConsole;
@@ -288,7 +289,7 @@ pub(super) async fn assert_pages_read_little(world: &World, table: &str) {
             };
             let list = async {
                 assert!(
-                    !store::orders::list::list_orders(&client, &request)
+                    !console::queries::list_orders(&client, &request)
                         .await
                         .unwrap()
                         .lacks_index

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use database::Purpose;
-use helpdesk::{Helpdesk, SearchGap, ShopAccess};
-use store::search::OrphanState;
+use helpdesk::{Helpdesk, OrphanState, SearchGap, ShopAccess};
 use tests::{DatabaseRoles, Fault, ShopService, World, found_orders, search};
 
 use super::stage::{TestConsole, redirect_path};

@@ -2,7 +2,7 @@
 
 use database::Purpose;
 use gateway_sim::{InjectedFault, Simulator, statement_day};
-use store::reconciliation::StatementDays;
+use reconcile::StatementDays;
 use tests::{DatabaseRoles, World, eventually, simulator, wechat_environment};
 use time::{Duration, OffsetDateTime};
 

@@ -81,7 +81,7 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
     shop.world.execute("delete from outbox").await;
     shop.world.assert_audit_clean().await;
     assert_eq!(
-        store::check::overdue_counts(&client, store::sql::REPORTING_GRACE)
+        doctor::health::overdue_counts(&client, store::sql::REPORTING_GRACE)
             .await
             .unwrap()
             .at_gateway,
@@ -92,7 +92,7 @@ async fn a_waiting_order_raises_an_alarm_only_if_its_last_report_is_old() {
         .execute("update payments set under_way_at = now() - interval '1 day'")
         .await;
     assert_eq!(
-        store::check::overdue_counts(&client, store::sql::REPORTING_GRACE)
+        doctor::health::overdue_counts(&client, store::sql::REPORTING_GRACE)
             .await
             .unwrap()
             .at_gateway,

@@ -8,9 +8,9 @@ use order::{Deadline, TimerState};
 use outbox::{TimerDue, arm_timer, cancel_timer};
 use sqlx::Connection as _;
 use store::orders::ItemReply;
-use store::timers::{FireRequest, Timers};
 use tests::{World, eventually};
 use worker::OutcomeKind;
+use worker::timers::{FireRequest, Timers};
 
 use super::{
     SUBSCRIBER, arm_after, load_fire_request, load_timer, outbox_count, start_relay_and_worker, subscribe_to_timers,

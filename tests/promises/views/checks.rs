@@ -48,7 +48,7 @@ async fn trial_close_detects_triggers_that_discard_changes() {
     let world = shop_with_views().await;
     let client = world.client(1, Purpose::Shop);
     let first_problem = async || {
-        store::check::try_closing(&client)
+        doctor::database_setup::try_closing(&client)
             .await
             .unwrap()
             .failed
@@ -73,7 +73,7 @@ async fn a_close_that_cannot_be_tried_is_not_verified() {
         .await;
     let roles = DatabaseRoles::create(&world).await;
     let assert_not_verified = async |role: &str, reason: &str| {
-        let evidence = store::check::try_closing(&roles.client(role, Purpose::Shop))
+        let evidence = doctor::database_setup::try_closing(&roles.client(role, Purpose::Shop))
             .await
             .unwrap();
         assert!(evidence.failed.is_empty(), "{evidence:?}");
@@ -105,11 +105,14 @@ async fn a_close_that_cannot_be_tried_is_not_verified() {
 async fn incompatible_stock_model_gets_the_advice_to_use_a_shop_file() {
     let world = shop_with_views().await;
     let client = world.client(1, Purpose::Shop);
-    assert_eq!(store::check::view_assumptions(&client).await.unwrap().failed, []);
+    assert_eq!(
+        doctor::database_setup::view_assumptions(&client).await.unwrap().failed,
+        []
+    );
 
     // The order is paid, but its stock stays reserved.
     world.execute("update shop.orders set status = 'paid'").await;
-    let evidence = store::check::view_assumptions(&client).await.unwrap();
+    let evidence = doctor::database_setup::view_assumptions(&client).await.unwrap();
     assert!(evidence.failed[0].advice.contains("docs/shop-file.md"), "{evidence:?}");
     assert!(
         evidence
@@ -123,7 +126,11 @@ async fn incompatible_stock_model_gets_the_advice_to_use_a_shop_file() {
         drop view inventory;
         create view inventory as select sku_id, available - reserved as available, reserved from shop.inventory";
     world.execute(computed).await;
-    let advice = store::check::view_findings(&client).await.unwrap().remove(0).advice;
+    let advice = doctor::database_setup::view_findings(&client)
+        .await
+        .unwrap()
+        .remove(0)
+        .advice;
     assert!(advice.contains("docs/shop-file.md"), "{advice}");
     assert!(!advice.contains("plain column"), "{advice}");
     world.close().await;

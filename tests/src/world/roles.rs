@@ -8,9 +8,9 @@ use periodic::Runner;
 use relay::{Relay, RelayMetrics, RelaySettings};
 use store::money::{Refunds, Trades};
 use store::orders::{DirectClose, OrderStore, PostgresStore};
-use store::timers::Timers;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
+use worker::timers::Timers;
 use worker::{
     Gateways, Notifications, OutcomeKind, PipelineSettings, Refunder, SharedStore, SharedTimers, Worker, WorkerMetrics,
 };

@@ -18,6 +18,7 @@ mod checked_connection;
 mod client;
 mod clock;
 mod connector;
+pub mod driver;
 mod encoding;
 mod error;
 mod external;

@@ -1,22 +1,19 @@
 //! Loads orders, closes them at their deadline and records their payments, in PostgreSQL. The worker does this through
-//! the interface [`orders::OrderStore`], which the crate `shop-orders` also implements for orders in the shop's own database or
-//! service. Everything else that Overdue stores in its database is here, too.
+//! the interface [`orders::OrderStore`], which the crate `shop-orders` also implements for orders in the shop's own
+//! database or service. A statement belongs here if it changes orders or money, or if several crates need it. Any other
+//! is in the crate of its feature.
 //!
 //! Start with `orders/order_store.rs`, the interface. Then read `orders/postgres/settle`, which closes orders.
 //!
 //! | folder | topic |
 //! | --- | --- |
 //! | `orders` | the interface, its implementation in PostgreSQL, and rows about remote orders |
-//! | `timers` | deadlines without an order |
-//! | `reminders` | reminders before the deadline |
 //! | `money` | gateways, trades and refunds |
 //! | `reconciliation` | results of the comparison with the gateways' statements |
-//! | `search` | finds orders and payments by any of their numbers |
 //! | `parked` | messages that wait for an operator |
-//! | `attention` | open problems from all of these, for the list of what needs an operator |
 //! | `mode` | whether the deployment watches or closes |
 //! | `watch` | what Overdue would have done with orders during a dry run |
-//! | `check` | checks for doctor, audit and metrics |
+//! | `check` | the audit, and checks that several crates share |
 //! | `pause` | periods in which no order closes by its deadline |
 //! | `monitoring` | data for the console: processes, steps of orders, actions of operators |
 //! | `registered_services`, `deployment_identity` | detection of a copied database, so that it uses no live service |
@@ -31,7 +28,6 @@
 //! - `order_book` has a single row (`is_only`) with facts about the deployment.
 //! - `split_part(gateway, '@', 1)` is a gateway's name without the suffix of a replaced merchant account.
 
-pub mod attention;
 pub mod check;
 pub mod deployment_identity;
 pub mod mode;
@@ -42,11 +38,8 @@ pub mod parked;
 pub mod pause;
 pub mod reconciliation;
 pub mod registered_services;
-pub mod reminders;
-pub mod search;
 pub mod sql;
 pub mod stopped_endpoints;
-pub mod timers;
 pub mod watch;
 
 pub use sql::StoreError;

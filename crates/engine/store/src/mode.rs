@@ -60,7 +60,7 @@ pub const CATCH_UP: Duration = Duration::from_hours(1);
 
 /// Statement that lets its transaction change orders during a dry run. The trigger function `overdue_watch_guard`
 /// rejects changes by sessions in which `overdue.is_program` is on, as it is in all of Overdue's.
-pub(crate) const UNGUARDED: &str = "set local overdue.is_program = off";
+pub const UNGUARDED: &str = "set local overdue.is_program = off";
 
 impl Mode {
     /// Returns the mode of the deployment.

@@ -4,7 +4,6 @@ use std::time::Duration;
 use broker::{Broker, Command, CommandAction, CommandMessage, CommandQueue, OutgoingMessage, Publisher};
 use order::{ParkReason, RetryReason};
 use store::orders::ItemReply;
-use store::timers::TimerCommand;
 use support::boxed;
 use support::plural::counted;
 use support::retry::{Delays, Policy};
@@ -13,6 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::resolve::shared_timers::{COMMANDS_PROBLEM, SharedTimers};
+use crate::timers::TimerCommand;
 
 /// `CommandHandler` executes the commands to arm and cancel timers that services send through RabbitMQ. A message may
 /// hold several commands. It is acknowledged after each of them was committed, parked, or published again for a retry.

@@ -23,7 +23,10 @@ mod money;
 mod early;
 
 // Publishes reminders before the deadline.
-mod reminders;
+pub mod reminders;
+
+// Stores timers, which are deadlines without an order.
+pub mod timers;
 
 // Queries and settles one order on request.
 mod check;
@@ -60,7 +63,6 @@ pub use parked::bulk::{BulkError, BulkProgress, ParkedSelection, RequeueResult, 
 pub use parked::recorder::ParkedRecorder;
 pub use receive::pipeline_settings::PipelineSettings;
 pub use receive::worker::Worker;
-pub use reminders::send_reminders;
 pub use resolve::passive_close::PassiveClose;
 pub use resolve::shared_store::SharedStore;
 pub use resolve::shared_timers::SharedTimers;

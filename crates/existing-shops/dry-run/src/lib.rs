@@ -4,11 +4,13 @@
 //! [`Report`]. [`PaymentTally`] compares the shop's paid orders with the gateways, before and after going live, and
 //! `statuses` judges how a shop file classifies them.
 
+pub mod comparison;
 mod follower;
 mod paid_orders;
 mod reader;
 mod report;
 mod statuses;
+pub mod stock_changes;
 mod watching_store;
 
 pub use follower::{Follower, OrderDiscovery};

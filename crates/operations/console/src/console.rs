@@ -12,14 +12,14 @@ use order::Lanes;
 use order_actions::{Deadlines, Decisions};
 use reconcile::OrderSource;
 use shop_orders::ShopService;
-use store::monitoring::{Results, Totals};
-use store::reconciliation::StatementProgress;
+use store::monitoring::Totals;
 use time::OffsetDateTime;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use worker::OrderChecker;
 
 use crate::access::Access;
+use crate::queries::{Results, StatementProgress};
 use crate::query_cache::QueryCache;
 use crate::rejection_limiter::RejectionLimiter;
 use crate::report_cache::ReportCache;

@@ -12,6 +12,7 @@
 //! | --- | --- |
 //! | `src/page` | pages: each loads its rows and fills its template |
 //! | `src/actions` | actions behind the buttons, and their record in `operator_actions` |
+//! | `src/queries` | SQL that only the pages need |
 //! | `src/text` | all texts, in English and Chinese |
 //! | `templates` | HTML; `base.html` is the frame of every page |
 //! | `assets` | style sheet, scripts and icon |
@@ -28,6 +29,7 @@ mod notice;
 mod page;
 mod page_request;
 mod parameters;
+pub mod queries;
 mod query_cache;
 mod reference;
 mod rejection_limiter;

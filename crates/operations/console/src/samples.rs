@@ -9,12 +9,13 @@ use broker::QueueState;
 use helpdesk::{AttentionCount, Locale};
 use serde_json::json;
 use store::money::gateways::RegisteredGateway;
-use store::monitoring::{AmountTotals, Count, Heartbeat, Lateness, Overview, ProcessRow, Totals, Waiting};
+use store::monitoring::{AmountTotals, Count, Heartbeat, Lateness, ProcessRow, Totals};
 use time::OffsetDateTime;
 
 use crate::access::Visitor;
 use crate::layout::Layout;
 use crate::page_request::PageRequest;
+use crate::queries::{Overview, Waiting};
 use crate::snapshot::{DatabaseState, LastResponse, Snapshot};
 use crate::text::Language;
 use crate::users_file::Role;

@@ -9,12 +9,14 @@ use helpdesk::{AttentionCount, Helpdesk, HelpdeskError};
 use parking_lot::Mutex;
 use store::mode::Mode;
 use store::money::gateways::RegisteredGateway;
-use store::monitoring::{ActionRow, CircuitState, OperatorActions, Overview, ProcessRow, Processes, Totals};
+use store::monitoring::{ActionRow, CircuitState, OperatorActions, ProcessRow, Processes, Totals};
 use store::orders::remote::{ShopOutage, ShopSearch};
 use store::parked::{ParkedGroup, ParkedTable};
 use store::stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
 use time::OffsetDateTime;
 use tokio::time::timeout;
+
+use crate::queries::Overview;
 
 /// `Snapshots` caches the state of PostgreSQL and RabbitMQ. Pages call `latest`, and actions call `renew`; both start
 /// `refresh`, which runs the queries.
@@ -285,7 +287,7 @@ async fn load_database_state(helpdesk: &Helpdesk) -> Result<DatabaseState, Helpd
         attention: helpdesk.attention_count().await?,
         mode: Mode::of(client).await?,
         paused_since: store::pause::current_pause(client).await?,
-        overview: store::monitoring::overview(client).await?,
+        overview: crate::queries::overview(client).await?,
         processes: Processes::new(client.clone()).all().await?,
         minutes: Arc::new(store::monitoring::totals(client, Duration::from_mins(1), MINUTES).await?),
         groups: ParkedTable::new(client.clone()).groups_up_to(GROUP_MAX).await?,

@@ -7,7 +7,6 @@ use database::{Client, SqlxConnection};
 use order::Deadline;
 use shop_types::GatewayName;
 use store::StoreError;
-use store::check::WebhooksRole;
 use store::money::gateways::GatewayConflict;
 use store::monitoring::Processes;
 use store::orders::remote::{HookCalls, Sightings};
@@ -23,6 +22,7 @@ use crate::deployment::Deployment;
 use crate::duration::rounded;
 use crate::error::DoctorError;
 use crate::escape::escaped;
+use crate::processes::WebhooksRole;
 
 /// Maximum age of a row in the outbox.
 const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
@@ -39,7 +39,7 @@ pub(crate) async fn examine_contents(
     let client = &deployment.client;
 
     findings.extend(pause(client).await?);
-    findings.extend(store::check::missing_indexes(client).await?);
+    findings.extend(crate::health::missing_indexes(client).await?);
     findings.extend(process_findings(client, deployment).await?);
     findings.extend(overdue_outbox(connection).await?);
     findings.extend(missing_stock(client).await?);
@@ -97,11 +97,11 @@ async fn process_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         WebhooksRole::Optional
     };
     let processes = Processes::new(client.clone()).all().await?;
-    let mut unescaped = store::check::process_findings(&processes, webhooks);
-    unescaped.extend(store::check::circuit_findings(&processes));
-    unescaped.extend(store::check::setup_findings(client).await?);
+    let mut unescaped = crate::processes::process_findings(&processes, webhooks);
+    unescaped.extend(crate::processes::circuit_findings(&processes));
+    unescaped.extend(crate::database_setup::setup_findings(client).await?);
     if deployment.orders.location.is_remote() {
-        unescaped.extend(store::check::remote_order_findings(client).await?);
+        unescaped.extend(crate::database_setup::remote_order_findings(client).await?);
         unescaped.extend(Sightings::new(client.clone()).clock().await?.finding());
         unescaped.extend(HookCalls::new(client.clone()).findings().await?);
     }
@@ -170,7 +170,7 @@ async fn missing_stock(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
 
-    let count = store::check::overdue_counts(client, store::sql::REPORTING_GRACE)
+    let count = crate::health::overdue_counts(client, store::sql::REPORTING_GRACE)
         .await?
         .without_trade;
     let problem = plural(
@@ -181,7 +181,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
     findings.extend(if_any(Code::OrdersOverdue, "orders", count, problem, advice));
 
-    let count = store::check::overdue_counts(client, GATEWAY_GRACE).await?.at_gateway;
+    let count = crate::health::overdue_counts(client, GATEWAY_GRACE).await?.at_gateway;
     let problem = plural(
         count,
         "is pending ten minutes after its deadline",
@@ -196,7 +196,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         advice,
     ));
 
-    let count = store::check::timers_past_due(client).await?;
+    let count = crate::health::timers_past_due(client).await?;
     let problem = plural(
         count,
         "is armed although it was due at least a minute ago",
@@ -211,7 +211,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
 
-    let count = store::check::refunds_waiting(client).await?;
+    let count = crate::health::refunds_waiting(client).await?;
     let problem = plural(
         count,
         "has waited for an hour or more for its gateway to accept it",
@@ -220,7 +220,7 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
     let advice = "`overdue attention` shows the reasons; after a day each needs an operator";
     findings.extend(if_any(Code::RefundsWaiting, "refunds", count, problem, advice));
 
-    let count = store::check::refunds_needing_operator(client).await?;
+    let count = crate::health::refunds_needing_operator(client).await?;
     let advice = "`overdue attention` shows these payments and refunds, with advice";
     findings.extend(if_any(
         Code::RefundsNeedOperator,

@@ -102,7 +102,7 @@ impl<'a> Examination<'a> {
     /// Errors are ignored, because `postgresql.rs` reports them as findings.
     async fn examine_heartbeats(&mut self) {
         if let Ok(processes) = Processes::new(self.deployment.client.clone()).all().await {
-            let loops = store::check::unchecked_loops(&processes);
+            let loops = crate::processes::unchecked_loops(&processes);
             self.report.add_unverified(loops.into_iter().map(|point| Finding {
                 object: escape(&point.object),
                 ..point
@@ -110,7 +110,7 @@ impl<'a> Examination<'a> {
 
             let tables = self.deployment.orders.tables;
             let current = tables.map(|tables| tables.profile().file_fingerprint.as_str());
-            store::check::compare_shop_files(&processes, current, &mut self.report);
+            crate::processes::compare_shop_files(&processes, current, &mut self.report);
         }
     }
 

@@ -124,14 +124,14 @@ async fn examine_tables(
     let worker_client = deployment.new_client(1, Purpose::Settle)?;
     findings.extend(store::check::slow_lookups(&worker_client).await?);
     findings.extend(
-        store::check::view_findings(&worker_client)
+        crate::database_setup::view_findings(&worker_client)
             .await?
             .into_iter()
             .map(escaped),
     );
 
-    evidence.merge(store::check::view_assumptions(client).await?);
-    evidence.merge(store::check::try_closing(client).await?);
+    evidence.merge(crate::database_setup::view_assumptions(client).await?);
+    evidence.merge(crate::database_setup::try_closing(client).await?);
     Ok(())
 }
 

@@ -15,7 +15,7 @@ mod search;
 
 pub use self::attention::{
     AttentionAction, AttentionCount, AttentionCursor, AttentionItem, AttentionKind, AttentionPage, AttentionSubject,
-    refund_cause, refund_error,
+    OpenProblems, refund_cause, refund_error,
 };
 pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
@@ -28,4 +28,7 @@ pub use self::order_state::{
 };
 pub use self::park_reason::park_reason_name;
 pub use self::parked_advice::ParkedAdvice;
-pub use self::search::{BadSearchText, SearchGap, SearchHit, SearchResult, SearchText, describe_orphan};
+pub use self::search::{
+    BadSearchText, MatchedField, OrphanPayment, OrphanState, SearchGap, SearchHit, SearchResult, SearchText,
+    describe_orphan,
+};

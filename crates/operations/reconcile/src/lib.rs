@@ -1,6 +1,7 @@
 //! Compares the statements of payment gateways with a shop's orders. A [`Reconciliation`] only reads, through the
 //! traits of `inputs`, and returns a [`Report`]; its rules are in `compare/rules`.
 
+mod accepted_refunds;
 mod accounts;
 mod compare;
 mod daily;
@@ -15,7 +16,7 @@ mod stored_records;
 
 pub use accounts::accounts;
 pub use compare::{Progress, Reconciliation, Statements};
-pub use daily::{DailyReconciliation, assign_payment};
+pub use daily::{DailyReconciliation, DayResult, StatementDays, assign_payment};
 
 pub use error::ReconcileError;
 pub use inputs::{

@@ -6,8 +6,9 @@ use async_trait::async_trait;
 use database::Client;
 use gateway_statements::Period;
 use order::Money;
-use store::reconciliation::{AcceptedRefund, DifferenceKey, DifferenceKind, Differences, StoredHandling};
+use store::reconciliation::{DifferenceKey, DifferenceKind, Differences, StoredHandling};
 
+use crate::accepted_refunds::AcceptedRefund;
 use crate::error::ReconcileError;
 use crate::inputs::{Handling, RecordedRefund, Records, Subject};
 
@@ -29,7 +30,8 @@ impl StoredRecords {
 #[async_trait]
 impl Records for StoredRecords {
     async fn refunds(&self, period: Period, after: Option<&str>) -> Result<Vec<RecordedRefund>, ReconcileError> {
-        let refunds = store::reconciliation::accepted_refunds(&self.client, period.since..period.until, after).await?;
+        let refunds =
+            crate::accepted_refunds::accepted_refunds(&self.client, period.since..period.until, after).await?;
         Ok(refunds.into_iter().map(recorded_refund).collect())
     }
 

@@ -23,7 +23,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     print(format_args!("the schema is up to date: version {version}"));
 
     if args.roles {
-        store::check::grant_roles(&servers::single_client(&args.database)?).await?;
+        doctor::database_setup::grant_roles(&servers::single_client(&args.database)?).await?;
         print("the privileges of the roles are granted");
     }
     connection.discard();

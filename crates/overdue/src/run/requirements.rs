@@ -108,9 +108,7 @@ async fn check_database(context: &Context<'_>) -> Result<(), Failure> {
     }
 
     if context.runs(Role::Sweep) && !context.reconciles() {
-        store::reconciliation::StatementDays::new(client.clone())
-            .turn_off()
-            .await?;
+        reconcile::StatementDays::new(client.clone()).turn_off().await?;
     }
 
     if !context.endpoints.is_empty() {

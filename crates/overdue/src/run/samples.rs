@@ -107,11 +107,16 @@ impl Sampler {
 
     async fn counts(&self, queries: &mut Queries) -> Vec<Count> {
         let orders = queries
-            .run(store::check::overdue_counts(&self.client, store::sql::REPORTING_GRACE))
+            .run(doctor::health::overdue_counts(
+                &self.client,
+                store::sql::REPORTING_GRACE,
+            ))
             .await;
-        let timers = queries.run(store::check::timers_past_due(&self.client)).await;
-        let refunds = queries.run(store::check::refunds_needing_operator(&self.client)).await;
-        let parked = queries.run(store::check::parked_messages(&self.client)).await;
+        let timers = queries.run(doctor::health::timers_past_due(&self.client)).await;
+        let refunds = queries
+            .run(doctor::health::refunds_needing_operator(&self.client))
+            .await;
+        let parked = queries.run(doctor::health::parked_messages(&self.client)).await;
         let pause = queries.run(store::pause::current_pause(&self.client)).await;
 
         vec![

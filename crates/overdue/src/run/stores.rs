@@ -5,7 +5,7 @@ use dry_run::WatchingStore;
 use order_actions::Decisions;
 use store::mode::Mode;
 use store::money::Refunds;
-use store::timers::Timers;
+use worker::timers::Timers;
 use worker::{MoneyGate, PipelineSettings, SharedStore, SharedTimers};
 
 use super::context::Context;

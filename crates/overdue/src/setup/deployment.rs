@@ -22,7 +22,7 @@ const DOCTOR_PAUSE: Duration = Duration::from_secs(2);
 /// Migrates, starts the first watch and declares the topology, before any new process runs. `has_database` is false if
 /// `--dry-run` has skipped the steps that make the database accessible.
 pub(super) async fn prepare(steps: &Steps, plan: &Plan, has_database: bool) -> Result<(), Failure> {
-    if plan.manages(Server::PostgreSql) || store::check::uses_roles(&plan.client()?).await? {
+    if plan.manages(Server::PostgreSql) || doctor::database_setup::uses_roles(&plan.client()?).await? {
         run_overdue(steps, &["migrate", "--roles"])?;
     } else {
         run_overdue(steps, &["migrate"])?;

@@ -52,7 +52,10 @@ impl PostgreSql {
         }
 
         // All databases share the roles, so members of existing ones would get privileges in two deployments.
-        let groups = store::check::role_names().into_iter().chain([OWNER]).map(str::to_owned);
+        let groups = doctor::database_setup::role_names()
+            .into_iter()
+            .chain([OWNER])
+            .map(str::to_owned);
         for name in groups.chain(Role::ALL.map(user_of)) {
             if let Some(role) = server.roles.get(&name)
                 && role.comment.as_deref() != Some(MARK)
@@ -90,7 +93,7 @@ impl PostgreSql {
 
     /// Creates the missing roles, users and database. `has_shop` is true if the shop stores the orders.
     pub(super) async fn provision(&self, steps: &Steps, has_shop: bool) -> Result<(), Failure> {
-        let groups = store::check::role_names();
+        let groups = doctor::database_setup::role_names();
         let missing: Vec<&str> = groups
             .iter()
             .copied()

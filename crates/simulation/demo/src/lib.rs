@@ -9,6 +9,7 @@ mod gateway;
 pub mod mall;
 mod overdue_tables;
 pub mod preflight;
+mod recovered_payments;
 mod recovery;
 mod report;
 mod sales;

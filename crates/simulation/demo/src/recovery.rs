@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use database::Client;
 use gateway_sim::{State, TradeEntry};
-use store::monitoring::RecoveredPayment;
 use support::plural::{counted, counted_as};
 
 use crate::error::DemoError;
 use crate::gateway::DemoGateway;
+use crate::recovered_payments::RecoveredPayment;
 
 /// Recoveries that the ledger confirms, each as its time since the payment.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ impl Recoveries {
         let trade_nos: Vec<&str> = trades.keys().map(String::as_str).collect();
 
         let mut recoveries = Self::default();
-        for payment in store::monitoring::recovered_payments(client, &trade_nos).await? {
+        for payment in crate::recovered_payments::recovered_payments(client, &trade_nos).await? {
             match trades.get(&payment.trade_no).and_then(|trade| delay(&payment, trade)) {
                 Some(delay) if payment.is_early => recoveries.before_deadline.push(delay),
                 Some(delay) => recoveries.at_deadline.push(delay),

@@ -155,7 +155,7 @@ async fn assert_counts_stop_at_their_limits(client: &Client) {
     assert!((5_000..6_000).contains(&reads.index_entries), "{reads:?}");
 
     // Three counts, each up to 10,000.
-    let reads = read_by(client, "orders", store::monitoring::overview(client)).await;
+    let reads = read_by(client, "orders", console::queries::overview(client)).await;
     assert_eq!(reads.scanned_rows, 0);
     assert!((10_001..30_100).contains(&reads.index_entries), "{reads:?}");
 }
@@ -194,7 +194,7 @@ async fn print_snapshot_latency(world: &World) {
     let parked = ParkedTable::new(client.clone());
     let minute = Duration::from_mins(1);
 
-    let overview = measure(RUNS, async || store::monitoring::overview(&client).await.unwrap()).await;
+    let overview = measure(RUNS, async || console::queries::overview(&client).await.unwrap()).await;
     let processes = measure(RUNS, async || process_table.all().await.unwrap()).await;
     let minutes = measure(RUNS, async || {
         store::monitoring::totals(&client, minute, 60).await.unwrap()

@@ -74,7 +74,7 @@ pub async fn slow_lookups(client: &Client) -> Result<Vec<Finding>, StoreError> {
     Ok(findings)
 }
 
-/// Returns what to do if [`OrderList::lacks_index`](crate::orders::list::OrderList::lacks_index) is true.
+/// Returns what to do if [`OrderList::lacks_index`](crate::orders::order_list::OrderList::lacks_index) is true.
 pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
     if owns_orders(client).await? {
         return Ok("run `overdue migrate`, which builds the index without blocking writes".to_owned());
@@ -87,7 +87,7 @@ pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
 }
 
 /// Returns the command that creates the index, if a search by `orders.transaction_id` would read a large table.
-pub(crate) async fn missing_transaction_index(client: &Client) -> Result<Option<String>, StoreError> {
+pub async fn missing_transaction_index(client: &Client) -> Result<Option<String>, StoreError> {
     let lookup = format!(
         "select from orders where transaction_id::text{CONDITION} and octet_length(transaction_id::text) <= 255"
     );

@@ -41,7 +41,7 @@ impl EarlySchedule {
     }
 
     /// Returns true if the deployment makes early queries.
-    pub(crate) async fn is_on(client: &Client) -> Result<bool, StoreError> {
+    pub async fn is_on(client: &Client) -> Result<bool, StoreError> {
         let schedule = Self::registered(client).await?;
         Ok(schedule.is_some_and(|schedule| schedule != Self::Off))
     }

@@ -26,9 +26,8 @@ pub use self::operator_reason::OperatorReason;
 pub use self::outcomes::{CurrentOutcome, PaymentStatus, payments_of_order};
 pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
 pub use self::payment_list::{ListedPayment, PaymentFilter, PaymentListSummary, list_payments};
-pub(crate) use self::refund_record::records;
 pub use self::refund_record::{
-    EntryDetail, RecordDetail, RecordStatus, RecordTimes, RefundDetail, RefundKind, RefundRecord, Resolution,
+    EntryDetail, RecordDetail, RecordStatus, RecordTimes, RefundDetail, RefundKind, RefundRecord, Resolution, records,
 };
 pub use self::refunds::{BulkRetry, DueRefund, RefundProgress, RefundStep, Refunds, Retry};
 pub(crate) use self::traced_payments::{pruned_before, with_traced_payments};

@@ -221,11 +221,7 @@ impl RefundRecord {
 }
 
 /// Returns the rows that meet a condition, which may be followed by their order and limit.
-pub(crate) async fn records(
-    client: &Client,
-    condition: &str,
-    values: Arguments<'_>,
-) -> Result<Vec<RefundRecord>, StoreError> {
+pub async fn records(client: &Client, condition: &str, values: Arguments<'_>) -> Result<Vec<RefundRecord>, StoreError> {
     let list = format!(
         "select refund_no, order_id, gateway, trade_no, transaction_id, amount_minor, currency, state,
                 concat_ws('; ', reason, override_note) as reason,

@@ -1,6 +1,6 @@
 //! Orders: the interface [`OrderStore`], its implementation in PostgreSQL (`postgres`), and what surrounds them, such
 //! as the registered location of the orders, the check of a shop's own tables, repairs of stock, the deletion of old
-//! orders, the console's lists, and the lock by which one process leads the sweep.
+//! orders, and the lock by which one process leads the sweep.
 //!
 //! Start with `order_store.rs`, then read `postgres/mod.rs`.
 
@@ -8,8 +8,8 @@ pub mod backlog;
 mod column_types;
 pub mod held_orders;
 pub mod history;
-pub mod list;
 pub mod order_checks;
+pub mod order_list;
 pub mod order_location;
 mod order_store;
 mod postgres;

@@ -90,7 +90,7 @@ pub async fn has_sweep_leader(client: &Client) -> Result<bool, StoreError> {
 
 /// Returns a query for the connections that hold the lock. `pg_locks` shows a 64-bit key in two halves, `classid` and
 /// `objid`. `objsubid = 1` leaves out advisory locks with two 32-bit keys, which use the same columns.
-pub(crate) fn sweep_lock_holders() -> String {
+pub fn sweep_lock_holders() -> String {
     format!(
         "select pid from pg_locks
          where locktype = 'advisory' and granted and ((classid::bigint << 32) | objid::bigint) = {KEY} and objsubid = 1

@@ -66,7 +66,7 @@ pub async fn statement_coverage(
     let mut coverages = Vec::new();
 
     for gateway in gateways_in_use(client).await? {
-        let status = status(client, &gateway).await?;
+        let status = statement_status(client, &gateway).await?;
         let days = days(client, &gateway).await?;
 
         let latest_series = days.split(|day| !day.agrees()).rfind(|series| !series.is_empty());
@@ -109,7 +109,8 @@ impl Day {
     }
 }
 
-pub(super) async fn status(client: &Client, gateway: &str) -> Result<StatementStatus, StoreError> {
+/// Returns the state of the daily reconciliation at a gateway.
+pub async fn statement_status(client: &Client, gateway: &str) -> Result<StatementStatus, StoreError> {
     if gateway == GatewayName::Http.as_str() {
         return Ok(StatementStatus::Unsupported);
     }

@@ -12,7 +12,7 @@ use crate::StoreError;
 use crate::sql::array_of;
 
 /// Condition that Overdue has no other record of the payment `u`. A late notification can add one at any time.
-pub(crate) const IS_UNKNOWN: &str = "
+pub const IS_UNKNOWN: &str = "
     not exists (select from received_payments m
                 where (m.trade_no, m.gateway, m.transaction_id) = (u.trade_no, u.gateway, u.transaction_id) offset 0)
     and not exists (select from payments p

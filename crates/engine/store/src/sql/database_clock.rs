@@ -17,7 +17,7 @@ use crate::StoreError;
 /// has accepted. Second, statements that close, pay or fire compare the clocks again, because a clock may be set
 /// between load and change. Clones share their state.
 #[derive(Clone, Default)]
-pub(crate) struct DatabaseClock(Arc<Mutex<State>>);
+pub struct DatabaseClock(Arc<Mutex<State>>);
 
 #[derive(Default)]
 struct State {
@@ -29,7 +29,7 @@ struct State {
 
 /// Returns the earliest and latest database time that currently agree with the clock of this process, as a PostgreSQL
 /// array literal. Statements change nothing if the database's clock is outside this range.
-pub(crate) fn accepted_clock_range() -> String {
+pub fn accepted_clock_range() -> String {
     let (first, last) = agreeing_times(OffsetDateTime::now_utc()).into_inner();
     format!("{{{},{}}}", Deadline::at(first), Deadline::at(last))
 }
@@ -39,7 +39,7 @@ impl DatabaseClock {
     ///
     /// # Errors
     /// [`StoreError::Unavailable`] if the clocks differ: no order or timer may be judged by this time.
-    pub(crate) fn time_of_load(&self, rows: &[Row]) -> Result<ServerTime, StoreError> {
+    pub fn time_of_load(&self, rows: &[Row]) -> Result<ServerTime, StoreError> {
         // Each row has the time at which it was read, so the last row has the latest.
         match rows.last() {
             Some(row) => self.check(row.try_get("now")?),
@@ -52,7 +52,7 @@ impl DatabaseClock {
     ///
     /// # Errors
     /// [`StoreError::Unavailable`] if the statement has changed nothing because the clocks differ.
-    pub(crate) fn time_of_change(&self, rows: &[Row], key_column: &str) -> Result<ServerTime, StoreError> {
+    pub fn time_of_change(&self, rows: &[Row], key_column: &str) -> Result<ServerTime, StoreError> {
         let Some(row) = rows.last() else {
             return Ok(self.latest());
         };
@@ -75,12 +75,12 @@ impl DatabaseClock {
     ///
     /// # Errors
     /// [`StoreError::Unavailable`] if the clocks differ or the database does not respond.
-    pub(crate) async fn query(&self, client: &Client) -> Result<ServerTime, StoreError> {
+    pub async fn query(&self, client: &Client) -> Result<ServerTime, StoreError> {
         self.check(client.query_value("select clock_timestamp()", &[]).await?)
     }
 
     /// Returns the latest known time, or the local time if the database has not returned one yet.
-    pub(crate) fn latest(&self) -> ServerTime {
+    pub fn latest(&self) -> ServerTime {
         self.0
             .lock()
             .latest

@@ -49,7 +49,7 @@ impl StoreError {
 
     /// Converts `Rejected` to `Misconfigured`. It is for test calls without orders: if such a call is rejected, a call
     /// for any order would be.
-    pub(crate) fn into_misconfigured(self) -> Self {
+    pub fn into_misconfigured(self) -> Self {
         match self {
             Self::Rejected(text) => Self::Misconfigured(text),
             other => other,

@@ -7,10 +7,11 @@ mod overdue_orders;
 mod snapshot;
 mod values;
 
-pub(crate) use self::database_clock::{DatabaseClock, accepted_clock_range};
+pub use self::database_clock::{DatabaseClock, accepted_clock_range};
 pub(crate) use self::error::Failure;
 pub use self::error::{StoreError, WATCHING};
-pub use self::overdue_orders::REPORTING_GRACE;
 pub(crate) use self::overdue_orders::with_overdue_orders;
+pub use self::overdue_orders::{OVERDUE_ORDERS, REPORTING_GRACE};
 pub(crate) use self::snapshot::begin_snapshot;
-pub(crate) use self::values::{Columns, arguments, array_of, bigint, excerpt, order_ids, seconds, unsigned};
+pub(crate) use self::values::{Columns, arguments, order_ids};
+pub use self::values::{array_of, bigint, excerpt, seconds, unsigned};

@@ -5,7 +5,10 @@ use std::time::Duration;
 /// Time after its deadline from which the metrics, the console and `overdue doctor` report an overdue order.
 pub const REPORTING_GRACE: Duration = Duration::from_mins(1);
 
-/// Prepends `overdue_orders.sql` to a query, which can then read from `overdue_orders` and `late_orders`.
+/// Start of a query, whose rest can then read from `overdue_orders` and `late_orders`.
+pub const OVERDUE_ORDERS: &str = include_str!("overdue_orders.sql");
+
+/// Prepends [`OVERDUE_ORDERS`] to a query at compile time.
 macro_rules! with_overdue_orders {
     ($query:expr) => {
         concat!(

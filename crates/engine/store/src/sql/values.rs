@@ -17,27 +17,27 @@ pub(crate) fn arguments<'a>(columns: &'a Columns<'_>) -> Vec<&'a (dyn ToSql + Sy
 }
 
 /// Collects one value per item into an array argument. A statement turns such arrays back into rows with `unnest`.
-pub(crate) fn array_of<'a, T, V>(items: &'a [T], value: impl Fn(&'a T) -> V) -> Vec<V> {
+pub fn array_of<'a, T, V>(items: &'a [T], value: impl Fn(&'a T) -> V) -> Vec<V> {
     items.iter().map(value).collect()
 }
 
 /// Returns the start of a text from another program, without NUL characters, which PostgreSQL rejects.
-pub(crate) fn excerpt(text: &str, characters_max: usize) -> String {
+pub fn excerpt(text: &str, characters_max: usize) -> String {
     text.chars().filter(|c| *c != '\0').take(characters_max).collect()
 }
 
 /// Converts a count or limit, saturating at the largest `bigint`.
-pub(crate) fn bigint(number: impl TryInto<i64>) -> i64 {
+pub fn bigint(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
 }
 
 /// Converts a count that the database has returned. A negative number becomes zero.
-pub(crate) fn unsigned(number: i64) -> u64 {
+pub fn unsigned(number: i64) -> u64 {
     u64::try_from(number).unwrap_or_default()
 }
 
 /// Converts seconds that the database has computed. A negative number becomes zero.
-pub(crate) fn seconds(seconds: f64) -> Duration {
+pub fn seconds(seconds: f64) -> Duration {
     Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
 

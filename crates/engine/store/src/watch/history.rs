@@ -12,7 +12,7 @@ pub enum WatchRecords {
 impl WatchRecords {
     /// Rewrites a query of the dry run's tables to read these records, by shadowing each table with a CTE of the same
     /// name.
-    pub(crate) fn query(self, query: &str) -> String {
+    pub fn query(self, query: &str) -> String {
         let Self::Earlier(number) = self else {
             return query.to_owned();
         };

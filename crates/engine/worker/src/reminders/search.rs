@@ -8,7 +8,8 @@ use std::time::Duration;
 use order::ReminderTimes;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::StoreError;
-use store::reminders::{ReminderSearch, Reminders};
+
+use crate::reminders::table::{ReminderSearch, Reminders};
 
 /// Time between two steps of the search that runs ahead.
 const AHEAD_EVERY: Duration = Duration::from_secs(1);

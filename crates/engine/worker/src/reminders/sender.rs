@@ -8,13 +8,13 @@ use order::{OrderId, OrderStatus, ParkReason, PaymentState, TradeState, Verdict}
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::StoreError;
 use store::orders::{ItemReply, LoadedOrder, ReceivedPayment, sync_apart};
-use store::reminders::{DueReminder, ReminderAction, Reminders};
 use time::OffsetDateTime;
 use tokio::time::Instant;
 
 use crate::early::trade_search::{Priority, TradeSearch, started_trades};
 use crate::gateway::gateways::Gateways;
 use crate::gateway::trade_response::TradeResponse;
+use crate::reminders::table::{DueReminder, ReminderAction, Reminders};
 use crate::resolve::shared_store::SharedStore;
 
 /// `ReminderSender` publishes due reminders of orders that are neither paid nor being paid.

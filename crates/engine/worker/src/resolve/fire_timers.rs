@@ -10,7 +10,6 @@ use database::ServerTime;
 use futures_util::FutureExt;
 use order::{Attempts, ParkReason, TimeoutId, TimerDecision, TimerFacts, TimerId, decide_timer};
 use store::orders::{ItemReply, Reply};
-use store::timers::{FireRequest, FiredTimer};
 use support::boxed;
 use time::OffsetDateTime;
 use trace::TraceParent;
@@ -23,6 +22,7 @@ use super::unknown_orders::{Missing, UnknownOrders};
 use crate::call::isolate_failures::FailureIsolator;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::outcome::{BatchOutcome, Outcome};
+use crate::timers::{FireRequest, FiredTimer};
 
 /// Time for which calls to the database are retried if a timer is fired at the request of a client.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(30);
@@ -190,12 +190,12 @@ mod tests {
 
     use database::{Client, DatabaseUrl, PoolSettings, Purpose};
     use order::TimerState;
-    use store::timers::Timers;
     use tokio_util::sync::CancellationToken;
 
     use super::*;
     use crate::fakes::{deadline, now};
     use crate::gateway::gateways::Gateways;
+    use crate::timers::Timers;
 
     #[tokio::test]
     async fn a_due_timer_of_an_unexpected_kind_is_parked() {

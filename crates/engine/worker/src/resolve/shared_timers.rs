@@ -8,7 +8,6 @@ use futures_util::future::BoxFuture;
 use order::TimerId;
 use store::StoreError;
 use store::orders::Reply;
-use store::timers::{TimerCommand, Timers};
 use time::OffsetDateTime;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -18,6 +17,7 @@ use crate::call::failure_history::{FailureHistory, ReadinessCheck};
 use crate::call::isolate_failures::FailureIsolator;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::metrics::WorkerMetrics;
+use crate::timers::{TimerCommand, Timers};
 
 /// `SharedTimers` is the table of timers with the failure history of this process, which shows whether a single timer
 /// or the database has caused a failure. All parts that fire timers use clones, which share the history.

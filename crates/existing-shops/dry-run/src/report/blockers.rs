@@ -1,10 +1,10 @@
 //! Finds blockers in the dry run's report: problems to fix before Overdue is allowed to close orders.
 
-use store::watch::{Comparison, OrderGroup};
 use support::finding::{Code, Finding};
 use support::plural::{counted_as, plural};
 
 use super::model::Report;
+use crate::comparison::{Comparison, OrderGroup};
 
 /// Limit in seconds for the 99th percentile of the time from deadline to close. A longer delay is a blocker.
 const SLOW_S: f64 = 10.0;
@@ -146,11 +146,11 @@ fn group_blocker(code: Code, group: &OrderGroup, problem: &str, advice: &str) ->
 #[cfg(test)]
 mod tests {
     use store::mode::WatchPeriod;
-    use store::watch::Delays;
     use time::OffsetDateTime;
 
     use super::*;
     use crate::PendingOrders;
+    use crate::comparison::Delays;
 
     /// Returns a report in which only the shop's own job has made mistakes.
     fn report_without_blockers() -> Report {

@@ -56,7 +56,7 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
         .filter(|within| *within < end - OffsetDateTime::UNIX_EPOCH)
         .map(|within| end - within);
 
-    let comparison = store::watch::compare(reader.client(), records, since, orders_max).await?;
+    let comparison = crate::comparison::compare(reader.client(), records, since, orders_max).await?;
     let own_timeout = tables.and_then(|tables| tables.profile().own_timeout.clone());
     let mut report = Report {
         since,

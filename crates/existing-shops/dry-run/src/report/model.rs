@@ -1,12 +1,12 @@
 use serde::Serialize;
 use store::mode::WatchPeriod;
-use store::watch::Comparison;
 use support::finding::{Evidence, Finding};
 use time::OffsetDateTime;
 
 use super::pending_orders::PendingOrders;
 use super::stock_sample::StockSample;
 use crate::PaymentTally;
+use crate::comparison::Comparison;
 
 /// Result of a dry run, from which a shop decides whether to switch over, that is, to let Overdue close its orders.
 #[derive(Debug, Clone, PartialEq, Serialize)]

@@ -61,7 +61,7 @@ pub(super) async fn count(reader: &OrderReader, ids_max: u32) -> Result<(Pending
     };
     for part in orders.chunks(ORDERS_MAX) {
         let ids: Vec<&OrderId> = part.iter().map(|order| &order.id).collect();
-        let seen = store::watch::watched_among(reader.client(), &ids).await?;
+        let seen = crate::comparison::watched_among(reader.client(), &ids).await?;
         let seen: HashMap<&str, _> = seen.iter().map(|order| (order.order_id.as_str(), order)).collect();
 
         for PendingOrder { id, deadline, .. } in part {

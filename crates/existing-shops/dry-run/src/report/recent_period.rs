@@ -6,10 +6,11 @@ use std::time::Duration;
 use connector::Connector;
 use database::Client;
 use store::StoreError;
-use store::watch::{Comparison, WatchRecords};
+use store::watch::WatchRecords;
 use time::OffsetDateTime;
 
 use super::blockers::has_blocking_orders;
+use crate::comparison::Comparison;
 use crate::{PaymentTally, recorded_payments};
 
 /// Returns true if recorded orders cause a blocker. Only such blockers can disappear with a shorter period.
@@ -34,7 +35,7 @@ pub async fn period_without_order_blockers(
         let period = candidates[middle];
 
         let since = Some(OffsetDateTime::now_utc() - period);
-        let comparison = store::watch::compare(client, WatchRecords::Latest, since, 0).await?;
+        let comparison = crate::comparison::compare(client, WatchRecords::Latest, since, 0).await?;
         let paid_orders = recorded_payments(client, tables, since).await?;
 
         if has_order_blockers(&comparison, &paid_orders) {

@@ -5,10 +5,10 @@ use database::Client;
 use order::OrderId;
 use serde::Serialize;
 use store::StoreError;
-use store::watch::{SampledItem, StockProblem};
 use support::finding::{Code, Finding};
 
 use crate::OrderReader;
+use crate::stock_changes::{SampledItem, StockProblem};
 
 /// Changes that the closes of some orders would make.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -78,13 +78,13 @@ pub(super) async fn take(
 
 /// Computes the changes for orders in PostgreSQL from their items and stock, without closing any.
 async fn sample_postgres(client: &Client, has_pending: bool) -> Result<(StockSample, Vec<Finding>), StoreError> {
-    let items = store::watch::stock_sample(client, ORDERS_MAX).await?;
+    let items = crate::stock_changes::stock_sample(client, ORDERS_MAX).await?;
     if items.is_empty() && !has_pending {
         return Ok((StockSample::NoOrders, Vec::new()));
     }
 
     let mut findings = Vec::new();
-    if items.is_empty() && store::watch::has_reserved_stock_without_items(client).await? {
+    if items.is_empty() && crate::stock_changes::has_reserved_stock_without_items(client).await? {
         let problem = "is reserved, but no pending order has items, so closes would return none";
         findings.push(Finding::new(
             Code::StockOverReserved,
@@ -163,7 +163,7 @@ async fn sample_shop_tables(
     let mut changes = Vec::new();
     for trial in report.trials.iter().filter(|trial| !trial.is_payment) {
         let ids: Vec<_> = trial.ids.iter().collect();
-        let watched = store::watch::watched_among(client, &ids)
+        let watched = crate::comparison::watched_among(client, &ids)
             .await
             .map_err(|error| error.to_string())?;
 

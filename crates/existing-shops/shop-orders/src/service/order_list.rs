@@ -7,7 +7,7 @@ use order::{Deadline, OrderId, OrderStatus};
 use serde::Deserialize as _;
 use store::StoreError;
 use store::orders::PageCursor;
-use store::orders::list::{ListedOrder, OrderFilter, OrderList};
+use store::orders::order_list::{ListedOrder, OrderFilter, OrderList};
 use store::pause::Pauses;
 use tokio::time::timeout;
 

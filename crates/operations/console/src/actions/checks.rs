@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Error, Result};
 use helpdesk::{Action, ActionError, ActionResult};
-use store::check::Checks;
 use store::monitoring::NewAction;
 use tokio::time::timeout;
 
 use super::action_request::{ActionId, ActionRequest, Outcome};
 use crate::console::Console;
+use crate::queries::Checks;
 
 /// Maximum duration of a check.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(300);

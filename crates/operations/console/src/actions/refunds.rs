@@ -3,11 +3,10 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use helpdesk::{Action, ActionError, ActionResult};
+use helpdesk::{Action, ActionError, ActionResult, OpenProblems};
 use order::{Deadline, OrderId};
 use order_actions::{DecisionKind, DecisionRequest, DecisionState};
 use shop::PaymentDecision;
-use store::attention::OpenProblems;
 use store::money::Refunds;
 use store::monitoring::NewAction;
 

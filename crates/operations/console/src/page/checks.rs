@@ -3,13 +3,13 @@
 use askama::Template;
 use axum::response::Response;
 use serde::Deserialize;
-use store::check::Checks;
 use support::finding::Diagnosis;
 use time::OffsetDateTime;
 
 use crate::console::{Console, ConsoleState};
 use crate::format::{duration_in, encode, order_path, plain};
 use crate::layout::{Layout, render};
+use crate::queries::Checks;
 use crate::text::check_rule;
 
 #[derive(Template)]

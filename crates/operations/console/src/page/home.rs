@@ -4,12 +4,12 @@ use askama::Template;
 use axum::response::{IntoResponse, Redirect, Response};
 use helpdesk::{AttentionItem, AttentionPage};
 use store::StoreError;
-use store::monitoring::{PeriodResult, Results};
-use store::reconciliation::{StatementProgress, StatementStatus};
+use store::reconciliation::StatementStatus;
 
 use crate::console::ConsoleState;
 use crate::format::{money, number, plain};
 use crate::layout::{Layout, render};
+use crate::queries::{PeriodResult, Results, StatementProgress};
 use crate::snapshot::LastResponse;
 use crate::text::{fill, home};
 
@@ -62,19 +62,17 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 
     let starts = [0, PERIOD_DAYS - 1].map(|days_ago| layout.locale.start_of_day(days_ago));
     let results = async {
-        let today = store::monitoring::results_since(client, starts[0]).await?;
-        let month = store::monitoring::results_since(client, starts[1]).await?;
+        let today = crate::queries::results_since(client, starts[0]).await?;
+        let month = crate::queries::results_since(client, starts[1]).await?;
         Ok::<_, StoreError>([today, month])
     };
 
     let (attention, results, statements) = tokio::join!(
         console.attention.get(snapshot, item_count, Box::pin(items)),
         console.results.get(snapshot, starts, Box::pin(results)),
-        console.statements.get(
-            snapshot,
-            (),
-            Box::pin(store::reconciliation::statement_progress(client))
-        ),
+        console
+            .statements
+            .get(snapshot, (), Box::pin(crate::queries::statement_progress(client))),
     );
 
     render(&HomePage {

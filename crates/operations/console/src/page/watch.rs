@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use askama::Template;
 use axum::response::Response;
+use dry_run::comparison::{Delays, MissedByShop, OrderGroup, WatchedOrder};
 use dry_run::{PendingOrders, Report, StockSample};
-use store::watch::{Delays, MissedByShop, OrderGroup, WatchedOrder};
 
 use crate::console::ConsoleState;
 use crate::format::{duration_in, number, plain};

@@ -3,12 +3,12 @@
 
 use order::OrderId;
 use shop_types::ShopStatus;
-use store::attention::OpenRecord;
 use store::money::{OperatorReason, RefundKind, RefundRecord};
 use support::rejection::Rejection;
 
 use super::item::{AttentionItem, AttentionSubject};
 use crate::Action;
+use crate::attention::records::OpenRecord;
 
 /// Action on a problem.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

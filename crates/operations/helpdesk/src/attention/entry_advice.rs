@@ -1,7 +1,6 @@
 //! The advice on an entry: a first step, and then a sentence for each offered action that suits the reason.
 
 use shop_types::ShopStatus;
-use store::attention::OpenRecord;
 use store::money::OperatorReason as Reason;
 
 use super::actions::{
@@ -9,6 +8,7 @@ use super::actions::{
 };
 use super::item::AttentionItem;
 use super::refund_text::remedy;
+use crate::attention::records::OpenRecord;
 use crate::{Language, Locale, localized};
 
 pub(super) fn entry_advice(item: &AttentionItem, entry: &OpenRecord, locale: &Locale) -> Vec<String> {

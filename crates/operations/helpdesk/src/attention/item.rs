@@ -2,7 +2,6 @@
 
 use order::Money;
 use serde::{Deserialize, Serialize};
-use store::attention::{OpenRecord, UnrecordedPayment};
 use store::money::{RecordStatus, RefundRecord};
 use store::orders::order_location::OrderLocation;
 use store::parked::ParkedGroup;
@@ -10,6 +9,7 @@ use store::reconciliation::UnknownPayment;
 use time::OffsetDateTime;
 
 use super::cursor::AttentionCursor;
+use crate::attention::records::{OpenRecord, UnrecordedPayment};
 use crate::{Locale, ParkedAdvice};
 
 /// Number up to which rows, parked messages and old orders are counted.

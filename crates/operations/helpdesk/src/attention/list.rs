@@ -2,13 +2,13 @@
 
 use std::fmt;
 
-use store::attention::{OpenProblems, ProblemRange};
 use store::mode::Mode;
 use store::orders::order_location::OrderLocation;
 use support::boxed;
 
 use super::cursor::AttentionCursor;
 use super::item::{AttentionItem, AttentionSubject, COUNT_MAX, Deployment};
+use crate::attention::records::{OpenProblems, ProblemRange};
 use crate::{Helpdesk, HelpdeskError, ParkedAdvice};
 
 /// Maximum number of problems of one order or transaction.

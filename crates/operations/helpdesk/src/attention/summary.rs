@@ -1,6 +1,5 @@
 //! The sentence that describes a problem.
 
-use store::attention::OpenRecord;
 use store::money::{OperatorReason as Reason, RecordStatus, RefundRecord};
 use support::plural::plural;
 
@@ -8,6 +7,7 @@ use super::actions::is_fully_refunded;
 use super::item::{AttentionItem, AttentionSubject};
 use super::list::AttentionCount;
 use super::refund_text::refund_error;
+use crate::attention::records::OpenRecord;
 use crate::{Language, Locale, localized};
 
 /// Values that the sentences about money contain.

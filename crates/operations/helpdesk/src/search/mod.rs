@@ -2,6 +2,7 @@
 //! only the records have overwritten trades and refunds, and only the shop has every order.
 
 mod at_shop;
+mod records;
 mod result;
 mod search_text;
 mod sentences;
@@ -9,11 +10,13 @@ mod sentences;
 use connector::{KeyMatches, OrderKey, SkipReason};
 use shop_types::{ShopOrder, ShopStatus};
 use store::orders::history::OrderHistory;
-use store::orders::list::ListedOrder;
+use store::orders::order_list::ListedOrder;
 use store::pause::Pauses;
-use store::search::{MatchedField, RecordMatches};
 use support::boxed;
 
+use crate::search::records::RecordMatches;
+
+pub use self::records::{MatchedField, OrphanPayment, OrphanState};
 pub use self::result::{SearchGap, SearchHit, SearchResult};
 pub use self::search_text::{BadSearchText, SearchText};
 pub use self::sentences::describe_orphan;
@@ -31,7 +34,7 @@ impl Helpdesk {
     #[boxed]
     pub async fn search(&self, text: &SearchText) -> Result<SearchResult, HelpdeskError> {
         let (records, at_shop) = tokio::join!(
-            store::search::search_records(&self.client, text.spellings(), RECORDS_MAX),
+            crate::search::records::search_records(&self.client, text.spellings(), RECORDS_MAX),
             at_shop::find(&self.shop, text.spellings(), HITS_MAX + 1),
         );
 

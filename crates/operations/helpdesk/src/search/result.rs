@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use connector::SkipReason;
-use store::orders::list::ListedOrder;
-use store::search::{MatchedField, OrphanPayment};
+use store::orders::order_list::ListedOrder;
 use time::OffsetDateTime;
+
+use crate::search::records::{MatchedField, OrphanPayment};
 
 /// Orders and payments that have a number, and the places that were not searched.
 #[derive(Debug, Clone, Default)]

@@ -1,13 +1,13 @@
 //! Results of a search in the reader's language.
 
 use connector::SkipReason;
-use store::search::{MatchedField, OrphanPayment, OrphanState};
 
 use super::result::{SearchGap, SearchHit, SearchResult};
 use super::search_text::{BadSearchText, SearchText};
 use crate::language::Language;
 use crate::locale::Locale;
 use crate::localized;
+use crate::search::records::{MatchedField, OrphanPayment, OrphanState};
 
 impl BadSearchText {
     /// Returns the problem and its remedy.

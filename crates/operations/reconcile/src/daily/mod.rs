@@ -2,6 +2,7 @@
 //! entries of `entry`, and `results` decides whether a day is verified.
 
 mod calendar;
+mod days;
 mod entry;
 mod recording;
 mod results;
@@ -13,10 +14,10 @@ use database::Client;
 use gateway_statements::Period;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
 use store::StoreError;
-use store::reconciliation::StatementDays;
 use time::{Date, OffsetDateTime};
 
 use self::calendar::Calendar;
+pub use self::days::{DayResult, StatementDays};
 pub use self::entry::assign_payment;
 use self::results::Results;
 use crate::compare::{Reconciliation, Statements};

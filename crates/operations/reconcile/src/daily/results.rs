@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use gateway_statements::Period;
 use store::money::gateways::gateway_of;
-use store::reconciliation::DayResult;
 
+use crate::daily::days::DayResult;
 use crate::report::{GapKind, Report};
 
 /// Results by gateway. Each keeps its first problem. As an argument, the gateway `None` means all.

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use console::{duration, number};
+use dry_run::comparison::{Comparison, Delays, MissedByShop, OrderGroup, WatchedOrder};
 use dry_run::{PendingOrders, Report, StockSample};
 use order::Deadline;
-use store::watch::{Comparison, Delays, MissedByShop, OrderGroup, WatchedOrder};
 use support::finding::Evidence;
 use support::plural::{counted, plural};
 use time::OffsetDateTime;

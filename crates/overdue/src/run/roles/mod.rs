@@ -17,12 +17,12 @@ use std::time::Duration;
 
 use ::api::Listener;
 use ::webhook::EndpointStates;
-use ::worker::send_reminders;
+use ::worker::reminders::send_reminders;
+use ::worker::reminders::table::Reminders;
 use database::{Client, Purpose};
 use futures_util::FutureExt as _;
 use store::mode::Mode;
 use store::monitoring::Startup;
-use store::reminders::Reminders;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 

@@ -10,7 +10,7 @@ pub(super) async fn warn_of_findings(client: Client) {
         Err(error) => tracing::warn!(%error, "cannot check whether indexes are missing"),
     }
 
-    match store::check::view_findings(&client).await {
+    match doctor::database_setup::view_findings(&client).await {
         Ok(findings) => findings.into_iter().for_each(warn),
         Err(error) => tracing::warn!(%error, "cannot check the views"),
     }

@@ -38,12 +38,12 @@ pub struct PageCursor {
 
 impl PageCursor {
     /// Returns deadline and ID after which a page starts. The first page starts before every possible row.
-    pub(crate) fn start(after: Option<&Self>) -> (&str, &str) {
+    pub fn start(after: Option<&Self>) -> (&str, &str) {
         after.map_or(("-infinity", ""), |after| (&after.deadline, &after.id))
     }
 
     /// Returns the end of a page from the columns `exact_deadline` and `id`, or `None` unless the page is full.
-    pub(crate) fn end(rows: &[Row], rows_max: usize) -> Result<Option<Self>, StoreError> {
+    pub fn end(rows: &[Row], rows_max: usize) -> Result<Option<Self>, StoreError> {
         if rows.len() != rows_max {
             return Ok(None);
         }

@@ -77,7 +77,7 @@ pub(super) async fn load(console: &Console, order: &OrderId, state: &OrderState)
     let steps = store::monitoring::order_steps(client, id, STEPS_MAX).await?;
     let actions = OperatorActions::new(client.clone()).about(id, ROWS_MAX).await?;
     let parked = ParkedTable::new(client.clone()).of_order(id, ROWS_MAX).await?;
-    let in_outbox = store::monitoring::waiting_in_outbox(client, id).await?;
+    let in_outbox = crate::queries::waiting_in_outbox(client, id).await?;
 
     Ok(OrderRecords {
         order: view,

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use database::Client;
 use store::StoreError;
-use store::orders::list::ListedOrder;
+use store::orders::order_list::ListedOrder;
 
 /// Texts about listed orders, by order ID.
 #[derive(Default)]
@@ -34,7 +34,7 @@ impl LineNotes {
 
 /// Gives the orders their deadlines in effect, and returns the IDs of those that are paused.
 pub(super) async fn apply_pauses(client: &Client, orders: &mut [ListedOrder]) -> Result<HashSet<String>, StoreError> {
-    let states = store::orders::list::deadline_states(client, orders).await?;
+    let states = crate::queries::deadline_states(client, orders).await?;
 
     let mut paused = HashSet::new();
     for (order, state) in orders.iter_mut().zip(states) {

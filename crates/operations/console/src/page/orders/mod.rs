@@ -10,7 +10,7 @@ use anyhow::Result;
 use askama::Template;
 use axum::response::Response;
 use helpdesk::{BadSearchText, SearchText};
-use store::orders::list::{OrderFilter, PARKED_ORDERS_MAX};
+use store::orders::order_list::OrderFilter;
 
 use self::line_notes::LineNotes;
 use self::selection::Selection;
@@ -21,6 +21,7 @@ use crate::layout::{Layout, render};
 use crate::menu::MenuEntry;
 use crate::page::ROWS;
 use crate::page::order::page as order_page;
+use crate::queries::PARKED_ORDERS_MAX;
 use crate::text::fill;
 
 #[derive(Template)]

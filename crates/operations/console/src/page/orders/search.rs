@@ -4,11 +4,10 @@
 use anyhow::Result;
 use askama::Template;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use helpdesk::{BadSearchText, Locale, SearchResult, SearchText, describe_orphan};
+use helpdesk::{BadSearchText, Locale, OrphanPayment, OrphanState, SearchResult, SearchText, describe_orphan};
 use order::{Deadline, Money};
 use shop::OrderLine;
-use store::orders::list::ListedOrder;
-use store::search::{OrphanPayment, OrphanState};
+use store::orders::order_list::ListedOrder;
 
 use super::line_notes::{LineNotes, apply_pauses};
 use crate::console::Console;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use order::OrderStatus;
 use store::orders::PageCursor;
-use store::orders::list::OrderFilter;
+use store::orders::order_list::OrderFilter;
 
 use crate::format::encode;
 use crate::parameters::Parameters;

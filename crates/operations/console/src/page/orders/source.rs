@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use store::StoreError;
-use store::orders::list::{ListRequest, OrderFilter, OrderList};
+use store::orders::order_list::{OrderFilter, OrderList};
 use store::pause::Pauses;
 use time::OffsetDateTime;
 use tokio::time::timeout;
@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use super::line_notes::apply_pauses;
 use super::selection::Selection;
 use crate::console::Console;
+use crate::queries::ListRequest;
 
 /// One page of orders, and where it came from.
 pub(super) struct LoadedList {
@@ -67,7 +68,7 @@ async fn load_as_stated(console: &Console, selection: &Selection, orders_max: us
         after: selection.after.clone(),
         orders_max,
     };
-    let mut page = match store::orders::list::list_orders(client, &request).await {
+    let mut page = match crate::queries::list_orders(client, &request).await {
         // The query planner may have chosen a worse index of the shop's table.
         Err(StoreError::Slow(reason)) if selection.filter != OrderFilter::Parked => {
             bail!(

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker::QueueState;
+use doctor::processes::{WebhooksRole, process_findings};
 use helpdesk::ActionDescription;
-use store::check::{WebhooksRole, process_findings};
-use store::monitoring::{CircuitState, CircuitTarget, Overview};
+use store::monitoring::{CircuitState, CircuitTarget};
 use support::finding::Code;
 use time::OffsetDateTime;
 
 use super::problem::{Listing, Part, Problem, Severity};
 use crate::format::{count, group_size, number, plain, sum};
 use crate::layout::Layout;
+use crate::queries::Overview;
 use crate::snapshot::DatabaseState;
 use crate::text::{fill, flow, problems};
 

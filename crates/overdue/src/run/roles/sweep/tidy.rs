@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use database::Client;
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
+use reconcile::StatementDays;
 use store::StoreError;
 use store::monitoring::{OperatorActions, Processes};
 use store::orders::order_checks::OrderChecks;
-use store::reconciliation::StatementDays;
 
 /// Interval between searches for orders that the shop's own SQL has deleted or reopened, and whose stock is to be
 /// settled.

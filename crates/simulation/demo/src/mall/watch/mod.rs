@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use database::Client;
+use dry_run::comparison::Comparison;
 use shop::Counts;
-use store::watch::Comparison;
 use support::boxed;
 use support::plural::counted;
 use tokio::sync::Mutex;
@@ -90,7 +90,7 @@ impl DemoShop for ShopWithJob {
         }
 
         let comparison =
-            store::watch::compare(&self.client, store::watch::WatchRecords::Latest, None, u32::MAX).await?;
+            dry_run::comparison::compare(&self.client, store::watch::WatchRecords::Latest, None, u32::MAX).await?;
         Ok(self.facts(comparison).await?.problems().is_empty())
     }
 }

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use dry_run::comparison::{Comparison, OrderGroup, WatchedOrder};
 use gateway_sim::State;
 use mall_sim::{OrderState, StoredOrder};
-use store::watch::{Comparison, OrderGroup, WatchedOrder};
 
 /// Data that is collected at the end of the demo.
 pub(super) struct Facts {
