@@ -188,7 +188,7 @@ async fn every_setting_is_in_the_manual_with_its_default() {
 }
 
 /// The file that defines a constant for each environment variable.
-const ENV_FILE: &str = "crates/overdue/src/settings/env.rs";
+const ENV_FILE: &str = "crates/program/settings/src/env.rs";
 
 #[test]
 fn every_mentioned_environment_variable_is_defined_and_documented() {
@@ -225,7 +225,9 @@ fn every_mentioned_environment_variable_is_defined_and_documented() {
             );
         }
 
-        if path.starts_with(repository("crates/overdue")) && path != repository(ENV_FILE) {
+        let is_program =
+            path.starts_with(repository("crates/overdue")) || path.starts_with(repository("crates/program"));
+        if is_program && path != repository(ENV_FILE) {
             let code = text.split("#[cfg(test)]").next().unwrap();
             assert_eq!(
                 captures(r#""(OVERDUE_\w*)""#, code),

@@ -1,20 +1,25 @@
 //! The command line: all subcommands with their help texts, and the function that runs each.
 
+#[cfg(test)]
+mod variable_tests;
+
 use std::path::{Path, PathBuf};
 
 use clap::builder::styling::{AnsiColor, Styles};
 use clap::{CommandFactory, Parser, Subcommand};
+use runtime::run;
+use settings::env::{self, ArgExt as _};
+use settings::failure::{EXIT_CODES, Failure};
+use settings::installed::Invocation;
+use settings::{CaSettings, LogSettings, SETTINGS_DIR};
 
 use crate::commands::{
-    attention, audit, console_password, doctor, gateway, healthcheck, late_payments, manual, migrate, notify, order,
-    parked, pause, payments, prune, publish, reconcile, refunds, shop, stock, timer, topology, vectors, watch, webhook,
+    attention, audit, console_password, doctor, effective_settings, gateway, healthcheck, late_payments, manual,
+    migrate, notify, order, parked, pause, payments, prune, publish, reconcile, refunds, shop, stock, timer, topology,
+    vectors, watch, webhook,
 };
-use crate::failure::{EXIT_CODES, Failure};
-use crate::installed::Invocation;
 use crate::private_servers::supervisor;
-use crate::settings::env::{self, ArgExt as _};
-use crate::settings::{CaSettings, LogSettings, SETTINGS_DIR};
-use crate::{demo, dev, effective_settings, run, setup};
+use crate::{demo, dev};
 
 /// Help text on where to find the manual pages that messages refer to.
 const MANUAL: &str = "Manual:
@@ -41,7 +46,7 @@ pub(crate) enum Command {
     /// Run Overdue with a private PostgreSQL and RabbitMQ, for development
     Dev(Box<dev::Args>),
     /// Install or upgrade Overdue on this machine, or apply changed settings. Needs root, and the package or archive
-    Setup(Box<setup::Args>),
+    Setup(Box<installer::Args>),
     /// Print the effective settings and their sources, without secrets
     Settings(Box<effective_settings::Args>),
     /// Apply the database schema of this version
@@ -165,7 +170,7 @@ impl Command {
     pub(crate) async fn run(self, invocation: &Invocation) -> Result<(), Failure> {
         match self {
             Self::Dev(args) => dev::run(*args).await,
-            Self::Setup(args) => Box::pin(setup::run(&args, invocation)).await,
+            Self::Setup(args) => installer::run(&args, invocation).await,
             Self::Settings(args) => effective_settings::run(&args, invocation, Cli::command()),
             Self::Migrate(args) => migrate::run(&args).await,
             Self::Topology(args) => topology::run(args).await,

@@ -5,36 +5,19 @@
 
 mod cli;
 mod commands;
-mod csv_writer;
 mod demo;
 mod dev;
-mod diagnosis;
-mod effective_settings;
-mod evidence_text;
-mod export;
-mod failure;
-mod gateways;
-mod helpdesk_access;
-mod installed;
-mod log_filter;
-mod order_location;
-mod output;
 mod private_servers;
-mod restart;
-mod run;
-mod servers;
-mod settings;
-mod setup;
-mod supervisor;
-mod telemetry;
-mod watch_report;
 
 use std::process::ExitCode;
 
+use runtime::telemetry;
+use settings::failure::Failure;
+use settings::installed::{self, Invocation};
+use settings::{CommandLine, LogFormat};
+use terminal::output;
+
 use crate::cli::{Cli, Command};
-use crate::failure::Failure;
-use crate::installed::Invocation;
-use crate::settings::{CommandLine, LogFormat};
 
 #[tokio::main]
 async fn main() -> ExitCode {

@@ -4,6 +4,7 @@
 
 pub mod circuit;
 pub mod finding;
+pub mod format;
 pub mod plural;
 pub mod rejection;
 pub mod reloadable;

@@ -18,7 +18,7 @@ pub use paid_orders::{PaymentLookup, PaymentTally, Share, recorded_payments};
 pub use reader::OrderReader;
 pub use report::{
     PendingOrders, Report, ReportRequest, SampledChange, StockSample, has_order_blockers,
-    period_without_order_blockers, report,
+    period_without_order_blockers, report, text,
 };
 pub use statuses::{StrayOrders, examine_sample, unreadable_sample};
 pub use watching_store::WatchingStore;

@@ -46,7 +46,6 @@ mod users_file;
 
 pub use access::{Access, TrustedProxy};
 pub use console::{CheckRunner, Context};
-pub use format::{duration, number};
 pub use helpdesk::Action;
 pub use router::{PAGES, router};
 pub use users::{Users, hash_password};

@@ -4,11 +4,12 @@ use std::fmt::Display;
 
 use helpdesk::{ActionState, park_reason_name};
 use store::monitoring::ActionRow;
+use support::format::number;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use crate::asset;
-use crate::format::{duration_in, money, number, order_path, plain};
+use crate::format::{duration_in, money, order_path, plain};
 use crate::layout::Layout;
 use crate::notice::action_tone;
 use crate::text::fill;

@@ -5,11 +5,10 @@ mod accepted_refunds;
 mod accounts;
 mod compare;
 mod daily;
-
 mod error;
 mod inputs;
 mod orders;
-
+pub mod output;
 mod report;
 mod spool;
 mod stored_records;

@@ -3,14 +3,14 @@
 use std::fmt;
 
 use helpdesk::{AttentionItem, AttentionKind, Helpdesk, Language, Locale};
+use runtime::servers;
 use serde::{Deserialize, Serialize};
+use settings::DatabaseSettings;
+use settings::failure::Failure;
+use terminal::output::{escape, print, print_json, timestamp};
 use time::OffsetDateTime;
 
-use crate::failure::Failure;
-use crate::helpdesk_access::HelpdeskSettings;
-use crate::output::{escape, print, print_json, timestamp};
-use crate::servers;
-use crate::settings::DatabaseSettings;
+use crate::commands::helpdesk_access::HelpdeskSettings;
 
 /// Rows that are read at once, so that no statement reaches its time limit.
 const PAGE_ROWS: usize = 500;

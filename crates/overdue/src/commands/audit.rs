@@ -1,27 +1,21 @@
 //! `overdue audit`: prints each consistency rule of `store::check::audit` with the number of its violations, and the balance
 //! of the payments.
 
-use std::time::Duration;
-
 use order::Money;
-use store::check::{Balance, BalancePeriod, Check};
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, HumanDuration};
+use store::check::{AUDIT_GRACE, Balance, BalancePeriod, Check};
 use store::reconciliation::StatementCoverage;
 use support::plural::counted_as;
-
-use crate::failure::Failure;
-use crate::output::{escape, print, print_json, table, timestamp};
-use crate::servers;
-use crate::settings::{DatabaseSettings, HumanDuration};
-
-/// Default delay that the audit allows for closing an order and for publishing a timeout.
-pub(crate) const GRACE: Duration = Duration::from_secs(10);
+use terminal::output::{escape, print, print_json, table, timestamp};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     database: DatabaseSettings,
     /// Delay that is allowed for closing an order and for publishing a timeout
-    #[arg(long, default_value_t = HumanDuration(GRACE), value_name = "DURATION")]
+    #[arg(long, default_value_t = HumanDuration(AUDIT_GRACE), value_name = "DURATION")]
     grace: HumanDuration,
     /// Output as JSON
     #[arg(long)]

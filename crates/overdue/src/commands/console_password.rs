@@ -3,10 +3,9 @@
 use std::io::{BufRead, BufReader, IsTerminal, Write, stderr, stdin};
 
 use console::PASSWORD_CHARACTERS_MIN;
+use settings::failure::Failure;
 use support::text;
-
-use crate::failure::Failure;
-use crate::output::print;
+use terminal::output::print;
 
 /// Reads a password from standard input and prints its hash for the file of users.
 pub(crate) fn run() -> Result<(), Failure> {

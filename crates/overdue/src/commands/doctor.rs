@@ -1,13 +1,12 @@
 //! `overdue doctor`: reports the problems of a deployment, each with advice.
 
+use runtime::diagnosis::{self, BrokerCheck, Scope};
+use settings::failure::Failure;
+use settings::installed::{self, Invocation};
 use support::finding::{Diagnosis, Finding};
 use support::plural::counted;
-
-use crate::diagnosis::{self, BrokerCheck, Scope};
-use crate::evidence_text;
-use crate::failure::Failure;
-use crate::installed::{self, Invocation};
-use crate::output::{escape, print, print_json, print_to_stderr};
+use terminal::evidence_text;
+use terminal::output::{escape, print, print_json, print_to_stderr};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

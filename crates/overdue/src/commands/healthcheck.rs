@@ -5,10 +5,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use reqwest::Client;
-
-use crate::failure::Failure;
-use crate::output::print;
-use crate::settings::{address, env};
+use settings::failure::Failure;
+use settings::{address, env};
+use terminal::output::print;
 
 /// Maximum time for the response of the process.
 const TIMEOUT: Duration = Duration::from_secs(3);

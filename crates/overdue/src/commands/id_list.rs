@@ -4,10 +4,10 @@ use std::io::{BufRead, BufReader, Cursor, Read};
 
 use csv::{ByteRecord, ReaderBuilder};
 use order::OrderId;
+use settings::failure::Failure;
 use support::text;
 
 use super::csv_quotes::QuoteChecker;
-use crate::failure::Failure;
 
 /// Entry of a list.
 pub(super) struct Entry {

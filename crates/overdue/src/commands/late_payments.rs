@@ -1,13 +1,12 @@
 //! `overdue late-payments`: prints or changes the rule for late payments, which all processes read from the database.
 
 use order::LatePayments;
+use runtime::order_location::check_late_payments;
+use runtime::servers::migrated_client;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, HumanDuration, LatePaymentSettings, grace};
 use store::money::{LatePaymentRule, RuleOrigin};
-
-use crate::failure::Failure;
-use crate::order_location::check_late_payments;
-use crate::output::print;
-use crate::servers::migrated_client;
-use crate::settings::{DatabaseSettings, HumanDuration, LatePaymentSettings, grace};
+use terminal::output::print;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

@@ -4,9 +4,8 @@ use std::path::PathBuf;
 
 use clap::Command;
 use clap_complete::Shell;
-
-use crate::failure::Failure;
-use crate::output::print;
+use settings::failure::Failure;
+use terminal::output::print;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ManArgs {

@@ -1,9 +1,9 @@
 //! `overdue migrate`: applies the database schema, and optionally creates the database roles.
 
-use crate::failure::Failure;
-use crate::output::print;
-use crate::servers;
-use crate::settings::DatabaseSettings;
+use runtime::servers;
+use settings::DatabaseSettings;
+use settings::failure::Failure;
+use terminal::output::print;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

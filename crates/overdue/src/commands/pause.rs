@@ -1,16 +1,15 @@
 //! `overdue pause` and `overdue resume`.
 
+use runtime::servers;
+use settings::DatabaseSettings;
+use settings::failure::{Failure, Kind};
 use store::StoreError;
 use store::mode::Mode;
 use store::orders::order_location::OrderLocation;
 use store::pause::{PauseResult, Resumed};
 use support::plural::counted;
+use terminal::output::{escape, print};
 use time::OffsetDateTime;
-
-use crate::failure::{Failure, Kind};
-use crate::output::{escape, print};
-use crate::servers;
-use crate::settings::DatabaseSettings;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct PauseArgs {

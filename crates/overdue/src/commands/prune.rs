@@ -1,13 +1,12 @@
 //! `overdue prune`: deletes old settled orders once. The leader of the sweep does the same regularly.
 
 use order::Deadline;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, RetentionSettings};
 use store::orders::pruning::{PruneReport, Pruning};
 use support::plural::{counted_as, plural};
-
-use crate::failure::Failure;
-use crate::output::{escape, print, print_json};
-use crate::servers;
-use crate::settings::{DatabaseSettings, RetentionSettings};
+use terminal::output::{escape, print, print_json};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

@@ -5,14 +5,14 @@ use std::io::stdin;
 
 use broker::{OutgoingMessage, Publisher, Topology, wire};
 use order::{Deadline, Hop, Lanes, OrderId, Shard, TimeoutKind};
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{BrokerSettings, HumanDuration, LaneSettings};
 use support::plural::{counted, counted_as};
+use terminal::output::{print, print_to_stderr, show_status};
 use time::OffsetDateTime;
 
 use super::id_list::{self, Entry};
-use crate::failure::Failure;
-use crate::output::{print, print_to_stderr, show_status};
-use crate::servers;
-use crate::settings::{BrokerSettings, HumanDuration, LaneSettings};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

@@ -1,16 +1,15 @@
 //! `overdue refunds`: lists refunds, and lets an operator retry or resolve them.
 
 use clap::{Subcommand, ValueEnum};
+use runtime::servers::migrated_client;
 use serde::Serialize;
+use settings::DatabaseSettings;
+use settings::failure::Failure;
 use store::money::{BulkRetry, OperatorReason, RecordStatus, RefundKind, RefundRecord, Refunds, Resolution, Retry};
 use support::plural::counted;
+use terminal::output::{escape, print, print_json, table};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-
-use crate::failure::Failure;
-use crate::output::{escape, print, print_json, table};
-use crate::servers::migrated_client;
-use crate::settings::DatabaseSettings;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

@@ -2,15 +2,14 @@
 //! resets the location of orders that is registered in the database.
 
 use clap::Subcommand;
+use runtime::servers::migrated_client;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, ShopSettings};
 use signed_http::Environment;
 use signed_http::conformance::{Check, Verdict};
 use store::orders::order_location::{LocationReset, OrderLocation};
 use support::plural::{counted, counted_as, plural};
-
-use crate::failure::Failure;
-use crate::output::{plain_table, print, print_json};
-use crate::servers::migrated_client;
-use crate::settings::{DatabaseSettings, ShopSettings};
+use terminal::output::{plain_table, print, print_json};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

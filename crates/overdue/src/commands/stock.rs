@@ -1,12 +1,11 @@
 //! `overdue stock add`: adds to the available stock of a SKU in Overdue's database.
 
 use clap::Subcommand;
-
-use crate::failure::Failure;
-use crate::order_location::are_remote;
-use crate::output::print;
-use crate::servers;
-use crate::settings::DatabaseSettings;
+use runtime::order_location::are_remote;
+use runtime::servers;
+use settings::DatabaseSettings;
+use settings::failure::Failure;
+use terminal::output::print;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

@@ -5,13 +5,12 @@ use clap::{ArgGroup, Subcommand};
 use database::SqlxConnection;
 use order::{BadDeadline, Deadline, TimerId, TimerState, check_subject, check_timer_due};
 use outbox::{Timer, TimerDue, TimerFilter};
+use runtime::servers;
 use serde_json::value::RawValue;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, HumanDuration, TimerKinds, duration, timer_kind};
 use support::plural::counted_as;
-
-use crate::failure::Failure;
-use crate::output::{escape, print, print_json, print_list, print_to_stderr, table};
-use crate::servers;
-use crate::settings::{DatabaseSettings, HumanDuration, TimerKinds, duration, timer_kind};
+use terminal::output::{escape, print, print_json, print_list, print_to_stderr, table};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

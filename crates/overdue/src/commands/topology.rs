@@ -4,12 +4,11 @@
 use broker::Topology;
 use clap::Subcommand;
 use doctor::ownership;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{BrokerSettings, DatabaseSettings, LaneSettings, ManagementSettings, WebhookSettings};
 use support::plural::counted;
-
-use crate::failure::Failure;
-use crate::output::{print, print_to_stderr};
-use crate::servers;
-use crate::settings::{BrokerSettings, DatabaseSettings, LaneSettings, ManagementSettings, WebhookSettings};
+use terminal::output::{print, print_to_stderr};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::failure::Failure;
-use crate::output::print;
+use settings::failure::Failure;
+use terminal::output::print;
 
 /// Name and content of each file. `tests/vectors` generates them.
 const FILES: [(&str, &str); 7] = [

@@ -3,14 +3,13 @@
 
 use clap::Subcommand;
 use order::Deadline;
+use runtime::servers::migrated_client;
 use serde::Serialize;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, WebhookSettings};
 use store::stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
+use terminal::output::{print, print_list, table};
 use webhook::Endpoint;
-
-use crate::failure::Failure;
-use crate::output::{print, print_list, table};
-use crate::servers::migrated_client;
-use crate::settings::{DatabaseSettings, WebhookSettings};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

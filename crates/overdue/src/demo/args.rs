@@ -3,8 +3,7 @@
 use std::path::PathBuf;
 
 use clap::ValueEnum;
-
-use crate::settings::{BrokerSettings, DatabaseSettings, ManagementSettings, ProgramSettings, ShopDatabaseSettings};
+use settings::{BrokerSettings, DatabaseSettings, ManagementSettings, ProgramSettings, ShopDatabaseSettings};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

@@ -6,21 +6,22 @@ use broker::Broker;
 use clap::Parser;
 use demo::{Arrivals, DemoGateway, Traffic};
 use doctor::ownership;
-use store::check::Audit;
-use tokio_util::sync::CancellationToken;
-
-use super::args::Args;
-use super::progress_line::ProgressLine;
-use super::short_schedule::ShortSchedule;
-use crate::diagnosis::Scope;
-use crate::failure::Failure;
-use crate::output::print;
-use crate::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, retry_during_short_outage, watch_signals};
-use crate::servers;
-use crate::settings::{
+use runtime::diagnosis::Scope;
+use runtime::run::{REPORT_EVERY, Roles, SHUTDOWN_TIMEOUT, retry_during_short_outage, watch_signals};
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{
     EarlyQuerySettings, GatewaySettings, HttpSettings, LaneSettings, ModeSettings, ReminderSettings, Role,
     RoleSettings, ShopSettings, Tuning, WebhookSettings, defaults, env,
 };
+use store::check::Audit;
+use terminal::output::print;
+use tokio_util::sync::CancellationToken;
+
+use super::args::Args;
+use super::failure::failure;
+use super::progress_line::ProgressLine;
+use super::short_schedule::ShortSchedule;
 
 /// Running roles.
 pub(super) struct Deployment {
@@ -58,7 +59,7 @@ impl Deployment {
     ) -> Result<Self, Failure> {
         let lane_settings = LaneSettings::of(demo::timeouts());
         let webhooks = WebhookSettings {
-            webhooks: Some(gateway.endpoints()?),
+            webhooks: Some(gateway.endpoints().map_err(failure)?),
         };
         let topology = webhooks.topology(&lane_settings.lanes())?;
         retry_during_short_outage(|| async { Ok(broker::declare(&topology, broker).await?) }).await?;

@@ -3,6 +3,7 @@
 
 mod args;
 mod deployment;
+mod failure;
 mod mall;
 mod own_orders;
 mod preparation;
@@ -13,15 +14,18 @@ mod short_schedule;
 use database::Purpose;
 use demo::{Arrivals, OverdueShop, Report};
 
+use self::failure::failure;
+
 pub(crate) use self::args::Args;
+use runtime::servers;
+use settings::defaults;
+use settings::failure::Failure;
+use terminal::output::print;
+
 use self::args::KnownShop;
 use self::deployment::Deployment;
 use self::preparation::prepare_servers;
-use crate::failure::Failure;
-use crate::output::print;
 use crate::private_servers::PrivateServers;
-use crate::servers;
-use crate::settings::defaults;
 
 pub(crate) async fn run(mut args: Args) -> Result<(), Failure> {
     if args.database.is_set() || args.broker.is_set() {
@@ -59,20 +63,25 @@ async fn run_and_report(args: &Args) -> Result<(), Failure> {
 /// Runs the shop whose orders are in Overdue's tables.
 async fn run_overdue_shop(args: &Args) -> Result<Report, Failure> {
     let broker = prepare_servers(args).await?;
-    let gateway = OverdueShop::start_gateway().await?;
+    let gateway = OverdueShop::start_gateway().await.map_err(failure)?;
     let deployment = Deployment::start(args, &broker, &gateway, defaults()?).await?;
 
     let pool = servers::pool(&args.database, OverdueShop::CONNECTIONS, Purpose::Shop)?;
     let arrivals = Arrivals::of(args.orders);
-    let shop = OverdueShop::open(pool, gateway, arrivals, args.skus).await?;
-    let stock_before = shop.stock().await?;
+    let shop = OverdueShop::open(pool, gateway, arrivals, args.skus)
+        .await
+        .map_err(failure)?;
+    let stock_before = shop.stock().await.map_err(failure)?;
 
-    let visits = shop.serve(&deployment.traffic(arrivals)).await?;
+    let visits = shop.serve(&deployment.traffic(arrivals)).await.map_err(failure)?;
     let audit = deployment.audit().await?;
     let reconciled = reconciliation::run(&deployment.scope, &shop.sales()).await?;
     deployment.stop().await?;
 
     let client = servers::single_client(&args.database)?;
-    let report = shop.report(&client, visits, stock_before, audit).await?;
+    let report = shop
+        .report(&client, visits, stock_before, audit)
+        .await
+        .map_err(failure)?;
     Ok(report.followed_by(reconciled))
 }

@@ -2,11 +2,12 @@
 
 use broker::Broker;
 use demo::preflight;
+use runtime::servers;
+use settings::failure::Failure;
+use terminal::output::print;
 
 use super::args::Args;
-use crate::failure::Failure;
-use crate::output::print;
-use crate::servers;
+use super::failure::failure;
 
 /// Advice if a server of the user is not set or cannot be reached.
 const SERVER_ADVICE: &str =
@@ -28,14 +29,18 @@ pub(super) async fn prepare_servers(args: &Args) -> Result<Broker, Failure> {
     drop(database);
 
     let client = servers::single_client(&args.database)?;
-    let processes = preflight::competing_processes(&client).await?;
+    let processes = preflight::competing_processes(&client).await.map_err(failure)?;
     if !processes.is_empty() {
         print("another process of Overdue used this database a moment ago; checking whether it still runs");
-        preflight::reject_running_processes(&client, &processes).await?;
+        preflight::reject_running_processes(&client, &processes)
+            .await
+            .map_err(failure)?;
     }
-    preflight::reject_watch(&client).await?;
+    preflight::reject_watch(&client).await.map_err(failure)?;
 
-    preflight::write_off_old_trades(&mut servers::database(&args.database).await?).await?;
+    preflight::write_off_old_trades(&mut servers::database(&args.database).await?)
+        .await
+        .map_err(failure)?;
     Ok(broker)
 }
 

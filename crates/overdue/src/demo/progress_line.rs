@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 use demo::Progress;
 use shop::Counts;
 use support::plural::counted;
-
-use crate::output::{print, show_status};
+use terminal::output::{print, show_status};
 
 /// Interval between lines if the output is not a terminal.
 const LINE_EVERY: Duration = Duration::from_secs(5);

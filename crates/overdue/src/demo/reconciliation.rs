@@ -2,15 +2,15 @@
 
 use demo::Sales;
 use reconcile::{GapKind, ItemKind, Reconciliation, Report, Statements, StoredRecords};
+use runtime::diagnosis::Scope;
+use runtime::gateways::registered_gateways;
+use runtime::order_location::OrderLocation;
+use runtime::servers;
+use settings::failure::Failure;
 use support::plural::counted;
 use time::OffsetDateTime;
 
 use super::own_orders::OwnOrders;
-use crate::diagnosis::Scope;
-use crate::failure::Failure;
-use crate::gateways::registered_gateways;
-use crate::order_location::OrderLocation;
-use crate::servers;
 
 /// Reconciles the sales, and returns a line for the summary with any problems.
 pub(super) async fn run(scope: &Scope, sales: &Sales) -> Result<demo::Report, Failure> {

@@ -5,8 +5,7 @@ use std::time::Duration;
 use database::Client;
 use store::StoreError;
 use store::money::EarlySchedule;
-
-use crate::output::print;
+use terminal::output::print;
 
 /// Age of a trade at its only early query.
 const AGE: Duration = Duration::from_secs(10);

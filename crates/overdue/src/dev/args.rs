@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Subcommand;
+use runtime::run;
+use settings::{ProgramSettings, env};
 
 use super::variables::{GivenSettings, is_server_url};
-use crate::run;
-use crate::settings::{ProgramSettings, env};
 
 /// Data directory without `--data-dir`.
 pub(super) const DEFAULT_DIRECTORY: &str = ".overdue";

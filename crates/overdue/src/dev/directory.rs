@@ -8,9 +8,8 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use settings::failure::Failure;
 use tokio::time::sleep;
-
-use crate::failure::Failure;
 
 const LOCK_FILE: &str = "dev.lock";
 const INSTANCE_FILE: &str = "dev.json";

@@ -13,13 +13,14 @@ use tokio_util::sync::CancellationToken;
 
 use self::args::Action;
 pub(crate) use self::args::Args;
+use runtime::run::{self, Roles, retry_during_short_outage, watch_signals};
+use runtime::servers;
+use runtime::telemetry::log_panics;
+use settings::failure::Failure;
+use terminal::output::print;
+
 use self::directory::{DataDirectory, Ready};
-use crate::failure::Failure;
-use crate::output::print;
 use crate::private_servers::PrivateServers;
-use crate::run::{self, Roles, retry_during_short_outage, watch_signals};
-use crate::servers;
-use crate::telemetry::log_panics;
 
 pub(crate) async fn run(args: Args) -> Result<(), Failure> {
     match args.action {

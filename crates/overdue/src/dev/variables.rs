@@ -8,12 +8,11 @@ use std::path::PathBuf;
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args, Command, FromArgMatches};
 use local_servers::{State, shell_quote};
-
-use crate::failure::Failure;
-use crate::output::print_to_stderr;
-use crate::restart::restart_with;
-use crate::run;
-use crate::settings::env::{self, Variable};
+use runtime::run;
+use settings::env::{self, Variable};
+use settings::failure::Failure;
+use settings::restart::restart_with;
+use terminal::output::print_to_stderr;
 
 /// Settings that name PostgreSQL or RabbitMQ.
 const SERVER_URLS: [Variable; 8] = [

@@ -9,13 +9,13 @@ use std::process::Stdio;
 
 use anyhow::Context as _;
 use local_servers::{Programs, State};
+use settings::ProgramSettings;
+use settings::failure::Failure;
+use terminal::output::print;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::{Child, Command};
 
 use self::supervisor::{Data, Report};
-use crate::failure::Failure;
-use crate::output::print;
-use crate::settings::ProgramSettings;
 
 /// Servers that run for as long as this value lives.
 pub(crate) struct PrivateServers {

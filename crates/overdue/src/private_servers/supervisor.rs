@@ -4,9 +4,8 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result};
 use local_servers::{Profile, Programs, Servers};
+use terminal::output::print;
 use tokio::signal::unix::{SignalKind, signal};
-
-use crate::output::print;
 
 /// Name of the command.
 pub(crate) const COMMAND: &str = "supervise-servers";

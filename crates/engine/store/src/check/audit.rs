@@ -18,6 +18,9 @@ use crate::orders::order_location::registered_order_location;
 use crate::reconciliation::{StatementCoverage, UnknownPayments, statement_coverage};
 use crate::sql::{begin_snapshot, bigint};
 
+/// Default delay that the audit allows for closing an order and for publishing a timeout.
+pub const AUDIT_GRACE: Duration = Duration::from_secs(10);
+
 /// Result of all checks at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Audit {

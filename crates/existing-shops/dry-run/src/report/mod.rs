@@ -7,6 +7,7 @@ mod model;
 mod pending_orders;
 mod recent_period;
 mod stock_sample;
+pub mod text;
 
 use std::time::Duration;
 

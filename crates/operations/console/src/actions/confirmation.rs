@@ -6,13 +6,14 @@ use askama::Template;
 use axum::response::Response;
 use helpdesk::{ActionError, AttentionAction, AttentionItem, SearchText};
 use order::{Money, minor_digits};
+use support::format::number;
 
 use super::action_request::ActionRequest;
 use super::decision::{current_offer, required_note};
 use super::errors::reason_of;
 use super::subject::result_page;
 use super::unknown_payments::{find_order, totals_of_day};
-use crate::format::{money, number};
+use crate::format::money;
 use crate::layout::{Layout, render};
 use crate::page::failure;
 

@@ -7,9 +7,10 @@ use askama::Template;
 use axum::response::Response;
 use store::monitoring::{CircuitState, CircuitTarget};
 use store::stopped_endpoints::StoppedEndpoint;
+use support::format::number;
 use time::OffsetDateTime;
 
-use crate::format::{number, plain};
+use crate::format::plain;
 use crate::layout::{Layout, render};
 use crate::snapshot::DatabaseState;
 

@@ -5,9 +5,10 @@ use axum::response::{IntoResponse, Redirect, Response};
 use helpdesk::{AttentionItem, AttentionPage};
 use store::StoreError;
 use store::reconciliation::StatementStatus;
+use support::format::number;
 
 use crate::console::ConsoleState;
-use crate::format::{money, number, plain};
+use crate::format::{money, plain};
 use crate::layout::{Layout, render};
 use crate::queries::{PeriodResult, Results, StatementProgress};
 use crate::snapshot::LastResponse;

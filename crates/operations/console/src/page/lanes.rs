@@ -8,9 +8,10 @@ use askama::Template;
 use axum::response::Response;
 use broker::QueueState;
 use helpdesk::Language;
+use support::format::number;
 
 use crate::console::ConsoleState;
-use crate::format::{duration_in, number};
+use crate::format::duration_in;
 use crate::layout::{Layout, render};
 use crate::page::problems::{DUE_QUEUES, attended_endpoints, needs_consumer};
 

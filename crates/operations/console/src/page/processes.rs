@@ -4,10 +4,11 @@ use askama::Template;
 use axum::response::Response;
 use store::StoreError;
 use store::monitoring::{ProcessRow, Processes};
+use support::format::number;
 use time::OffsetDateTime;
 
 use crate::console::ConsoleState;
-use crate::format::{duration_in, number};
+use crate::format::duration_in;
 use crate::layout::{Layout, render};
 use crate::text::names;
 

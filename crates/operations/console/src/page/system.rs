@@ -3,10 +3,11 @@
 use askama::Template;
 use axum::response::Response;
 use store::monitoring::{Lateness, Totals};
+use support::format::number;
 use time::OffsetDateTime;
 
 use crate::console::ConsoleState;
-use crate::format::{count, duration_in, number};
+use crate::format::{count, duration_in};
 use crate::layout::{Layout, render};
 use crate::page::charts::Charts;
 use crate::page::flow::{FlowDiagram, FlowFacts};

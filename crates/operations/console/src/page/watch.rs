@@ -6,9 +6,10 @@ use askama::Template;
 use axum::response::Response;
 use dry_run::comparison::{Delays, MissedByShop, OrderGroup, WatchedOrder};
 use dry_run::{PendingOrders, Report, StockSample};
+use support::format::number;
 
 use crate::console::ConsoleState;
-use crate::format::{duration_in, number, plain};
+use crate::format::{duration_in, plain};
 use crate::layout::{Layout, render};
 use crate::page::order_numbers::OrderNumbers;
 use crate::report_cache::LastReport;

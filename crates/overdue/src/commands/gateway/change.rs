@@ -8,14 +8,13 @@
 
 use clap::ValueEnum;
 use database::Client;
+use settings::GatewayName;
+use settings::env::PREVIOUS_PREFIX;
+use settings::failure::Failure;
 use store::mode::Mode;
 use store::money::gateways::{OpenTrades, RegisteredGateway};
 use store::monitoring::Processes;
-
-use crate::failure::Failure;
-use crate::output::print;
-use crate::settings::GatewayName;
-use crate::settings::env::PREVIOUS_PREFIX;
+use terminal::output::print;
 
 /// Treatment of the open payments of an account that is to be forgotten.
 #[derive(Debug, Clone, Copy, clap::Args)]

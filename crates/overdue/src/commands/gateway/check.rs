@@ -2,13 +2,12 @@
 
 use doctor::gateway_checks::Accounts;
 use order::Trade;
+use runtime::gateways::gateways;
+use settings::GatewaySettings;
+use settings::failure::Failure;
 use support::finding::{Code, Evidence, Finding};
-
-use crate::evidence_text;
-use crate::failure::Failure;
-use crate::gateways::gateways;
-use crate::output::print;
-use crate::settings::GatewaySettings;
+use terminal::evidence_text;
+use terminal::output::print;
 
 pub(super) async fn run(settings: &GatewaySettings, paid_trades: &[String]) -> Result<(), Failure> {
     let gateways = gateways(settings)?;

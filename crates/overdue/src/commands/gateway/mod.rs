@@ -8,17 +8,17 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use gateway_clients::ProbeTrades;
+use runtime::gateways::signed_http_settings;
+use runtime::servers::migrated_client;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, GatewayName, GatewaySettings, HttpGatewaySettings};
 use signed_http::Environment;
 use store::money::gateways::RegisteredGateway;
+use terminal::output::{print_list, table};
 use time::format_description::well_known::Rfc3339;
 
 use self::change::OpenTradeFlags;
 use super::shop_service::report_checks;
-use crate::failure::Failure;
-use crate::gateways::signed_http_settings;
-use crate::output::{print_list, table};
-use crate::servers::migrated_client;
-use crate::settings::{DatabaseSettings, GatewayName, GatewaySettings, HttpGatewaySettings};
 
 /// Timeout of a call in `gateway verify`, which is the worker's default.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -3,11 +3,11 @@
 use helpdesk::AttentionKind;
 use serde::Deserialize;
 use serde_json::json;
+use settings::installed::Variables;
 use support::finding::{Code, Finding};
 
 use super::report::{Report, query};
 use super::state::{HEADER, sorted_lines};
-use crate::installed::Variables;
 
 /// Units of the ages in findings.
 const TIME_UNITS: [&str; 4] = ["ms", "s", "min", "h"];

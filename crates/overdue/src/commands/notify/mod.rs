@@ -13,15 +13,15 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use settings::failure::Failure;
+use settings::installed::Invocation;
+use terminal::output::print;
 use time::OffsetDateTime;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 
 use self::report::Report;
 use self::state::State;
-use crate::failure::Failure;
-use crate::installed::Invocation;
-use crate::output::print;
 
 /// Timeout of the user's command.
 const SEND_TIMEOUT: Duration = Duration::from_mins(2);

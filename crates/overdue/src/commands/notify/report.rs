@@ -6,15 +6,15 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use settings::installed::Variables;
 use support::finding::{Code, Diagnosis, Finding};
 use support::plural::counted;
+use terminal::evidence_text;
+use terminal::output::escape;
 use tokio::process::Command;
 
 use super::obstacles;
 use crate::commands::attention::{Listing, Row};
-use crate::evidence_text;
-use crate::installed::Variables;
-use crate::output::escape;
 
 /// Time that one check may take.
 const CHECK_TIMEOUT: Duration = Duration::from_mins(10);

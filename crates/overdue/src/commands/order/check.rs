@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use api::CheckView;
 use order::OrderId;
+use settings::failure::{Failure, Kind};
 use store::orders::order_checks::OrderChecks;
+use terminal::output::{escape, print, print_json};
 use worker::{CheckError, CheckReport, OrderChecker};
 
 use super::session::{Session, SessionArgs};
-use crate::failure::{Failure, Kind};
-use crate::output::{escape, print, print_json};
 
 /// Time for which the command waits for gateways and for the close.
 const WAIT: Duration = Duration::from_mins(1);

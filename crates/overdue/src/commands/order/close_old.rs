@@ -3,14 +3,13 @@
 
 use clap::Args;
 use database::Client;
+use runtime::servers;
+use settings::DatabaseSettings;
+use settings::failure::Failure;
 use store::orders::held_orders::OrderStock;
 use store::orders::order_location::OrderLocation;
 use support::plural::counted;
-
-use crate::failure::Failure;
-use crate::output::print;
-use crate::servers;
-use crate::settings::DatabaseSettings;
+use terminal::output::print;
 
 /// Treatment of the stock of old orders.
 #[derive(Debug, Args)]

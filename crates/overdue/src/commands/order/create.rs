@@ -1,13 +1,13 @@
 //! `overdue order create`: creates an order with the order service of the crate `shop`.
 
 use order::{LatePayments, OrderId, ReminderTimes};
+use runtime::gateways::check_trade_no;
+use settings::failure::Failure;
+use settings::{GatewayName, HumanDuration, positive, reminder_times};
 use shop::{Item, NewOrder, OrderOptions};
+use terminal::output::print;
 
 use super::orders::Orders;
-use crate::failure::Failure;
-use crate::gateways::check_trade_no;
-use crate::output::print;
-use crate::settings::{GatewayName, HumanDuration, positive, reminder_times};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct CreateArgs {

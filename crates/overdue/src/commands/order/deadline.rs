@@ -6,15 +6,15 @@ use database::Purpose;
 use helpdesk::{Language, Situation, TradeWarning};
 use order::{Operator, OrderId};
 use order_actions::{Deadlines, deadline_after};
+use runtime::servers;
+use settings::failure::Failure;
 use store::mode::Mode;
 use store::orders::Actor;
+use terminal::output::{escape, print, print_to_stderr};
 use time::OffsetDateTime;
 
 use super::decide::operator;
 use super::session::{Session, SessionArgs};
-use crate::failure::Failure;
-use crate::output::{escape, print, print_to_stderr};
-use crate::servers;
 
 /// Time for which the command waits for gateways and for the close.
 const CLOSE_WAIT: Duration = Duration::from_mins(1);

@@ -5,17 +5,17 @@ use std::time::{Duration, Instant};
 use database::Purpose;
 use order::{Operator, OrderId, OrderStatus};
 use order_actions::{DecisionKind, DecisionRequest, DecisionState, Decisions};
+use runtime::gateways::registered_gateways;
+use runtime::order_location::OrderLocation;
+use runtime::servers;
+use settings::GatewaySettings;
+use settings::failure::Failure;
 use shop::{OrderError, PaymentDecision};
 use store::money::{RecordStatus, Refunds};
+use terminal::output::{escape, print, print_to_stderr};
 use worker::{MoneyGate, SharedStore};
 
 use super::orders::Orders;
-use crate::failure::Failure;
-use crate::gateways::registered_gateways;
-use crate::order_location::OrderLocation;
-use crate::output::{escape, print, print_to_stderr};
-use crate::servers;
-use crate::settings::GatewaySettings;
 
 /// Time for which the command waits for the gateway or a worker, and again until a worker has passed an accepted
 /// payment to the shop.

@@ -2,10 +2,9 @@
 
 use helpdesk::{Helpdesk, Language, Locale, SearchHit, SearchResult, SearchText, describe_orphan};
 use order::OrderId;
+use settings::failure::Failure;
+use terminal::output::{escape, print_to_stderr};
 use time::OffsetDateTime;
-
-use crate::failure::Failure;
-use crate::output::{escape, print_to_stderr};
 
 /// Returns the order that has this ID or number. An exact ID takes precedence, because scripts pass IDs. Without any
 /// match, the text itself is returned, so that the caller reports the unknown order.

@@ -19,12 +19,13 @@ use self::close_old::{OldStock, close_old};
 use self::create::{CreateArgs, create};
 use self::deadline::{ChangeArgs, close, extend};
 pub(super) use self::decide::operator;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, HumanDuration, positive};
+use terminal::output::print;
+
 use self::decide::{DecideArgs, accept_payment, return_payment};
 use self::orders::Orders;
 use self::show::{ShowArgs, show};
-use crate::failure::Failure;
-use crate::output::print;
-use crate::settings::{DatabaseSettings, HumanDuration, positive};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

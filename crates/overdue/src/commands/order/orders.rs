@@ -2,11 +2,10 @@
 
 use database::SqlxConnection;
 use order::OrderId;
-
-use crate::failure::Failure;
-use crate::order_location::OrderLocation;
-use crate::servers;
-use crate::settings::{DatabaseSettings, ShopSettings};
+use runtime::order_location::OrderLocation;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, ShopSettings};
 
 /// Settings that locate the orders.
 #[derive(Debug, clap::Args)]

@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use database::{Client, Purpose};
 use order::OrderId;
+use runtime::gateways::registered_gateways;
+use runtime::order_location::OrderLocation;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, GatewaySettings, ShopSettings};
 use store::orders::order_checks::OrderChecks;
 use tokio_util::sync::CancellationToken;
 use worker::{OrderChecker, PassiveClose, SharedStore};
-
-use crate::failure::Failure;
-use crate::gateways::registered_gateways;
-use crate::order_location::OrderLocation;
-use crate::servers;
-use crate::settings::{DatabaseSettings, GatewaySettings, ShopSettings};
 
 /// Connections for the order, and for the step log.
 const CONNECTIONS: usize = 2;

@@ -3,19 +3,19 @@
 use database::Client;
 use helpdesk::{Language, Locale, OrderState, Standing};
 use order::{Deadline, OrderId};
+use runtime::servers;
 use serde::Serialize;
 use serde_json::{Value, json};
+use settings::DatabaseSettings;
+use settings::failure::Failure;
 use shop::{OrderError, OrderView, TimelineEntry};
 use store::money::CurrentOutcome;
+use terminal::output::{escape, print, print_json};
 use time::OffsetDateTime;
 
 use super::explanation::Explanation;
 use super::lookup::resolve;
-use crate::failure::Failure;
-use crate::helpdesk_access::HelpdeskSettings;
-use crate::output::{escape, print, print_json};
-use crate::servers;
-use crate::settings::DatabaseSettings;
+use crate::commands::helpdesk_access::HelpdeskSettings;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShowArgs {

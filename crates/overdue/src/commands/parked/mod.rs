@@ -11,16 +11,16 @@ use database::Purpose;
 use doctor::ownership;
 use helpdesk::ParkedAdvice;
 use order::ParkReason;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{BrokerSettings, DatabaseSettings};
 use store::parked::{IdRange, PARKED_RETENTION, ParkedState, ParkedTable, ParkedTransition};
 use support::plural::{counted, counted_as, plural};
+use terminal::output::{print, print_to_stderr};
 use tokio_util::sync::CancellationToken;
 use worker::{BulkProgress, ParkedRecorder, RequeueResult};
 
 use self::selection::Selection;
-use crate::failure::Failure;
-use crate::output::{print, print_to_stderr};
-use crate::servers;
-use crate::settings::{BrokerSettings, DatabaseSettings};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

@@ -1,11 +1,10 @@
 //! Flags with which the `overdue parked` commands select messages.
 
 use order::{OrderId, TimerId};
+use settings::HumanDuration;
+use settings::failure::Failure;
 use store::parked::{ParkedFilter, ParkedState, ParkedTable};
 use worker::ParkedSelection;
-
-use crate::failure::Failure;
-use crate::settings::HumanDuration;
 
 /// Selection of parked messages: those that match all given conditions.
 #[derive(Debug, clap::Args)]

@@ -3,12 +3,11 @@
 
 use helpdesk::{Language, ParkedAdvice};
 use serde_json::{Value, json};
+use settings::failure::Failure;
 use store::parked::{ParkedGroup, ParkedRow};
+use terminal::output::{escape, print, print_json, print_list, table};
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
-
-use crate::failure::Failure;
-use crate::output::{escape, print, print_json, print_list, table};
 
 /// Prints the number of parked messages for each reason.
 pub(super) fn groups(groups: &[ParkedGroup], advice: &ParkedAdvice, json: bool) -> Result<(), Failure> {

@@ -9,18 +9,18 @@ use std::io::{self, BufWriter, ErrorKind, stdout};
 use clap::Subcommand;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use database::Client;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, check_period, point_in_time};
 use store::StoreError;
+use store::check::AUDIT_GRACE;
 use store::money::{CurrentOutcome, PaymentFilter, PaymentListSummary};
 use support::plural::counted;
+use terminal::export::{Format, FormatArgs};
+use terminal::output::{print, print_to_stderr, timestamp};
 use time::OffsetDateTime;
 
 use self::writer::PaymentWriter;
-use super::audit::GRACE;
-use crate::export::{Format, FormatArgs};
-use crate::failure::Failure;
-use crate::output::{print, print_to_stderr, timestamp};
-use crate::servers;
-use crate::settings::{DatabaseSettings, check_period, point_in_time};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
@@ -118,7 +118,7 @@ async fn write_list(client: &Client, filter: &PaymentFilter, format: Format) -> 
     let mut writer = PaymentWriter::new(BufWriter::new(stdout()), format)?;
 
     let write = |payment| writer.write(&payment).map_err(ListError::Write);
-    let summary = store::money::list_payments(client, filter, GRACE, write).await?;
+    let summary = store::money::list_payments(client, filter, AUDIT_GRACE, write).await?;
 
     writer.finish()?;
     Ok(summary)

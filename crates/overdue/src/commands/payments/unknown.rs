@@ -3,16 +3,16 @@
 use database::Client;
 use order::{Operator, OrderId};
 use reconcile::{ListedOrder, OrderState};
+use runtime::order_location::OrderLocation;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, ShopSettings};
 use store::reconciliation::{UnknownPayment, UnknownPayments};
+use terminal::output::{escape, print, print_list, print_to_stderr, table, timestamp};
 use time::Date;
 use time::macros::format_description;
 
 use crate::commands::order::operator;
-use crate::failure::Failure;
-use crate::order_location::OrderLocation;
-use crate::output::{escape, print, print_list, print_to_stderr, table, timestamp};
-use crate::servers;
-use crate::settings::{DatabaseSettings, ShopSettings};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct UnknownArgs {

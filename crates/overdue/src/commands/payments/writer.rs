@@ -4,10 +4,9 @@
 use std::io::{self, Write};
 
 use store::money::ListedPayment;
-
-use crate::csv_writer::{Cell, CsvWriter};
-use crate::export::{Format, JsonArray};
-use crate::output::{table, timestamp};
+use terminal::csv_writer::{Cell, CsvWriter};
+use terminal::export::{Format, JsonArray};
+use terminal::output::{table, timestamp};
 
 /// Maximum rows of a table, which is held in memory to align its columns. A longer list continues in another table.
 const TABLE_ROWS_MAX: usize = 1000;

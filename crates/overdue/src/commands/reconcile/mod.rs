@@ -1,27 +1,23 @@
 //! `overdue reconcile`: compares the statements of `selection` with the orders of `sources`, and writes the report as
 //! `text`, `json` or `csv`. It only reads.
 
-mod csv;
-mod fields;
-mod json;
 mod progress;
 mod selection;
 mod sources;
-mod summary;
-mod text;
 
 use std::io::{self, BufWriter, ErrorKind, Write, stdout};
 
+use reconcile::output::{csv, json, summary, text};
 use reconcile::{Reconciliation, Report, Verdict};
+use settings::failure::{Failure, Kind};
+use settings::{DatabaseSettings, GatewaySettings, ShopSettings};
+use terminal::export::{Format, FormatArgs};
+use terminal::output::{print_to_stderr, show_status};
 use time::OffsetDateTime;
 
 use self::progress::ProgressLine;
 use self::selection::Selection;
 use self::sources::Sources;
-use crate::export::{Format, FormatArgs};
-use crate::failure::{Failure, Kind};
-use crate::output::{print_to_stderr, show_status};
-use crate::settings::{DatabaseSettings, GatewaySettings, ShopSettings};
 
 const EXAMPLES: &str = "Examples (see docs/reconcile.md):
   overdue reconcile --shop-file shop.toml bill.csv

@@ -6,8 +6,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use reconcile::Progress;
 use support::plural::counted;
-
-use crate::output::{escape, print_to_stderr, show_status};
+use terminal::output::{escape, print_to_stderr, show_status};
 
 const STATUS_EVERY: Duration = Duration::from_millis(100);
 

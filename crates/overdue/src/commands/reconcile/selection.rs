@@ -4,11 +4,10 @@ use std::path::{Path, PathBuf};
 
 use gateway_statements::Schedule;
 use reconcile::Statements;
+use settings::failure::Failure;
+use settings::{check_period, point_in_zone};
+use terminal::output::{escape, timestamp};
 use time::{OffsetDateTime, UtcOffset};
-
-use crate::failure::Failure;
-use crate::output::{escape, timestamp};
-use crate::settings::{check_period, point_in_zone};
 
 // The times stay text until the gateways, and thus the zone, are known.
 #[derive(Debug, clap::Args)]

@@ -5,15 +5,14 @@ use std::sync::Arc;
 use connector::Connector;
 use database::Client;
 use reconcile::{Account, OrderSource, Records, ShopOrders, StoredRecords};
+use runtime::gateways::{gateways, registered_gateways};
+use runtime::order_location::OrderLocation;
+use runtime::servers;
+use settings::failure::Failure;
+use settings::{DatabaseSettings, GatewaySettings, ShopSettings};
 use shop_orders::ShopHooks;
 use store::registered_services::ServiceKind;
-
-use crate::failure::Failure;
-use crate::gateways::{gateways, registered_gateways};
-use crate::order_location::OrderLocation;
-use crate::output::{escape, print_to_stderr};
-use crate::servers;
-use crate::settings::{DatabaseSettings, GatewaySettings, ShopSettings};
+use terminal::output::{escape, print_to_stderr};
 
 const WITHOUT_DEPLOYMENT: &str =
     "To compare a shop's tables without Overdue's own database, unset OVERDUE_DATABASE_URL and give only --shop-file.";

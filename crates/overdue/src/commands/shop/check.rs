@@ -5,17 +5,17 @@ use std::path::Path;
 use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Severity, Trial};
 use doctor::gateway_checks::{Accounts, find_unrecorded_payments, verify_paid_orders};
 use order::{Deadline, OrderId};
+use runtime::gateways::gateways;
+use settings::failure::Failure;
+use settings::{GatewaySettings, ShopHookSettings};
 use shop_types::ShopOrder;
 use support::finding::{Evidence, Finding};
 use support::plural::counted;
+use terminal::evidence_text;
+use terminal::output::{escape, print};
 
 use super::row_table::row_table;
 use super::status_table::status_table;
-use crate::evidence_text;
-use crate::failure::Failure;
-use crate::gateways::gateways;
-use crate::output::{escape, print};
-use crate::settings::{GatewaySettings, ShopHookSettings};
 
 pub(super) async fn run(
     shop: &dyn Connector,

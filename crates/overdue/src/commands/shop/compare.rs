@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use connector::{Agreement, CompareRequest, CompareSubject, Comparison, Connector};
 use order::OrderId;
+use settings::failure::{Failure, Kind};
+use settings::{HumanDuration, positive};
+use terminal::evidence_text;
+use terminal::output::{escape, print, print_json, print_to_stderr};
 
 use super::row_table::row_table;
-use crate::evidence_text;
-use crate::failure::{Failure, Kind};
-use crate::output::{escape, print, print_json, print_to_stderr};
-use crate::settings::{HumanDuration, positive};
 
 /// Seconds between two lines of progress.
 const PROGRESS_INTERVAL_S: u64 = 15;

@@ -12,11 +12,11 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use order::OrderId;
 use secrecy::SecretString;
+use settings::failure::Failure;
+use settings::{GatewaySettings, ShopDatabaseSettings, ShopHookSettings};
+use terminal::output::{print, print_to_stderr};
 
 use super::shop_service;
-use crate::failure::Failure;
-use crate::output::{print, print_to_stderr};
-use crate::settings::{GatewaySettings, ShopDatabaseSettings, ShopHookSettings};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {

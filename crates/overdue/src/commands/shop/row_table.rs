@@ -1,8 +1,7 @@
 //! Formats changed rows of the shop's database as a table.
 
 use connector::{RowChange, RowChangeKind};
-
-use crate::output::plain_table;
+use terminal::output::plain_table;
 
 /// Returns a line per changed column. New rows start with `+`, and deleted ones with `-`.
 pub(super) fn row_table(rows: &[RowChange]) -> String {

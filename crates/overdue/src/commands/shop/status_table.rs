@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use connector::{Sample, SampledOrder};
-
-use crate::output::plain_table;
+use terminal::output::plain_table;
 
 /// Returns a line per class and combination of status values.
 pub(super) fn status_table(sample: &Sample) -> String {

@@ -2,12 +2,12 @@
 
 use connector::{Connector, HookTest, HookTestReport, HookTestRequest, HookTestResult, Hooks};
 use order::OrderId;
+use settings::failure::{Failure, Kind};
+use settings::{HumanDuration, positive};
+use terminal::evidence_text;
+use terminal::output::{escape, print, print_json, print_to_stderr};
 
 use super::row_table::row_table;
-use crate::evidence_text;
-use crate::failure::{Failure, Kind};
-use crate::output::{escape, print, print_json, print_to_stderr};
-use crate::settings::{HumanDuration, positive};
 
 /// Maximum length of a printed line. The shop's code may store whole mails; `--json` has the complete values.
 const LINE_CHARS_MAX: usize = 200;

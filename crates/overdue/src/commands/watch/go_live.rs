@@ -3,18 +3,17 @@
 use std::io::{IsTerminal as _, stdin, stdout};
 
 use database::Client;
+use dry_run::text;
+use runtime::diagnosis::Scope;
+use runtime::order_location::OrderLocation;
+use runtime::servers;
+use runtime::watch_report::{self, Extent};
+use settings::failure::Failure;
+use settings::{HumanDuration, positive};
 use store::mode::Mode;
 use store::monitoring::Processes;
 use support::finding::{Code, Finding};
-
-use super::text;
-use crate::diagnosis::Scope;
-use crate::failure::Failure;
-use crate::order_location::OrderLocation;
-use crate::output::print;
-use crate::servers;
-use crate::settings::{HumanDuration, positive};
-use crate::watch_report::{self, Extent};
+use terminal::output::print;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {

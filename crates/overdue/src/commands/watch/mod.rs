@@ -2,16 +2,15 @@
 
 pub(crate) mod go_live;
 mod start;
-pub(crate) mod text;
 
+use dry_run::text;
+use runtime::diagnosis::Scope;
+use runtime::servers;
+use runtime::watch_report::{self, Extent, ORDERS_LISTED};
+use settings::failure::Failure;
+use settings::{DatabaseSettings, HumanDuration, positive};
 use support::plural::counted_as;
-
-use crate::diagnosis::Scope;
-use crate::failure::Failure;
-use crate::output::{print, print_json};
-use crate::settings::{DatabaseSettings, HumanDuration, positive};
-use crate::watch_report::{Extent, ORDERS_LISTED};
-use crate::{servers, watch_report};
+use terminal::output::{print, print_json};
 
 #[derive(Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]

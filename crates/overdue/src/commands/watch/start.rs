@@ -1,12 +1,11 @@
 //! `overdue watch start`: switches all processes to a dry run, in which they change no orders.
 
+use runtime::servers;
+use settings::DatabaseSettings;
+use settings::failure::Failure;
 use store::StoreError;
 use store::mode::Mode;
-
-use crate::failure::Failure;
-use crate::output::print;
-use crate::servers;
-use crate::settings::DatabaseSettings;
+use terminal::output::print;
 
 /// Attempts to start the dry run. The first one adds triggers, which times out while checkouts lock the tables.
 const ATTEMPTS_MAX: u32 = 20;

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::format::{duration_in, number, rate};
+use support::format::number;
+
+use crate::format::{duration_in, rate};
 use crate::text::Language;
 
 /// Unit of a chart's values.

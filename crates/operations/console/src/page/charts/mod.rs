@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use askama::Template;
 use store::monitoring::{AmountTotals, Count, Totals};
+use support::format::number;
 use time::OffsetDateTime;
 
 use self::axis::Unit;
@@ -20,7 +21,7 @@ use self::chart::{Chart, Series};
 use self::period::Period;
 use self::point::Point;
 use crate::console::Console;
-use crate::format::{count, duration_in, money, number};
+use crate::format::{count, duration_in, money};
 use crate::layout::Layout;
 use crate::menu::MenuEntry;
 use crate::text::{charts, fill};

@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use store::monitoring::Count;
+use support::format::number;
 
-use crate::format::{count, duration_in, group_size, number, rate, short_number, sum};
+use crate::format::{count, duration_in, group_size, rate, short_number, sum};
 use crate::layout::Layout;
 use crate::page::lanes::ttl_by_name;
 use crate::page::problems::{DUE_QUEUES, Part, Problem, Severity};

@@ -11,11 +11,12 @@ use axum::response::Response;
 use helpdesk::{Controls, Fate, Locale, OrderState, Remark, Standing, Step};
 use http::StatusCode;
 use order::OrderId;
+use support::format::number;
 
 use self::history::{HistoryEntry, history};
 use self::next_steps::{NextStep, RunningRoles, next_steps};
 use crate::console::{Console, ConsoleState};
-use crate::format::{encode, number, plain};
+use crate::format::{encode, plain};
 use crate::layout::{Layout, render_with_status};
 use crate::text::order::Texts;
 

@@ -11,12 +11,12 @@ use askama::Template;
 use axum::response::Response;
 use helpdesk::{BadSearchText, SearchText};
 use store::orders::order_list::OrderFilter;
+use support::format::number;
 
 use self::line_notes::LineNotes;
 use self::selection::Selection;
 use self::source::LoadedList;
 use crate::console::{Console, ConsoleState};
-use crate::format::number;
 use crate::layout::{Layout, render};
 use crate::menu::MenuEntry;
 use crate::page::ROWS;

@@ -7,10 +7,11 @@ use helpdesk::ParkedAdvice;
 use serde_json::Value;
 use store::StoreError;
 use store::parked::{ParkedRow, ParkedTable};
+use support::format::number;
 
 use super::selection::{can_requeue, operator_of};
 use crate::console::ConsoleState;
-use crate::format::{hex_dump, number, plain};
+use crate::format::{hex_dump, plain};
 use crate::layout::{Layout, render};
 use crate::page::order_numbers::OrderNumbers;
 use crate::text::fill;

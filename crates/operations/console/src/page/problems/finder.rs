@@ -8,10 +8,11 @@ use doctor::processes::{WebhooksRole, process_findings};
 use helpdesk::ActionDescription;
 use store::monitoring::{CircuitState, CircuitTarget};
 use support::finding::Code;
+use support::format::number;
 use time::OffsetDateTime;
 
 use super::problem::{Listing, Part, Problem, Severity};
-use crate::format::{count, group_size, number, plain, sum};
+use crate::format::{count, group_size, plain, sum};
 use crate::layout::Layout;
 use crate::queries::Overview;
 use crate::snapshot::DatabaseState;
