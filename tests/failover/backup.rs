@@ -9,10 +9,10 @@ use tests::{Customers, Process, Shop, World, env, eventually, management};
 use tokio::process::Command;
 use url::Url;
 
-use crate::Outcome;
+use crate::ScenarioOutcome;
 
 /// The database is restored from a backup that is three seconds old, while RabbitMQ keeps its newer messages.
-pub(crate) async fn database_restored() -> Outcome {
+pub(crate) async fn database_restored() -> ScenarioOutcome {
     let RunningShop {
         world,
         shop,
@@ -67,7 +67,7 @@ pub(crate) async fn database_restored() -> Outcome {
     roles.stop().await;
     world.close().await;
     let remarks = format!("{reverted_closes} closes reverted and repeated");
-    Outcome {
+    ScenarioOutcome {
         recovery_time,
         orders: orders.len(),
         lost_orders,
@@ -76,7 +76,7 @@ pub(crate) async fn database_restored() -> Outcome {
 }
 
 /// The virtual host is recreated empty. The sweep closes the orders whose messages were lost.
-pub(crate) async fn broker_lost() -> Outcome {
+pub(crate) async fn broker_lost() -> ScenarioOutcome {
     let RunningShop {
         world,
         shop,
@@ -114,7 +114,7 @@ pub(crate) async fn broker_lost() -> Outcome {
     roles.stop().await;
     world.close().await;
     let remarks = "the sweep closed the orders whose messages were lost".to_owned();
-    Outcome {
+    ScenarioOutcome {
         recovery_time,
         orders: orders.len(),
         lost_orders: 0,

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use tests::{Cluster, Customers, Process, Shop, World, eventually};
 
-use crate::Outcome;
+use crate::ScenarioOutcome;
 
 /// A shop whose broker is the cluster.
 struct Fixture {
@@ -15,7 +15,7 @@ struct Fixture {
 
 /// Kills the node to which the worker is connected. No sweep runs, so orders only close by their messages. The messages
 /// that the worker had buffered must be redelivered well before RabbitMQ 4.3's default of one minute.
-pub(crate) async fn node_killed() -> Outcome {
+pub(crate) async fn node_killed() -> ScenarioOutcome {
     let fixture = Fixture::start().await;
     let roles = fixture.start_roles("relay,worker");
     let customers = Customers::start(&fixture.shop, "c");
@@ -54,7 +54,7 @@ pub(crate) async fn node_killed() -> Outcome {
 }
 
 /// Without a majority of its nodes, RabbitMQ neither accepts nor delivers messages. The sweep keeps closing orders.
-pub(crate) async fn quorum_lost() -> Outcome {
+pub(crate) async fn quorum_lost() -> ScenarioOutcome {
     let fixture = Fixture::start().await;
     let roles = fixture.start_roles("relay,worker,sweep");
     let customers = Customers::start(&fixture.shop, "c");
@@ -116,7 +116,13 @@ impl Fixture {
     }
 
     /// Stops the flow of orders, asserts that all of them close, and shuts everything down.
-    async fn finish(self, customers: Customers, roles: Process, recovery_time: Duration, remarks: String) -> Outcome {
+    async fn finish(
+        self,
+        customers: Customers,
+        roles: Process,
+        recovery_time: Duration,
+        remarks: String,
+    ) -> ScenarioOutcome {
         let orders = customers.stop().await;
         self.shop.wait_until_idle().await;
 
@@ -133,7 +139,7 @@ impl Fixture {
         self.world.close().await;
         self.cluster.stop().await;
 
-        Outcome {
+        ScenarioOutcome {
             recovery_time,
             orders: orders.len(),
             lost_orders,

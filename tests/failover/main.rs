@@ -15,7 +15,7 @@ use std::time::Duration;
 use tests::{restore_servers_on_panic, selected_scenarios};
 
 /// The result of a scenario.
-pub(crate) struct Outcome {
+pub(crate) struct ScenarioOutcome {
     /// From the failure, or from when the servers were back, to the next order that closed.
     pub(crate) recovery_time: Duration,
     /// Orders whose creation was confirmed.
@@ -28,7 +28,7 @@ pub(crate) struct Outcome {
 
 struct Scenario {
     name: &'static str,
-    run: fn() -> Pin<Box<dyn Future<Output = Outcome>>>,
+    run: fn() -> Pin<Box<dyn Future<Output = ScenarioOutcome>>>,
 }
 
 const SCENARIOS: [Scenario; 6] = [
@@ -74,7 +74,7 @@ async fn orders_keep_closing_after_failover() {
 
     for Scenario { name, run } in SCENARIOS.into_iter().filter(Scenario::is_selected) {
         println!("{name} ...");
-        let Outcome {
+        let ScenarioOutcome {
             recovery_time,
             orders,
             lost_orders,

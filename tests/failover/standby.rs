@@ -11,7 +11,7 @@ use tests::{
 };
 use url::Url;
 
-use crate::Outcome;
+use crate::ScenarioOutcome;
 
 /// A primary and its standby.
 struct Pair {
@@ -23,7 +23,7 @@ struct Pair {
 }
 
 /// With synchronous replication, a failover loses nothing.
-pub(crate) async fn synchronous() -> Outcome {
+pub(crate) async fn synchronous() -> ScenarioOutcome {
     let pair = Pair::start().await;
     pair.execute_on_primary("alter system set synchronous_standby_names = '*'")
         .await;
@@ -51,7 +51,7 @@ pub(crate) async fn synchronous() -> Outcome {
     pair.shop.run_cli(&pair.world, &["audit"]).await;
 
     pair.finish(roles).await;
-    Outcome {
+    ScenarioOutcome {
         recovery_time,
         orders: orders.len(),
         lost_orders,
@@ -60,7 +60,7 @@ pub(crate) async fn synchronous() -> Outcome {
 }
 
 /// The promoted standby lacks the last commits: new orders, payments, and closes whose messages were acknowledged.
-pub(crate) async fn behind() -> Outcome {
+pub(crate) async fn behind() -> ScenarioOutcome {
     const PAID: usize = 20;
     let pair = Pair::start().await;
     let simulator = simulator().await;
@@ -164,7 +164,7 @@ pub(crate) async fn behind() -> Outcome {
     let remarks =
         format!("{reverted_closes} closes repeated; {PAID} gateway payments recovered, {PAID} cash payments lost");
     pair.finish(roles).await;
-    Outcome {
+    ScenarioOutcome {
         recovery_time,
         orders: orders.len(),
         lost_orders: lost_orders.len(),

@@ -30,7 +30,7 @@ type Expectations = HashMap<OrderId, Expected>;
 
 /// The outcome of a customer's request.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Outcome {
+enum RequestOutcome {
     Accepted,
     Rejected,
     /// A timeout or a database error: the transaction may have committed.
@@ -269,7 +269,7 @@ async fn generate_orders(world: Arc<World>, stop: CancellationToken, expectation
             ..world.new_order(&[("tea", 1)], timeout)
         };
         let id = new.id.clone();
-        let is_created = outcome_of(world.create(&new)).await == Outcome::Accepted;
+        let is_created = outcome_of(world.create(&new)).await == RequestOutcome::Accepted;
         let expected = if is_created {
             Expected::Closed
         } else {
@@ -317,20 +317,20 @@ async fn remind(world: &World, id: &OrderId, is_unwanted: bool) -> Result<(), Or
     Ok(())
 }
 
-async fn outcome_of<T>(request: impl Future<Output = Result<T, OrderError>>) -> Outcome {
+async fn outcome_of<T>(request: impl Future<Output = Result<T, OrderError>>) -> RequestOutcome {
     match tokio::time::timeout(Duration::from_secs(5), request).await {
-        Ok(Ok(_)) => Outcome::Accepted,
-        Err(_) | Ok(Err(OrderError::Database(_))) => Outcome::Unknown,
-        Ok(Err(_)) => Outcome::Rejected,
+        Ok(Ok(_)) => RequestOutcome::Accepted,
+        Err(_) | Ok(Err(OrderError::Database(_))) => RequestOutcome::Unknown,
+        Ok(Err(_)) => RequestOutcome::Rejected,
     }
 }
 
-fn expected_after(outcome: Outcome, if_accepted: Expected) -> Expected {
+fn expected_after(outcome: RequestOutcome, if_accepted: Expected) -> Expected {
     match outcome {
-        Outcome::Accepted => if_accepted,
+        RequestOutcome::Accepted => if_accepted,
         // The request most likely came after the deadline.
-        Outcome::Rejected => Expected::Closed,
-        Outcome::Unknown => Expected::Unknown,
+        RequestOutcome::Rejected => Expected::Closed,
+        RequestOutcome::Unknown => Expected::Unknown,
     }
 }
 

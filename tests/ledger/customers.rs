@@ -15,7 +15,7 @@ use crate::sale::{Action, Payment, Sale};
 use crate::shop_code::{End, Line, MEMBERS, Order, SKUS, ShopCode, lines_of};
 use crate::staff;
 use crate::stage::{Stage, TIMEOUT_S};
-use crate::transaction::{Outcome, in_transaction, until_answered};
+use crate::transaction::{TransactionOutcome, in_transaction, until_answered};
 
 /// Time between two orders.
 const ORDER_EVERY: Duration = Duration::from_millis(50);
@@ -80,9 +80,9 @@ async fn run_customer<S: ShopCode>(stage: &Stage, number: u64, mut rng: Rng) -> 
         }
     });
     let (id, is_certain) = match created.await {
-        Outcome::Done(id) => (id, true),
-        Outcome::Unconfirmed(id) => (id, false),
-        Outcome::Rejected | Outcome::Failed => return None,
+        TransactionOutcome::Done(id) => (id, true),
+        TransactionOutcome::Unconfirmed(id) => (id, false),
+        TransactionOutcome::Rejected | TransactionOutcome::Failed => return None,
     };
 
     order.id = Some(id);
@@ -156,9 +156,9 @@ async fn edit<S: ShopCode>(stage: &Stage, sale: &mut Sale, rng: &mut Rng) {
     };
 
     match in_transaction(stage, async |shop| S::edit(shop, &sale.order, addition).await).await {
-        Outcome::Done(()) => sale.order.lines[index].quantity += addition.quantity,
-        Outcome::Unconfirmed(()) => sale.has_certain_lines = false,
-        Outcome::Rejected | Outcome::Failed => {}
+        TransactionOutcome::Done(()) => sale.order.lines[index].quantity += addition.quantity,
+        TransactionOutcome::Unconfirmed(()) => sale.has_certain_lines = false,
+        TransactionOutcome::Rejected | TransactionOutcome::Failed => {}
     }
 }
 
@@ -169,9 +169,9 @@ async fn cancel<S: ShopCode>(stage: &Stage, sale: &mut Sale) {
     });
 
     sale.action = match cancelled.await {
-        Outcome::Done(()) => Action::Cancelled,
-        Outcome::Unconfirmed(()) => Action::CancelUnconfirmed,
-        Outcome::Rejected | Outcome::Failed => Action::Nothing,
+        TransactionOutcome::Done(()) => Action::Cancelled,
+        TransactionOutcome::Unconfirmed(()) => Action::CancelUnconfirmed,
+        TransactionOutcome::Rejected | TransactionOutcome::Failed => Action::Nothing,
     };
 }
 
@@ -179,9 +179,9 @@ async fn cancel<S: ShopCode>(stage: &Stage, sale: &mut Sale) {
 async fn cancel_and_pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, rng: &mut Rng) {
     if sale.payment == Payment::None {
         sale.payment = match in_transaction(stage, async |shop| S::start_payment(shop, &sale.order).await).await {
-            Outcome::Done(()) => Payment::Late,
-            Outcome::Unconfirmed(()) => Payment::Unconfirmed,
-            Outcome::Rejected | Outcome::Failed => return,
+            TransactionOutcome::Done(()) => Payment::Late,
+            TransactionOutcome::Unconfirmed(()) => Payment::Unconfirmed,
+            TransactionOutcome::Rejected | TransactionOutcome::Failed => return,
         };
     }
 
@@ -201,19 +201,19 @@ async fn cancel_and_pay<S: ShopCode>(stage: &Stage, sale: &mut Sale, rng: &mut R
 /// Opens the trade if the order is still pending. The gateway call takes `latency`.
 async fn start_payment<S: ShopCode>(stage: &Stage, sale: &mut Sale, payment: Payment, latency: Duration) {
     match in_transaction(stage, async |shop| S::start_payment(shop, &sale.order).await).await {
-        Outcome::Done(()) => {
+        TransactionOutcome::Done(()) => {
             sleep(latency).await;
             open_trade(stage, &S::trade_no(&sale.order), &sale.order);
             sale.payment = payment;
         }
-        Outcome::Unconfirmed(()) => sale.payment = Payment::Unconfirmed,
-        Outcome::Rejected | Outcome::Failed => {}
+        TransactionOutcome::Unconfirmed(()) => sale.payment = Payment::Unconfirmed,
+        TransactionOutcome::Rejected | TransactionOutcome::Failed => {}
     }
 }
 
 async fn start_second_payment<S: ShopCode>(stage: &Stage, order: &Order) {
     let outcome = in_transaction(stage, async |shop| S::start_second_payment(shop, order).await).await;
-    if let Outcome::Done(()) = outcome {
+    if let TransactionOutcome::Done(()) = outcome {
         open_trade(stage, &order.second_trade_no(), order);
     }
 }

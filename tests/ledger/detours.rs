@@ -12,7 +12,7 @@ use crate::ledger::history;
 use crate::sale::{Action, Detour, Payment, Sale};
 use crate::shop_code::{Order, OrderTable, ShopCode, lines_of, must_change};
 use crate::stage::{Stage, TIMEOUT_S};
-use crate::transaction::{Outcome, in_transaction, until_answered};
+use crate::transaction::{TransactionOutcome, in_transaction, until_answered};
 
 /// Status that none of the shop files lists.
 const UNKNOWN: u16 = 99;
@@ -119,11 +119,11 @@ async fn place<S: ShopCode>(stage: &Stage, mut order: Order, detour: Detour) -> 
     });
 
     let exists = match created.await {
-        Outcome::Done(()) => true,
-        Outcome::Unconfirmed(()) => !until_answered(stage, async |shop| lines_of::<S>(shop, &order).await)
+        TransactionOutcome::Done(()) => true,
+        TransactionOutcome::Unconfirmed(()) => !until_answered(stage, async |shop| lines_of::<S>(shop, &order).await)
             .await?
             .is_empty(),
-        Outcome::Rejected | Outcome::Failed => false,
+        TransactionOutcome::Rejected | TransactionOutcome::Failed => false,
     };
     exists.then_some(order)
 }

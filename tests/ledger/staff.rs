@@ -10,7 +10,7 @@ use crate::ledger::history;
 use crate::sale::{Action, Extent, Intervention, Payment, STAFF_PREFIX, Sale};
 use crate::shop_code::{End, Order, ShopCode, lines_of};
 use crate::stage::{ENTRY_AGE_S, Stage};
-use crate::transaction::{Outcome, REPEAT_AFTER, in_transaction, until_answered};
+use crate::transaction::{REPEAT_AFTER, TransactionOutcome, in_transaction, until_answered};
 
 pub(crate) const INTERVENTIONS: [Intervention; 6] = [
     Intervention::RefundKept(Extent::Whole),
@@ -100,11 +100,13 @@ async fn place<S: ShopCode>(stage: &Stage, mut order: Order, intervention: Inter
         });
 
         let exists = match created.await {
-            Outcome::Done(()) => true,
-            Outcome::Unconfirmed(()) => until_answered(stage, async |shop| lines_of::<S>(shop, &order).await)
-                .await
-                .is_some_and(|lines| !lines.is_empty()),
-            Outcome::Rejected | Outcome::Failed => false,
+            TransactionOutcome::Done(()) => true,
+            TransactionOutcome::Unconfirmed(()) => {
+                until_answered(stage, async |shop| lines_of::<S>(shop, &order).await)
+                    .await
+                    .is_some_and(|lines| !lines.is_empty())
+            }
+            TransactionOutcome::Rejected | TransactionOutcome::Failed => false,
         };
         if exists {
             return order;

@@ -11,7 +11,7 @@ use crate::stage::{SHOP, Stage};
 pub(crate) const REPEAT_AFTER: Duration = Duration::from_millis(300);
 
 /// Result of a transaction of the shop.
-pub(crate) enum Outcome<T> {
+pub(crate) enum TransactionOutcome<T> {
     Done(T),
     /// The shop rejected the action.
     Rejected,
@@ -25,26 +25,26 @@ pub(crate) enum Outcome<T> {
 pub(crate) async fn in_transaction<T>(
     stage: &Stage,
     work: impl AsyncFnOnce(&mut MySqlConnection) -> sqlx::Result<T>,
-) -> Outcome<T> {
+) -> TransactionOutcome<T> {
     let Ok(mut connection) = stage.connect(SHOP).await else {
-        return Outcome::Failed;
+        return TransactionOutcome::Failed;
     };
     let Ok(mut transaction) = connection.begin().await else {
-        return Outcome::Failed;
+        return TransactionOutcome::Failed;
     };
 
     match work(&mut transaction).await {
         Ok(value) => match transaction.commit().await {
-            Ok(()) => Outcome::Done(value),
-            Err(_) => Outcome::Unconfirmed(value),
+            Ok(()) => TransactionOutcome::Done(value),
+            Err(_) => TransactionOutcome::Unconfirmed(value),
         },
         Err(error) => {
             // If the rollback fails, the connection is lost, which also ends the transaction.
             let _ = transaction.rollback().await;
             if matches!(error, sqlx::Error::RowNotFound) {
-                Outcome::Rejected
+                TransactionOutcome::Rejected
             } else {
-                Outcome::Failed
+                TransactionOutcome::Failed
             }
         }
     }
@@ -57,9 +57,9 @@ pub(crate) async fn until_answered<T>(
 ) -> Option<T> {
     loop {
         match in_transaction(stage, &work).await {
-            Outcome::Done(value) => return Some(value),
-            Outcome::Rejected => return None,
-            Outcome::Failed | Outcome::Unconfirmed(_) => tokio::time::sleep(REPEAT_AFTER).await,
+            TransactionOutcome::Done(value) => return Some(value),
+            TransactionOutcome::Rejected => return None,
+            TransactionOutcome::Failed | TransactionOutcome::Unconfirmed(_) => tokio::time::sleep(REPEAT_AFTER).await,
         }
     }
 }

@@ -224,7 +224,7 @@ async fn saving_a_stale_row_does_not_release_stock_twice() {
 
 /// How an order stops being pending.
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Outcome {
+enum OrderEnd {
     Cancelled,
     Closed,
     Paid,
@@ -262,13 +262,13 @@ impl<'a> TestOrder<'a> {
         self.world.execute(&update).await;
     }
 
-    async fn finish(&self, outcome: Outcome) {
+    async fn finish(&self, outcome: OrderEnd) {
         let Self { world, id, sku } = self;
         match outcome {
-            Outcome::Cancelled => world.cancel(id).await.unwrap(),
-            Outcome::Closed => self.update("payment_deadline = now()").await,
-            Outcome::Paid => world.pay(id, None).await.unwrap(),
-            Outcome::PaidByShop => {
+            OrderEnd::Cancelled => world.cancel(id).await.unwrap(),
+            OrderEnd::Closed => self.update("payment_deadline = now()").await,
+            OrderEnd::Paid => world.pay(id, None).await.unwrap(),
+            OrderEnd::PaidByShop => {
                 let transaction = format!(
                     "begin;
                      update orders set status = 'paid', paid_at = now() where id = '{id}';
@@ -280,9 +280,9 @@ impl<'a> TestOrder<'a> {
         }
 
         let status = match outcome {
-            Outcome::Cancelled => "cancelled",
-            Outcome::Closed => "closed",
-            Outcome::Paid | Outcome::PaidByShop => "paid",
+            OrderEnd::Cancelled => "cancelled",
+            OrderEnd::Closed => "closed",
+            OrderEnd::Paid | OrderEnd::PaidByShop => "paid",
         };
         world.wait_for_status(id, status).await;
     }
@@ -316,7 +316,7 @@ impl<'a> TestOrder<'a> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_is_pending_again_moves_its_stock_once() {
-    use Outcome::{Cancelled, Closed, Paid, PaidByShop};
+    use OrderEnd::{Cancelled, Closed, Paid, PaidByShop};
 
     let world = World::new().await;
     let worker = world.start_worker();

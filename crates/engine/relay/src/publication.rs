@@ -1,5 +1,5 @@
 //! Publications, which are outbox rows with their messages, and the decision what happens to the rows after the broker
-//! has responded ([`Outcome`]). The trail is the history of orders for operators (`trail.rs`).
+//! has responded ([`PublicationOutcome`]). The trail is the history of orders for operators (`trail.rs`).
 
 use std::collections::BTreeMap;
 
@@ -47,7 +47,7 @@ pub(crate) struct SentPublication<'a> {
 }
 
 /// Next step for the rows of a sent publication.
-enum Outcome {
+enum PublicationOutcome {
     /// All messages were confirmed, so the rows are deleted.
     Published,
     /// The messages may not have reached even the healthy queues, so the rows are retried immediately.
@@ -140,21 +140,21 @@ impl<'a> SentPublication<'a> {
         self.results.iter().filter_map(|message| message.result.as_ref().err())
     }
 
-    fn outcome(&self, kind: RowKind) -> Outcome {
+    fn outcome(&self, kind: RowKind) -> PublicationOutcome {
         if self.errors().next().is_none() && self.probe.is_none() {
-            return Outcome::Published;
+            return PublicationOutcome::Published;
         }
 
         let is_unconfirmed = self.results.iter().any(SentMessage::is_unconfirmed);
         let is_routed = self.results.iter().all(|message| message.is_routed);
         if is_unconfirmed && !is_routed {
-            return Outcome::Unpublished;
+            return PublicationOutcome::Unpublished;
         }
 
         match kind {
-            RowKind::Timeouts if is_unconfirmed => Outcome::TimeoutUnconfirmed,
-            RowKind::Timeouts => Outcome::TimeoutRejected,
-            RowKind::Events | RowKind::RejectedEvents => Outcome::EventsRemain,
+            RowKind::Timeouts if is_unconfirmed => PublicationOutcome::TimeoutUnconfirmed,
+            RowKind::Timeouts => PublicationOutcome::TimeoutRejected,
+            RowKind::Events | RowKind::RejectedEvents => PublicationOutcome::EventsRemain,
         }
     }
 
@@ -189,20 +189,20 @@ impl PublicationResults {
 
         // An unpublished timeout shared its channel with other lanes, any of which may have blocked it. The next
         // attempt uses a channel per lane (`timeout_sender.rs`), which shows whether its own lane is the cause.
-        let is_inconclusive = kind == RowKind::Timeouts && matches!(outcome, Outcome::Unpublished);
+        let is_inconclusive = kind == RowKind::Timeouts && matches!(outcome, PublicationOutcome::Unpublished);
         if !is_inconclusive {
             self.count_messages(&sent);
         }
 
         match outcome {
-            Outcome::Published => {
+            PublicationOutcome::Published => {
                 self.published.extend(sent.rows);
                 self.trail.extend(sent.trail);
             }
-            Outcome::Unpublished => self.unpublished.extend(sent.rows),
-            Outcome::TimeoutUnconfirmed => self.postponed.extend(sent.rows),
-            Outcome::TimeoutRejected => self.rejected.extend(sent.rows),
-            Outcome::EventsRemain => self.add_remaining_events(sent),
+            PublicationOutcome::Unpublished => self.unpublished.extend(sent.rows),
+            PublicationOutcome::TimeoutUnconfirmed => self.postponed.extend(sent.rows),
+            PublicationOutcome::TimeoutRejected => self.rejected.extend(sent.rows),
+            PublicationOutcome::EventsRemain => self.add_remaining_events(sent),
         }
     }
 

@@ -22,7 +22,7 @@ use self::outcome_counts::OutcomeCounts;
 use self::recovery_counts::RecoveryCounts;
 use self::table::metrics_table;
 use self::timer_lateness::TimerLateness;
-use crate::outcome::{Outcome, OutcomeKind};
+use crate::outcome::{OrderOutcome, OutcomeKind};
 
 metrics_table! {
     /// Metrics of worker, sweep and passive close since the start of the process. Clones share their values.
@@ -140,12 +140,12 @@ impl WorkerMetrics {
     }
 
     /// Counts the outcomes of a batch of orders.
-    pub(crate) fn count<'a>(&self, outcomes: impl Iterator<Item = &'a Outcome>) {
+    pub(crate) fn count<'a>(&self, outcomes: impl Iterator<Item = &'a OrderOutcome>) {
         self.attempts_in_vain.inc_by(self.order_outcomes.count(outcomes));
     }
 
     /// Counts the outcomes of a batch of timers.
-    pub(crate) fn count_timers<'a>(&self, outcomes: impl Iterator<Item = &'a Outcome>) {
+    pub(crate) fn count_timers<'a>(&self, outcomes: impl Iterator<Item = &'a OrderOutcome>) {
         self.attempts_in_vain.inc_by(self.timer_outcomes.count(outcomes));
     }
 
@@ -193,17 +193,26 @@ mod tests {
     #[test]
     fn outcomes_are_counted_by_their_kind() {
         let metrics = WorkerMetrics::default();
-        let reload_later = Outcome::ReloadLater {
+        let reload_later = OrderOutcome::ReloadLater {
             attempts: Attempts::default(),
             when: RetryTime::at(time::OffsetDateTime::UNIX_EPOCH),
         };
-        let parked = Outcome::Parked {
+        let parked = OrderOutcome::Parked {
             reason: ParkReason::NotClosed,
             detail: String::new(),
         };
-        let retried = Outcome::Retried(RetryReason::NotFoundYet);
+        let retried = OrderOutcome::Retried(RetryReason::NotFoundYet);
 
-        metrics.count([Outcome::Closed, Outcome::Closed, retried, reload_later, parked].iter());
+        metrics.count(
+            [
+                OrderOutcome::Closed,
+                OrderOutcome::Closed,
+                retried,
+                reload_later,
+                parked,
+            ]
+            .iter(),
+        );
 
         assert_eq!(metrics.orders(OutcomeKind::Closed), 2);
         assert_eq!(metrics.orders(OutcomeKind::Parked), 1);

@@ -15,7 +15,7 @@ use time::OffsetDateTime;
 /// Outcomes of all orders, or timers, of a batch.
 #[derive(Debug)]
 pub(crate) struct BatchOutcome<I = OrderId> {
-    pub(crate) outcomes: HashMap<I, Outcome>,
+    pub(crate) outcomes: HashMap<I, OrderOutcome>,
     /// Later queries to gateways. An order can need one whatever its outcome is.
     pub(crate) rechecks: Vec<Recheck>,
     /// Time of the order store.
@@ -30,7 +30,7 @@ pub(crate) struct BatchOutcome<I = OrderId> {
 #[derive(Debug, Clone, PartialEq, Eq, EnumDiscriminants)]
 #[strum_discriminants(name(OutcomeKind), vis(pub), doc = "Kind of an outcome, for metrics.")]
 #[strum_discriminants(derive(IntoStaticStr, VariantArray), strum(serialize_all = "snake_case"))]
-pub(crate) enum Outcome {
+pub(crate) enum OrderOutcome {
     /// The order was closed.
     Closed,
     /// The gateway reported a payment, which was recorded.
@@ -110,8 +110,8 @@ impl BatchOutcome {
 
         for (id, outcome) in &self.outcomes {
             let (kind, detail) = match outcome {
-                Outcome::Parked { reason, detail } => (BlockerKind::Order, format!("{reason}: {detail}")),
-                Outcome::Deferred(why) | Outcome::Retried(RetryReason::Unclear(why)) => {
+                OrderOutcome::Parked { reason, detail } => (BlockerKind::Order, format!("{reason}: {detail}")),
+                OrderOutcome::Deferred(why) | OrderOutcome::Retried(RetryReason::Unclear(why)) => {
                     (BlockerKind::Gateway, why.clone())
                 }
                 _ => continue,
@@ -143,7 +143,7 @@ impl BatchOutcome<TimeoutId> {
     }
 }
 
-impl Outcome {
+impl OrderOutcome {
     /// Returns the outcome for the database's reply to a change. `done` decides about changes that succeeded. `None`
     /// means that the order or timer must be loaded again immediately.
     pub(crate) fn from_reply<R>(

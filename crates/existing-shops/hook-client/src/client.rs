@@ -16,7 +16,7 @@ use webhook::post::{self, Target};
 use crate::keys::HookKeys;
 use crate::ping;
 use crate::request::{Request, Signature};
-use crate::response::{Outcome, printable};
+use crate::response::{CallOutcome, printable};
 
 /// Client for one hook. It sends each request once, and leaves retries and concurrency to its caller.
 pub struct HookClient {
@@ -53,7 +53,7 @@ impl HookClient {
         })
     }
 
-    async fn send(&self, Request { id, body }: Request, signature: Signature) -> Outcome {
+    async fn send(&self, Request { id, body }: Request, signature: Signature) -> CallOutcome {
         let sign = |timestamp| match signature {
             Signature::Valid => Some(self.keys.signature(&id, timestamp, body.as_bytes())),
             Signature::Wrong => Some(self.keys.signature(&id, timestamp, b"{}")),
@@ -66,8 +66,8 @@ impl HookClient {
             .header(CONNECTION, "close");
 
         match post::send(request).await {
-            Ok(head) => Outcome::of_response(&head, self.target.url()),
-            Err(error) => Outcome::of_error(&error, self.timeout),
+            Ok(head) => CallOutcome::of_response(&head, self.target.url()),
+            Err(error) => CallOutcome::of_error(&error, self.timeout),
         }
     }
 }

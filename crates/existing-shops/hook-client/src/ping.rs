@@ -4,10 +4,10 @@ use connector::HookResponse;
 use support::finding::{Code, Evidence, Finding};
 
 use crate::request::Signature;
-use crate::response::Outcome;
+use crate::response::CallOutcome;
 
 /// Sends a signed ping through `send`, and then two that the hook must reject.
-pub(crate) async fn examine<F: Future<Output = Outcome>>(address: &str, send: impl Fn(Signature) -> F) -> Evidence {
+pub(crate) async fn examine<F: Future<Output = CallOutcome>>(address: &str, send: impl Fn(Signature) -> F) -> Evidence {
     let hook = format!("the hook at {address}");
     let mut evidence = Evidence::default();
 
@@ -22,7 +22,7 @@ pub(crate) async fn examine<F: Future<Output = Outcome>>(address: &str, send: im
         (Signature::Wrong, "a wrong signature"),
         (Signature::Missing, "no signature"),
     ] {
-        let Outcome { status, response } = send(signature).await;
+        let CallOutcome { status, response } = send(signature).await;
 
         match response {
             HookResponse::Accepted(status) => {
@@ -48,7 +48,7 @@ pub(crate) async fn examine<F: Future<Output = Outcome>>(address: &str, send: im
     evidence
 }
 
-fn signed_ping_failure(hook: &str, outcome: Outcome) -> Option<Finding> {
+fn signed_ping_failure(hook: &str, outcome: CallOutcome) -> Option<Finding> {
     let (HookResponse::Failed(cause) | HookResponse::Unknown(cause)) = outcome.response else {
         return None;
     };

@@ -9,7 +9,7 @@ use url::{Position, Url};
 use webhook::post::ResponseHead;
 
 /// End of one request.
-pub(crate) struct Outcome {
+pub(crate) struct CallOutcome {
     /// `None` if no response has arrived.
     pub(crate) status: Option<u16>,
     pub(crate) response: HookResponse,
@@ -18,7 +18,7 @@ pub(crate) struct Outcome {
 /// Maximum length of a redirect's target in a message.
 const LOCATION_CHARS_MAX: usize = 200;
 
-impl Outcome {
+impl CallOutcome {
     /// Interprets a response from this URL.
     pub(crate) fn of_response(head: &ResponseHead, url: &Url) -> Self {
         let status = head.status.as_u16();
@@ -105,7 +105,7 @@ mod tests {
     }
 
     fn classify(head: &ResponseHead) -> HookResponse {
-        Outcome::of_response(head, &"https://shop.example/overdue".parse().unwrap()).response
+        CallOutcome::of_response(head, &"https://shop.example/overdue".parse().unwrap()).response
     }
 
     #[test]

@@ -5,9 +5,9 @@
 
 mod backend;
 mod capabilities;
+mod copy_update;
 mod identity;
 mod missed_orders;
-mod reconcile;
 mod remote_store;
 mod replies;
 mod search;

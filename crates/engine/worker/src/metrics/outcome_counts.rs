@@ -2,7 +2,7 @@ use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
 use strum::VariantArray;
 
-use crate::outcome::{Outcome, OutcomeKind};
+use crate::outcome::{OrderOutcome, OutcomeKind};
 
 /// Counters with a label for the outcome.
 pub(super) type OutcomeFamily = Family<[(&'static str, &'static str); 1], Counter>;
@@ -28,7 +28,7 @@ impl OutcomeCounts {
     }
 
     /// Counts outcomes, and returns the number of attempts that settled nothing.
-    pub(super) fn count<'a>(&self, outcomes: impl Iterator<Item = &'a Outcome>) -> u64 {
+    pub(super) fn count<'a>(&self, outcomes: impl Iterator<Item = &'a OrderOutcome>) -> u64 {
         let mut counts = [0; OutcomeKind::VARIANTS.len()];
         for outcome in outcomes {
             counts[OutcomeKind::from(outcome) as usize] += 1;

@@ -13,7 +13,7 @@ use super::notification_outcome::{NotificationError, NotificationOutcome};
 use crate::call::retry_until::RetryUntil;
 use crate::gateway::gateway_client::GatewayClient;
 use crate::gateway::gateways::Gateways;
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 use crate::resolve::handler::Context;
 use crate::resolve::order_source::OrderSource;
 use crate::resolve::resolver::Resolver;
@@ -82,8 +82,8 @@ impl ChangedTrades {
 
         for (id, outcome) in settled.outcomes {
             let problem = match outcome {
-                Outcome::Deferred(why) | Outcome::Retried(RetryReason::Unclear(why)) => why,
-                Outcome::ReloadLater { .. } => "the order cannot be read or changed yet".to_owned(),
+                OrderOutcome::Deferred(why) | OrderOutcome::Retried(RetryReason::Unclear(why)) => why,
+                OrderOutcome::ReloadLater { .. } => "the order cannot be read or changed yet".to_owned(),
                 _ => continue,
             };
             return Err(NotificationError::Later(id, problem));

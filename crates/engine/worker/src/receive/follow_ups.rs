@@ -12,7 +12,7 @@ use order::{Attempts, Deadline, ParkReason, TimeoutId, coalesce};
 use serde_json::value::RawValue;
 use time::OffsetDateTime;
 
-use crate::outcome::{BatchOutcome, Outcome, Recheck, RetryTime};
+use crate::outcome::{BatchOutcome, OrderOutcome, Recheck, RetryTime};
 
 /// Message that results from a batch and must be confirmed by the broker before the batch is acknowledged. Its lane is
 /// chosen only when it is published, because the broker may be unavailable for long before that.
@@ -75,12 +75,12 @@ pub(crate) fn follow_ups<'a>(
 
     for (id, outcome) in outcomes {
         match outcome {
-            Outcome::Waiting(deadline) => waiting.push((id.clone(), *deadline)),
-            Outcome::HandedOver { deadline, .. } => handed_over.push((id.clone(), *deadline)),
-            Outcome::ReloadLater { attempts, when } => {
+            OrderOutcome::Waiting(deadline) => waiting.push((id.clone(), *deadline)),
+            OrderOutcome::HandedOver { deadline, .. } => handed_over.push((id.clone(), *deadline)),
+            OrderOutcome::ReloadLater { attempts, when } => {
                 to_reload.insert(id, (attempts, *when));
             }
-            Outcome::Parked { reason, detail } => {
+            OrderOutcome::Parked { reason, detail } => {
                 parked.insert(id, (*reason, detail.as_str()));
             }
             _ => {}

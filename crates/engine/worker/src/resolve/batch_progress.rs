@@ -6,7 +6,7 @@ use order::{Attempts, ParkReason};
 use store::orders::ItemReply;
 use time::OffsetDateTime;
 
-use crate::outcome::{BatchOutcome, Outcome};
+use crate::outcome::{BatchOutcome, OrderOutcome};
 
 /// `BatchProgress` collects the outcomes of a batch of orders or timers, which is handled in rounds. Each round takes
 /// the IDs out of `open`, and either calls `set_outcome` for an ID or puts it back for the next round.
@@ -36,7 +36,7 @@ impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
         self.due.get(id).unwrap_or(&NONE)
     }
 
-    pub(crate) fn set_outcome(&mut self, id: I, outcome: Outcome) {
+    pub(crate) fn set_outcome(&mut self, id: I, outcome: OrderOutcome) {
         self.result.outcomes.insert(id, outcome);
     }
 
@@ -47,9 +47,9 @@ impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
         id: I,
         reply: ItemReply<R>,
         now: OffsetDateTime,
-        outcome_of: impl FnOnce(R) -> Option<Outcome>,
+        outcome_of: impl FnOnce(R) -> Option<OrderOutcome>,
     ) {
-        match Outcome::from_reply(reply, self.attempts(&id), now, outcome_of) {
+        match OrderOutcome::from_reply(reply, self.attempts(&id), now, outcome_of) {
             Some(outcome) => self.set_outcome(id, outcome),
             None => self.open.push(id),
         }
@@ -59,7 +59,7 @@ impl<'a, I: Clone + Ord + Hash> BatchProgress<'a, I> {
     pub(crate) fn parked(&self) -> BTreeMap<ParkReason, Vec<(&I, &str)>> {
         let mut parked: BTreeMap<ParkReason, Vec<(&I, &str)>> = BTreeMap::new();
         for (id, outcome) in &self.result.outcomes {
-            if let Outcome::Parked { reason, detail } = outcome {
+            if let OrderOutcome::Parked { reason, detail } = outcome {
                 parked.entry(*reason).or_default().push((id, detail));
             }
         }

@@ -21,7 +21,7 @@ use super::shared_timers::SharedTimers;
 use super::unknown_orders::{Missing, UnknownOrders};
 use crate::call::isolate_failures::FailureIsolator;
 use crate::call::retry_until::{Interrupted, RetryUntil};
-use crate::outcome::{BatchOutcome, Outcome};
+use crate::outcome::{BatchOutcome, OrderOutcome};
 use crate::timers::{FireRequest, FiredTimer};
 
 /// Time for which calls to the database are retried if a timer is fired at the request of a client.
@@ -112,14 +112,14 @@ impl SharedTimers {
                 if let ItemReply::Done(FiredTimer { lateness }) = &reply {
                     self.metrics.timer_lateness.observe(id.kind(), *lateness);
                 }
-                batch.apply_reply(id, reply, now, |_| Some(Outcome::Fired));
+                batch.apply_reply(id, reply, now, |_| Some(OrderOutcome::Fired));
             }
         }
 
         let now = batch.result.time.now();
         for id in std::mem::take(&mut batch.open) {
             let why = "it changes every time between being loaded and being fired".to_owned();
-            let outcome = Outcome::reload_when_unlocked(batch.attempts(&id), why, now);
+            let outcome = OrderOutcome::reload_when_unlocked(batch.attempts(&id), why, now);
             batch.set_outcome(id, outcome);
         }
 
@@ -150,18 +150,18 @@ impl SharedTimers {
                 (TimerDecision::Fire, Some(_)) if !self.is_expected(&id) => {
                     let detail = format!("timers of the kind {} are not expected here", id.kind());
                     let reason = ParkReason::UnexpectedTimer;
-                    batch.set_outcome(id, Outcome::Parked { reason, detail });
+                    batch.set_outcome(id, OrderOutcome::Parked { reason, detail });
                 }
                 (TimerDecision::Fire, Some(TimerFacts { due, revision, .. })) => {
                     requests.push(FireRequest { id, due, revision });
                 }
-                (TimerDecision::Wait(due), _) => batch.set_outcome(id, Outcome::Waiting(due)),
+                (TimerDecision::Wait(due), _) => batch.set_outcome(id, OrderOutcome::Waiting(due)),
                 (TimerDecision::Unknown, _) => {
                     // A message that was published directly can be faster than the commit of its timer.
                     let outcome = UnknownOrders::default().outcome(batch.attempts(&id), now, Missing::Timer);
                     batch.set_outcome(id, outcome);
                 }
-                _ => batch.set_outcome(id, Outcome::Unchanged),
+                _ => batch.set_outcome(id, OrderOutcome::Unchanged),
             }
         }
 

@@ -24,7 +24,7 @@ use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
 use crate::gateway::permits::BYPASS_MESSAGE_DELAY;
 use crate::gateway::urgency::is_late;
-use crate::outcome::{BatchOutcome, Outcome, Recheck, RetryTime};
+use crate::outcome::{BatchOutcome, OrderOutcome, Recheck, RetryTime};
 
 /// Handler of the payment queue, which lets orders bypass the gateway queue.
 pub(crate) struct GatewayBypass {
@@ -74,7 +74,7 @@ impl GatewayBypass {
     fn gateways_behind(&self, batch: &BatchOutcome<TimeoutId>) -> Vec<String> {
         let mut arriving: HashMap<&String, usize> = HashMap::new();
         for outcome in batch.outcomes.values() {
-            if let Outcome::HandedOver { gateways, .. } = outcome {
+            if let OrderOutcome::HandedOver { gateways, .. } = outcome {
                 for name in gateways {
                     *arriving.entry(name).or_default() += 1;
                 }
@@ -104,7 +104,7 @@ impl GatewayBypass {
         let overtakes = |deadline| has_late_backlog && !is_late(deadline, batch.time.now());
 
         for (id, outcome) in &batch.outcomes {
-            if let Outcome::HandedOver { deadline, gateways } = outcome
+            if let OrderOutcome::HandedOver { deadline, gateways } = outcome
                 && (overtakes(*deadline) || behind.iter().any(|name| !gateways.contains(name)))
                 && let Some(id) = id.order()
                 && let Some(order_permits) = self.acquire_permits(gateways)

@@ -23,7 +23,7 @@ use crate::call::retry_until::RetryUntil;
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 
 /// `PassiveClose` settles single orders in the same way as messages do. Nothing depends on its success, because the
 /// message of the order, or the sweep, does the same later.
@@ -145,10 +145,10 @@ impl PassiveClose {
         let settled = resolver.settle(&due, &context).await.ok();
 
         match settled.and_then(|mut settled| settled.outcomes.remove(&id)) {
-            Some(Outcome::Closed | Outcome::Paid) => {
+            Some(OrderOutcome::Closed | OrderOutcome::Paid) => {
                 self.metrics.passively_settled.inc();
             }
-            Some(Outcome::Unchanged | Outcome::Waiting(_)) => {}
+            Some(OrderOutcome::Unchanged | OrderOutcome::Waiting(_)) => {}
             _ => self.failed.insert(id.clone(), ()),
         }
 

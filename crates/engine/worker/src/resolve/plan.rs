@@ -27,7 +27,7 @@ use super::order_source::OrderSource;
 use super::unknown_orders::UnknownOrders;
 use crate::gateway::gateway_settings::GatewaySettings;
 use crate::gateway::trade_response::{TradeResponse, TradeResponses};
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 
 /// `DueOrder` is an order of a batch, as the order store returned it.
 pub(crate) struct DueOrder<'a> {
@@ -74,10 +74,12 @@ impl PlanRules {
                     plan.set_outcome(order.id, parked(ParkReason::UnreadableOrder, detail.clone()))
                 }
                 ItemReply::Locked(why) => {
-                    let outcome = Outcome::reload_when_unlocked(order.attempts, why.clone(), now);
+                    let outcome = OrderOutcome::reload_when_unlocked(order.attempts, why.clone(), now);
                     plan.set_outcome(order.id, outcome);
                 }
-                ItemReply::Later(wait) => plan.set_outcome(order.id, Outcome::reload_at(order.attempts, now + *wait)),
+                ItemReply::Later(wait) => {
+                    plan.set_outcome(order.id, OrderOutcome::reload_at(order.attempts, now + *wait))
+                }
                 ItemReply::Changed => plan.reload.push(order.id.clone()),
             }
         }
@@ -95,7 +97,7 @@ impl PlanRules {
         plan: &mut Plan,
     ) {
         if loaded.is_some_and(|loaded| self.is_on_hold(loaded)) {
-            plan.set_outcome(order.id, Outcome::Unchanged);
+            plan.set_outcome(order.id, OrderOutcome::Unchanged);
             return;
         }
 

@@ -45,7 +45,7 @@ use crate::call::isolate_failures::{FailureIsolator, may_be_caused_by_orders};
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateways::Gateways;
 use crate::gateway::trade_response::TradeResponse;
-use crate::outcome::{BatchOutcome, Outcome};
+use crate::outcome::{BatchOutcome, OrderOutcome};
 
 /// `Resolver` settles orders with the order store and their payment gateways.
 #[derive(Clone)]
@@ -230,7 +230,7 @@ impl Resolver {
 
             progress.round += 1;
             let mut outcomes = progress.batch.result.outcomes.values();
-            let has_successes = outcomes.any(|outcome| matches!(outcome, Outcome::Closed | Outcome::Paid));
+            let has_successes = outcomes.any(|outcome| matches!(outcome, OrderOutcome::Closed | OrderOutcome::Paid));
 
             // If the last round brought the first success of the batch, the remaining orders get one more round,
             // because an error that affected all orders may just have ended.
@@ -282,7 +282,7 @@ impl Resolver {
 
         let now = batch.result.time.now();
         for id in postponed {
-            let outcome = Outcome::reload_when_unlocked(batch.attempts(&id), format!("{PROBLEM}: {error}"), now);
+            let outcome = OrderOutcome::reload_when_unlocked(batch.attempts(&id), format!("{PROBLEM}: {error}"), now);
             batch.set_outcome(id, outcome);
         }
         Ok(responses)
@@ -301,7 +301,7 @@ impl Resolver {
 
         for id in std::mem::take(&mut progress.batch.open) {
             let outcome = match history.find_cause(&id, progress.start, FailureKind::Rejected) {
-                Cause::Order => Outcome::Parked {
+                Cause::Order => OrderOutcome::Parked {
                     reason: ParkReason::NotClosed,
                     detail: detail.clone(),
                 },
@@ -309,7 +309,7 @@ impl Resolver {
                     if history.is_every_order_failing() {
                         history.defer_all(&format!("all orders stay unchanged: {detail}"));
                     }
-                    Outcome::reload_at(progress.batch.attempts(&id), now + delay)
+                    OrderOutcome::reload_at(progress.batch.attempts(&id), now + delay)
                 }
             };
             progress.batch.set_outcome(id, outcome);
@@ -397,7 +397,9 @@ impl Resolver {
                 }
                 self.logger.warn_about_stock(&id, closed);
             }
-            progress.batch.apply_reply(id, reply, now, |_| Some(Outcome::Closed));
+            progress
+                .batch
+                .apply_reply(id, reply, now, |_| Some(OrderOutcome::Closed));
         }
     }
 }

@@ -4,7 +4,7 @@ use order::{Attempts, ParkReason, RetryReason};
 use support::retry::Policy;
 use time::OffsetDateTime;
 
-use crate::outcome::{Outcome, RetryTime};
+use crate::outcome::{OrderOutcome, RetryTime};
 
 /// Retries of orders and timers that the order store does not have. A message can be faster than the commit of its
 /// order.
@@ -38,7 +38,7 @@ impl Default for UnknownOrders {
 
 impl UnknownOrders {
     /// Counts an attempt and returns `ReloadLater`, or `Parked` after the last attempt.
-    pub(crate) fn outcome(&self, attempts: &Attempts, now: OffsetDateTime, missing: Missing) -> Outcome {
+    pub(crate) fn outcome(&self, attempts: &Attempts, now: OffsetDateTime, missing: Missing) -> OrderOutcome {
         let retry_reason = match missing {
             Missing::Order => RetryReason::UnknownOrder,
             Missing::Timer => RetryReason::UnknownTimer,
@@ -50,7 +50,7 @@ impl UnknownOrders {
                 Missing::Order => (ParkReason::UnknownOrder, "there is no such order"),
                 Missing::Timer => (ParkReason::UnknownTimer, "the database has no such timer"),
             };
-            return Outcome::Parked {
+            return OrderOutcome::Parked {
                 reason,
                 detail: detail.to_owned(),
             };
@@ -60,6 +60,6 @@ impl UnknownOrders {
             not_before: now,
             back_off: self.back_off.nominal(attempts.made),
         };
-        Outcome::ReloadLater { attempts, when }
+        OrderOutcome::ReloadLater { attempts, when }
     }
 }

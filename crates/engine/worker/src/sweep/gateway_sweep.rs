@@ -11,7 +11,7 @@ use super::waiting_orders::WaitingOrders;
 use crate::call::retry_until::Interrupted;
 use crate::gateway::gateway_queries::{GATEWAY_TIME_MAX, resume_panic};
 use crate::gateway::gateways::Gateways;
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 use crate::resolve::handler::{Context, Handler};
 use crate::resolve::resolver::Resolver;
 use crate::resolve::shared_store::SharedStore;
@@ -32,7 +32,7 @@ pub(crate) struct GatewaySweep {
 }
 
 /// Task that settles orders, and returns their outcomes.
-type SettleTask = JoinHandle<HashMap<OrderId, Outcome>>;
+type SettleTask = JoinHandle<HashMap<OrderId, OrderOutcome>>;
 
 /// Number of orders whose gateways are queried at the same time.
 const BATCH_ORDERS: usize = 256;
@@ -55,12 +55,12 @@ impl GatewaySweep {
 
     /// Adds the orders of a page that were handed over to the lines of their gateways. Each order comes with its
     /// position in the round's list.
-    pub(crate) fn settle_overdue(&mut self, page: &[(usize, OrderId)], outcomes: &HashMap<OrderId, Outcome>) {
+    pub(crate) fn settle_overdue(&mut self, page: &[(usize, OrderId)], outcomes: &HashMap<OrderId, OrderOutcome>) {
         let waiting = Arc::clone(&self.waiting);
         let mut waiting = waiting.lock();
 
         for (position, id) in page {
-            if let Some(Outcome::HandedOver { gateways, .. }) = outcomes.get(id)
+            if let Some(OrderOutcome::HandedOver { gateways, .. }) = outcomes.get(id)
                 && let Some(gateway) = gateways.first()
                 && waiting.add(gateway, *position, id.clone())
             {
@@ -129,7 +129,7 @@ impl GatewaySweep {
     }
 
     /// Returns the outcomes since the last call, and passes the panics of tasks on.
-    pub(crate) async fn take_outcomes(&mut self) -> HashMap<OrderId, Outcome> {
+    pub(crate) async fn take_outcomes(&mut self) -> HashMap<OrderId, OrderOutcome> {
         while let Some(result) = self.overdue.try_join_next() {
             let _ = result.map_err(resume_panic);
         }
@@ -154,7 +154,7 @@ async fn settle_batches(
     resolver: &Resolver,
     ids: &[OrderId],
     context: &Context,
-    outcomes: &mut HashMap<OrderId, Outcome>,
+    outcomes: &mut HashMap<OrderId, OrderOutcome>,
 ) -> Result<(), Interrupted> {
     for batch in ids.chunks(BATCH_ORDERS) {
         let wait_max = GATEWAY_TIME_MAX + SERVER_WAIT_MAX;
@@ -170,7 +170,7 @@ pub(crate) async fn settle(
     ids: Vec<OrderId>,
     context: &Context,
     wait_max: Duration,
-) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
+) -> Result<HashMap<OrderId, OrderOutcome>, Interrupted> {
     let context = Context {
         retry_until: context.retry_until.within(wait_max),
         ..context.clone()

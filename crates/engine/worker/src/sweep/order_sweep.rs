@@ -23,7 +23,7 @@ use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::gateway::gateway_queries::GATEWAY_TIME_MAX;
 use crate::gateway::gateways::Gateways;
 use crate::metrics::WorkerMetrics;
-use crate::outcome::{Outcome, RetryTime};
+use crate::outcome::{OrderOutcome, RetryTime};
 use crate::resolve::handler::Context;
 use crate::resolve::order_source::OrderSource;
 use crate::resolve::resolver::Resolver;
@@ -258,7 +258,7 @@ impl OrderSweep {
 
     /// Settles the orders of a page. If the page runs out of time although the order store is ready, its orders are
     /// delayed, so that the next round continues with other orders.
-    async fn settle_page(&mut self, due: Vec<OrderId>) -> Result<HashMap<OrderId, Outcome>, Interrupted> {
+    async fn settle_page(&mut self, due: Vec<OrderId>) -> Result<HashMap<OrderId, OrderOutcome>, Interrupted> {
         match settle(&self.resolver, due.clone(), &self.context, self.page_wait_max).await {
             Err(Interrupted) if self.can_continue().await => {
                 let now = Instant::now();
@@ -278,21 +278,21 @@ impl OrderSweep {
 }
 
 /// Returns true if neither a gateway task nor the back-off schedules another attempt at the order.
-fn is_final(outcome: &Outcome) -> bool {
+fn is_final(outcome: &OrderOutcome) -> bool {
     matches!(
         outcome,
-        Outcome::Closed
-            | Outcome::Paid
-            | Outcome::LatePayment
-            | Outcome::UnderWay
-            | Outcome::Unchanged
-            | Outcome::Waiting(_)
+        OrderOutcome::Closed
+            | OrderOutcome::Paid
+            | OrderOutcome::LatePayment
+            | OrderOutcome::UnderWay
+            | OrderOutcome::Unchanged
+            | OrderOutcome::Waiting(_)
     )
 }
 
 /// Returns true if the order's batch had no time left for it.
-fn is_skipped(outcome: &Outcome) -> bool {
-    matches!(outcome, Outcome::ReloadLater { when, .. } if *when == RetryTime::AT_ONCE)
+fn is_skipped(outcome: &OrderOutcome) -> bool {
+    matches!(outcome, OrderOutcome::ReloadLater { when, .. } if *when == RetryTime::AT_ONCE)
 }
 
 #[cfg(test)]

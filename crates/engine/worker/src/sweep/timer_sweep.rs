@@ -7,7 +7,7 @@ use store::orders::PageRequest;
 
 use super::incomplete_round::{IncompleteRound, SERVER_WAIT_MAX};
 use super::sweep_back_off::SweepBackOff;
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 use crate::resolve::shared_timers::SharedTimers;
 
 /// `TimerSweep` fires timers that are past their time, in rounds over all of them, and deletes old ones.
@@ -78,16 +78,16 @@ impl TimerSweep {
     }
 
     /// Counts the timers that were fired, and delays those that could not be.
-    fn record_outcomes(&mut self, outcomes: &HashMap<TimerId, Outcome>) {
+    fn record_outcomes(&mut self, outcomes: &HashMap<TimerId, OrderOutcome>) {
         let mut rescued = 0;
         let now = Instant::now();
         for (id, outcome) in outcomes {
             match outcome {
-                Outcome::Fired => {
+                OrderOutcome::Fired => {
                     rescued += 1;
                     self.back_off.remove(id);
                 }
-                Outcome::Unchanged | Outcome::Waiting(_) => self.back_off.remove(id),
+                OrderOutcome::Unchanged | OrderOutcome::Waiting(_) => self.back_off.remove(id),
                 _ => self.back_off.delay(id, now),
             }
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use order::OrderId;
 
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 
 /// `WaitingOrders` has one line of orders per gateway. Each round sorts the lines again, so that a recent order
 /// overtakes a backlog.
@@ -14,7 +14,7 @@ pub(super) struct WaitingOrders {
     lines: HashMap<String, BTreeMap<usize, OrderId>>,
     /// Orders that are in a line or a batch, or whose outcome was not collected yet.
     known: HashSet<OrderId>,
-    outcomes: HashMap<OrderId, Outcome>,
+    outcomes: HashMap<OrderId, OrderOutcome>,
     /// Number of tasks that serve each line.
     tasks: HashMap<String, usize>,
 }
@@ -71,14 +71,14 @@ impl WaitingOrders {
     }
 
     /// Stores the outcomes of a batch. Orders without one are left to the next round.
-    pub(super) fn finish_batch(&mut self, batch: &[OrderId], outcomes: HashMap<OrderId, Outcome>) {
+    pub(super) fn finish_batch(&mut self, batch: &[OrderId], outcomes: HashMap<OrderId, OrderOutcome>) {
         for id in batch.iter().filter(|id| !outcomes.contains_key(id)) {
             self.known.remove(id);
         }
         self.outcomes.extend(outcomes);
     }
 
-    pub(super) fn take_outcomes(&mut self) -> HashMap<OrderId, Outcome> {
+    pub(super) fn take_outcomes(&mut self) -> HashMap<OrderId, OrderOutcome> {
         for id in self.outcomes.keys() {
             self.known.remove(id);
         }

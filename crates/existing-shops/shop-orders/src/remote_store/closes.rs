@@ -1,6 +1,6 @@
 //! Closes orders at the shop, and records that in Overdue's table. These are two transactions, and a process may die
 //! between them. A service remembers Overdue's closes by their idempotency keys. A shop's tables do not, so Overdue
-//! notes each attempt beforehand in `BegunCloses`, from which `reconcile.rs` completes the record.
+//! notes each attempt beforehand in `BegunCloses`, from which `copy_update.rs` completes the record.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;

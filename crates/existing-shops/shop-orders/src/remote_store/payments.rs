@@ -234,7 +234,7 @@ impl RemoteStore {
     }
 
     /// Syncs the orders that have ended other than by these payments. That records who ended them and when
-    /// (`reconcile.rs`), on which the decision depends.
+    /// (`copy_update.rs`), on which the decision depends.
     async fn update_ended_copies(&self, views: &Views<'_>, replies: &mut PaymentReplies) -> Result<(), StoreError> {
         let has_ended = |view: &ShopView| match view.status {
             ShopStatus::Pending => false,

@@ -12,8 +12,8 @@ use store::orders::{ItemReply, LoadedOrder, Reply, StoreResult};
 use store::pause::Pauses;
 
 use super::RemoteStore;
+use crate::copy_update::CopyUpdate;
 use crate::identity::separate_new_orders;
-use crate::reconcile::Reconciler;
 use crate::replies::{close_request, reply_to, take_result};
 
 impl RemoteStore {
@@ -66,13 +66,13 @@ impl RemoteStore {
             items.insert(id, ItemReply::Changed);
         }
 
-        let reconciler = Reconciler {
+        let copy_update = CopyUpdate {
             shop: &*self.shop,
             table: &self.table,
         };
-        let unresolved = reconciler.reconcile(&mut reported, &copies).await?;
+        let unresolved = copy_update.apply(&mut reported, &copies).await?;
 
-        reconciler.cancel_deleted(&deleted).await?;
+        copy_update.cancel_deleted(&deleted).await?;
         self.load_deleted(&mut items).await?;
 
         // The shop is authoritative for status and deadline; the copy contributes the payments.

@@ -29,14 +29,14 @@ pub(crate) struct ActionRequest {
 pub(super) type ActionId = i64;
 
 /// Outcome of an action, as it is stored in `operator_actions`.
-pub(super) struct Outcome {
+pub(super) struct ActionOutcome {
     /// New state, or the error.
     pub(super) result: Result<ActionResult>,
     /// Number of items that the action handled.
     pub(super) count: i64,
 }
 
-impl Outcome {
+impl ActionOutcome {
     /// Returns the outcome of an action on a single item.
     pub(super) fn single(result: Result<ActionResult>) -> Self {
         let count = if result.is_ok() { 1 } else { 0 };
@@ -110,14 +110,14 @@ impl ActionRequest {
             done = result.is_ok(),
             "operator action ended"
         );
-        record_end(&actions, id, Outcome::single(result)).await;
+        record_end(&actions, id, ActionOutcome::single(result)).await;
         Ok(id)
     }
 
     /// As [`Self::execute`], for an action that can take long. The action runs in a separate task, and the response
     /// waits for it at most `RESPONSE_DELAY_MAX`; after that, the page shows its progress. The process waits for the
     /// task before it exits. `work` receives the action's ID and a counter for the items that it has handled.
-    pub(super) async fn execute_in_background<F: Future<Output = Outcome> + Send + 'static>(
+    pub(super) async fn execute_in_background<F: Future<Output = ActionOutcome> + Send + 'static>(
         &self,
         record: NewAction,
         work: impl FnOnce(ActionId, Arc<BulkProgress>) -> F,
@@ -161,7 +161,7 @@ impl ActionRequest {
 
 /// Stores the result of an action in its row. If all attempts fail, the row stays `begun`, and the console later shows
 /// the action as abandoned.
-async fn record_end(actions: &OperatorActions, id: ActionId, outcome: Outcome) {
+async fn record_end(actions: &OperatorActions, id: ActionId, outcome: ActionOutcome) {
     let (end, after, result) = match outcome.result {
         Ok(result) => (ActionEnd::Done, result.stored_text(), result),
         Err(error) => (

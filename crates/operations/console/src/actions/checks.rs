@@ -8,7 +8,7 @@ use helpdesk::{Action, ActionError, ActionResult};
 use store::monitoring::NewAction;
 use tokio::time::timeout;
 
-use super::action_request::{ActionId, ActionRequest, Outcome};
+use super::action_request::{ActionId, ActionOutcome, ActionRequest};
 use crate::console::Console;
 use crate::queries::Checks;
 
@@ -31,7 +31,7 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
 
     let console = Arc::clone(&request.console);
     let operator = record.operator.clone();
-    let work = move |_, _| async move { Outcome::single(check(&console, name, &operator).await) };
+    let work = move |_, _| async move { ActionOutcome::single(check(&console, name, &operator).await) };
     request.execute_in_background(record, work).await
 }
 

@@ -10,7 +10,7 @@ use store::monitoring::{NewAction, OperatorActions};
 use store::parked::{ParkedFilter, ParkedState, ParkedTable, ParkedTransition};
 use worker::{BulkProgress, ParkedSelection, RequeueResult, move_parked, requeue};
 
-use super::action_request::{ActionId, ActionRequest, Outcome, to_bigint};
+use super::action_request::{ActionId, ActionOutcome, ActionRequest, to_bigint};
 use super::errors::explained;
 use crate::page::parked::selection::{changed_by, selected_messages};
 
@@ -53,14 +53,14 @@ pub(super) async fn run(request: &ActionRequest) -> Result<ActionId> {
     let operator = record.operator.clone();
     let work = move |id, progress: Arc<BulkProgress>| async move {
         match move_parked(&table, &selection, transition, &changed_by(&operator, id), &progress).await {
-            Ok(count) => Outcome {
+            Ok(count) => ActionOutcome {
                 result: Ok(result(count)),
                 count: to_bigint(count),
             },
             Err(error) => {
                 let checked = progress.handled();
                 let message = format!("{checked} checked before this error: {error}");
-                Outcome {
+                ActionOutcome {
                     result: Err(explained(ActionError::PartlyChecked(checked), message)),
                     count: to_bigint(checked),
                 }
@@ -112,7 +112,7 @@ async fn requeue_selected(
             (Ok(()), Some(kind)) => partly(format!("{count} requeued; the others stay parked: {kind}")),
             (Ok(()), None) => Ok(ActionResult::Requeued(count)),
         };
-        Outcome {
+        ActionOutcome {
             result,
             count: to_bigint(count),
         }

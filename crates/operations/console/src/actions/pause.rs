@@ -6,7 +6,7 @@ use helpdesk::{ActionError, ActionResult};
 use store::StoreError;
 use store::pause::PauseResult;
 
-use super::action_request::{ActionId, ActionRequest, Outcome};
+use super::action_request::{ActionId, ActionOutcome, ActionRequest};
 use super::errors::{explained, invalid_form};
 
 pub(super) async fn pause(request: &ActionRequest) -> Result<ActionResult> {
@@ -26,7 +26,7 @@ pub(super) async fn resume(request: &ActionRequest) -> Result<ActionId> {
     let client = request.console.client();
     let deadlines = request.field("deadlines").to_owned();
 
-    let work = |_, _| async move { Outcome::single(end_pause(&client, &deadlines).await) };
+    let work = |_, _| async move { ActionOutcome::single(end_pause(&client, &deadlines).await) };
     request.execute_in_background(request.record(), work).await
 }
 

@@ -11,7 +11,7 @@ use support::boxed;
 
 use super::customer::Customer;
 use super::shop_file;
-use super::summary::Outcome;
+use super::summary::MallFigures;
 use crate::customer_mix::{THINKING_TIME_MAX, behaviour, has_long_timeout};
 use crate::error::DemoError;
 use crate::gateway::DemoGateway;
@@ -99,7 +99,7 @@ impl MallShop {
     /// Compares the shop's tables with the visits and the trades. Overdue's roles must have stopped.
     #[boxed(?Send)]
     pub async fn report(&self, client: &Client, visits: VisitCounts, audit: Audit) -> Result<Report, DemoError> {
-        let outcome = Outcome {
+        let outcome = MallFigures {
             visits,
             seed: self.seed,
             tables: self.mall.reconcile(&self.seed, shop_file::TIMEOUTS).await?,

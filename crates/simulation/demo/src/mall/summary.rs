@@ -16,7 +16,7 @@ use crate::visits::VisitCounts;
 const CLOSED_WITHIN_S: i64 = 10;
 
 /// Data that is collected at the end of the demo.
-pub(super) struct Outcome {
+pub(super) struct MallFigures {
     pub(super) visits: VisitCounts,
     pub(super) seed: SeedData,
     pub(super) tables: Reconciliation,
@@ -27,7 +27,7 @@ pub(super) struct Outcome {
     pub(super) audit: Audit,
 }
 
-impl Outcome {
+impl MallFigures {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
         let Self {
@@ -188,7 +188,7 @@ mod tests {
 
     /// Returns the data of a successful demo. Of six orders one is paid, another one is paid while the shop gets no
     /// notification, one is cancelled, one is paid after its close, and the others close.
-    fn successful_demo() -> Outcome {
+    fn successful_demo() -> MallFigures {
         let trades = [
             ("1", State::Paid),
             ("2", State::Paid),
@@ -196,7 +196,7 @@ mod tests {
             ("4", State::Closed),
         ];
 
-        Outcome {
+        MallFigures {
             visits: VisitCounts {
                 paid_in_shop: 1,
                 cancelled: 1,
@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn each_problem_is_reported() {
-        let cases: [report::tests::ProblemCase<Outcome>; 13] = [
+        let cases: [report::tests::ProblemCase<MallFigures>; 13] = [
             ("still wait", |outcome| outcome.tables.counts.waiting = 1),
             ("Alipay", |outcome| outcome.tables.paid[0] = "3".to_owned()),
             ("Alipay", |outcome| {
@@ -275,6 +275,6 @@ mod tests {
             ("lost, and", |outcome| outcome.recoveries.at_deadline.clear()),
         ];
 
-        report::tests::assert_each_problem_is_reported(successful_demo, Outcome::problems, &cases);
+        report::tests::assert_each_problem_is_reported(successful_demo, MallFigures::problems, &cases);
     }
 }

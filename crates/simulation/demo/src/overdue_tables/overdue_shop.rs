@@ -12,7 +12,7 @@ use support::boxed;
 use tokio::sync::watch;
 
 use super::customer::{Customer, Delay, trades};
-use super::summary::{Outcome, payments_match_orders};
+use super::summary::{ShopFigures, payments_match_orders};
 use crate::arrivals::Arrivals;
 use crate::customer_mix::{Behaviour, LONG_TIMEOUT_S, THINKING_TIME_MAX, behaviour, has_long_timeout, timeout_s};
 use crate::error::DemoError;
@@ -118,7 +118,7 @@ impl OverdueShop {
         audit: Audit,
     ) -> Result<Report, DemoError> {
         let mut connection = self.pool.get().await?;
-        let outcome = Outcome {
+        let outcome = ShopFigures {
             visits,
             orders: shop::summary(&mut connection, &self.prefix).await?,
             ledger: self.gateway.counts(),

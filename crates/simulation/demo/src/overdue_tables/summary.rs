@@ -11,7 +11,7 @@ use crate::report::{audit_lines, audit_problem, exceptions, verdict};
 use crate::visits::VisitCounts;
 
 /// Data that is collected at the end of the demo.
-pub(super) struct Outcome {
+pub(super) struct ShopFigures {
     pub(super) visits: VisitCounts,
     pub(super) orders: Summary,
     pub(super) ledger: LedgerCounts,
@@ -24,7 +24,7 @@ pub(super) struct Outcome {
     pub(super) audit: Audit,
 }
 
-impl Outcome {
+impl ShopFigures {
     /// Formats a summary of at most twenty lines.
     pub(super) fn summary(&self) -> Vec<String> {
         let Self {
@@ -171,7 +171,7 @@ mod tests {
 
     /// Returns the data of a successful demo. Of ten orders two are paid in the shop, one is paid at a gateway, one
     /// is cancelled but paid, and the others close.
-    fn successful_demo() -> Outcome {
+    fn successful_demo() -> ShopFigures {
         let check = |rule| Check {
             name: "rule",
             rule,
@@ -179,7 +179,7 @@ mod tests {
             examples: Vec::new(),
         };
 
-        Outcome {
+        ShopFigures {
             visits: VisitCounts {
                 paid_in_shop: 2,
                 ..VisitCounts::default()
@@ -242,7 +242,7 @@ mod tests {
 
     #[test]
     fn each_problem_is_reported() {
-        let cases: [report::tests::ProblemCase<Outcome>; 10] = [
+        let cases: [report::tests::ProblemCase<ShopFigures>; 10] = [
             ("still pending", |outcome| outcome.orders.counts.pending = 1),
             ("ledger", |outcome| outcome.ledger.paid = 2),
             ("ledger", |outcome| outcome.ledger.open = 1),
@@ -255,7 +255,7 @@ mod tests {
             ("audit", |outcome| outcome.audit.clean = false),
         ];
 
-        report::tests::assert_each_problem_is_reported(successful_demo, Outcome::problems, &cases);
+        report::tests::assert_each_problem_is_reported(successful_demo, ShopFigures::problems, &cases);
     }
 
     #[test]

@@ -18,7 +18,7 @@ pub(super) trait Api {
     fn covers_application(&self, appid: &str) -> bool;
 
     /// Returns the error for a trade that the call does not find.
-    fn not_found(call: Call) -> Outcome;
+    fn not_found(call: Call) -> CallResult;
 
     /// Encodes and signs a successful result.
     fn success(&self, state: &Shared, status: u16, body: Option<Value>, faults: &[InjectedFault]) -> Reply;
@@ -28,7 +28,7 @@ pub(super) trait Api {
 }
 
 /// Result of a call: status and body, or status and error code. Both are signed.
-pub(super) enum Outcome {
+pub(super) enum CallResult {
     Success(u16, Option<Value>),
     Error(u16, &'static str),
 }
@@ -43,7 +43,7 @@ pub(super) async fn attempt<A: Api>(
     trade_no: &str,
     kind: &'static str,
     call: fn(u32) -> Call,
-    work: impl Fn(&[InjectedFault]) -> Outcome,
+    work: impl Fn(&[InjectedFault]) -> CallResult,
 ) -> Option<Reply> {
     // A trade of another API version or application is hidden: the call does not find it, and is not counted.
     let is_hidden = state
@@ -85,8 +85,8 @@ pub(super) async fn attempt<A: Api>(
     }
 
     let mut reply = match outcome {
-        Outcome::Success(status, body) => api.success(state, status, body, &faults),
-        Outcome::Error(status, code) => api.error(state, status, code, &faults),
+        CallResult::Success(status, body) => api.success(state, status, body, &faults),
+        CallResult::Error(status, code) => api.error(state, status, code, &faults),
     };
     if !is_hidden {
         state.last_replies.lock().insert((A::VERSION, kind), reply.clone());

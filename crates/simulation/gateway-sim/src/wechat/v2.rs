@@ -13,7 +13,7 @@ use time::macros::{format_description, offset};
 use self::caller::{Caller, envelope, rejection};
 use self::fields::Fields;
 pub(crate) use self::fields::SignType;
-use super::attempt::{Api, Outcome, attempt, is_visible};
+use super::attempt::{Api, CallResult, attempt, is_visible};
 use super::{RefundRequest, queried_trade, start_refund, state_name};
 use crate::formats::TIME;
 use crate::ledger::{NewTrade, Version};
@@ -132,9 +132,9 @@ fn create(state: &Shared, caller: &Caller<'_>, request: &Fields) -> Reply {
     }
 }
 
-fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
+fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> CallResult {
     let Some(trade) = queried_trade(state, trade_no, faults) else {
-        return Outcome::Error(200, "ORDERNOTEXIST");
+        return CallResult::Error(200, "ORDERNOTEXIST");
     };
 
     let mut result = payment(&trade).unwrap_or_default();
@@ -153,37 +153,37 @@ fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
         }
     }
 
-    Outcome::Success(200, Some(result))
+    CallResult::Success(200, Some(result))
 }
 
-fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
+fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> CallResult {
     if faults.contains(&InjectedFault::PretendToClose) {
-        return Outcome::Success(200, None);
+        return CallResult::Success(200, None);
     }
 
     match state.ledger.close(trade_no) {
-        None => Outcome::Error(200, "ORDERNOTEXIST"),
-        Some(State::NotPaid) => Outcome::Success(200, None),
-        Some(State::Closed) => Outcome::Error(200, "ORDERCLOSED"),
-        Some(State::Paid | State::Refunded) => Outcome::Error(200, "ORDERPAID"),
+        None => CallResult::Error(200, "ORDERNOTEXIST"),
+        Some(State::NotPaid) => CallResult::Success(200, None),
+        Some(State::Closed) => CallResult::Error(200, "ORDERCLOSED"),
+        Some(State::Paid | State::Refunded) => CallResult::Error(200, "ORDERPAID"),
     }
 }
 
-fn refund(state: &Shared, trade_no: &str, fields: &Fields, faults: &[InjectedFault]) -> Outcome {
+fn refund(state: &Shared, trade_no: &str, fields: &Fields, faults: &[InjectedFault]) -> CallResult {
     let refund_no = fields.get("out_refund_no");
     let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "_-|*@".contains(letter);
     if !(1..=64).contains(&refund_no.len()) || !refund_no.chars().all(is_allowed) {
-        return Outcome::Error(200, "PARAM_ERROR");
+        return CallResult::Error(200, "PARAM_ERROR");
     }
 
     let Some(trade) = state.ledger.trade(trade_no) else {
-        return Outcome::Error(200, "ORDERNOTEXIST");
+        return CallResult::Error(200, "ORDERNOTEXIST");
     };
     if fields.get("total_fee").parse() != Ok(trade.amount_minor) {
-        return Outcome::Error(200, "INVALID_REQUEST");
+        return CallResult::Error(200, "INVALID_REQUEST");
     }
     if faults.contains(&InjectedFault::NotEnough) {
-        return Outcome::Error(200, "NOTENOUGH");
+        return CallResult::Error(200, "NOTENOUGH");
     }
 
     let request = RefundRequest {
@@ -194,16 +194,16 @@ fn refund(state: &Shared, trade_no: &str, fields: &Fields, faults: &[InjectedFau
         recipient: Recipient::from_url(fields.get("notify_url"), Format::WechatV2),
     };
     match start_refund(state, &request, faults) {
-        Some(refund) => Outcome::Success(200, Some(describe_refund(refund_no, &refund, &trade))),
-        None => Outcome::Error(200, "INVALID_REQUEST"),
+        Some(refund) => CallResult::Success(200, Some(describe_refund(refund_no, &refund, &trade))),
+        None => CallResult::Error(200, "INVALID_REQUEST"),
     }
 }
 
-fn query_refund(state: &Shared, refund_no: &str) -> Outcome {
+fn query_refund(state: &Shared, refund_no: &str) -> CallResult {
     let refund = state.ledger.query_refund(refund_no);
     let trade = refund.as_ref().and_then(|refund| state.ledger.trade(&refund.trade_no));
     let Some((refund, trade)) = refund.zip(trade) else {
-        return Outcome::Error(200, "REFUNDNOTEXIST");
+        return CallResult::Error(200, "REFUNDNOTEXIST");
     };
 
     let result = json!({
@@ -218,7 +218,7 @@ fn query_refund(state: &Shared, refund_no: &str) -> Outcome {
         "refund_status_0": refund_status(&refund),
         "refund_success_time_0": refund_time(&refund),
     });
-    Outcome::Success(200, Some(result))
+    CallResult::Success(200, Some(result))
 }
 
 /// Returns a notification about a trade: headers and body. Like a response, it does not name its algorithm.

@@ -9,7 +9,7 @@ use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 
 use self::signing::{check_signature, encrypted, signed, signed_error};
-use super::attempt::{Api, Outcome, attempt};
+use super::attempt::{Api, CallResult, attempt};
 use super::{RefundRequest, queried_trade, start_refund, state_name};
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
@@ -89,11 +89,11 @@ impl Api for V3 {
         true
     }
 
-    fn not_found(call: Call) -> Outcome {
+    fn not_found(call: Call) -> CallResult {
         match call {
-            Call::Query(_) => Outcome::Error(404, "ORDER_NOT_EXIST"),
-            Call::Close(_) => Outcome::Error(404, "ORDERNOTEXIST"),
-            Call::Refund(_) | Call::RefundQuery(_) => Outcome::Error(404, "RESOURCE_NOT_EXISTS"),
+            Call::Query(_) => CallResult::Error(404, "ORDER_NOT_EXIST"),
+            Call::Close(_) => CallResult::Error(404, "ORDERNOTEXIST"),
+            Call::Refund(_) | Call::RefundQuery(_) => CallResult::Error(404, "RESOURCE_NOT_EXISTS"),
         }
     }
 
@@ -122,9 +122,9 @@ fn create(state: &Shared, body: &Value) -> Reply {
     signed(state, 200, Some(result), &[])
 }
 
-fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
+fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> CallResult {
     let Some(trade) = queried_trade(state, trade_no, faults) else {
-        return Outcome::Error(404, "ORDER_NOT_EXIST");
+        return CallResult::Error(404, "ORDER_NOT_EXIST");
     };
 
     let mut body = transaction(trade_no, &trade);
@@ -139,7 +139,7 @@ fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
         }
     }
 
-    Outcome::Success(200, Some(body))
+    CallResult::Success(200, Some(body))
 }
 
 /// Returns a combined payment. The ledger has its trades as `combined:COMBINED_NUMBER:NUMBER`, and ordinary calls do
@@ -167,15 +167,15 @@ fn combined_payment(state: &Shared, combined: &str) -> Option<Value> {
     }))
 }
 
-fn query_combined(state: &Shared, combined: &str, faults: &[InjectedFault]) -> Outcome {
+fn query_combined(state: &Shared, combined: &str, faults: &[InjectedFault]) -> CallResult {
     match combined_payment(state, combined) {
-        Some(body) if !faults.contains(&InjectedFault::NotExist) => Outcome::Success(200, Some(body)),
-        _ => Outcome::Error(404, "ORDER_NOT_EXIST"),
+        Some(body) if !faults.contains(&InjectedFault::NotExist) => CallResult::Success(200, Some(body)),
+        _ => CallResult::Error(404, "ORDER_NOT_EXIST"),
     }
 }
 
 /// Closes all trades of a combined payment. The request must name each of them.
-fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[InjectedFault]) -> Outcome {
+fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[InjectedFault]) -> CallResult {
     let parts = state.ledger.parts_of(combined);
 
     let mut named_parts = 0;
@@ -187,10 +187,10 @@ fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[Inject
     }
 
     if parts.is_empty() || named_parts != parts.len() || !body["combine_appid"].is_string() {
-        return Outcome::Error(400, "PARAM_ERROR");
+        return CallResult::Error(400, "PARAM_ERROR");
     }
     if faults.contains(&InjectedFault::PretendToClose) {
-        return Outcome::Success(204, None);
+        return CallResult::Success(204, None);
     }
 
     let states: Vec<Option<State>> = parts.keys().map(|key| state.ledger.close(key)).collect();
@@ -198,40 +198,40 @@ fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[Inject
         .iter()
         .all(|state| matches!(state, Some(State::NotPaid | State::Closed)));
     if none_is_paid {
-        Outcome::Success(204, None)
+        CallResult::Success(204, None)
     } else {
-        Outcome::Error(400, "ORDERPAID")
+        CallResult::Error(400, "ORDERPAID")
     }
 }
 
-fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Outcome {
+fn close(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> CallResult {
     if faults.contains(&InjectedFault::PretendToClose) {
-        return Outcome::Success(204, None);
+        return CallResult::Success(204, None);
     }
 
     match state.ledger.close(trade_no) {
-        None => Outcome::Error(404, "ORDERNOTEXIST"),
-        Some(State::NotPaid | State::Closed) => Outcome::Success(204, None),
+        None => CallResult::Error(404, "ORDERNOTEXIST"),
+        Some(State::NotPaid | State::Closed) => CallResult::Success(204, None),
         // WeChat Pay uses both spellings of this code. The trade number chooses one, so that tests meet both.
-        Some(_) if trade_no.bytes().map(u64::from).sum::<u64>() % 2 == 0 => Outcome::Error(400, "ORDERPAID"),
-        Some(_) => Outcome::Error(400, "ORDER_PAID"),
+        Some(_) if trade_no.bytes().map(u64::from).sum::<u64>() % 2 == 0 => CallResult::Error(400, "ORDERPAID"),
+        Some(_) => CallResult::Error(400, "ORDER_PAID"),
     }
 }
 
-fn refund(state: &Shared, request: &RefundRequest<'_>, faults: &[InjectedFault]) -> Outcome {
+fn refund(state: &Shared, request: &RefundRequest<'_>, faults: &[InjectedFault]) -> CallResult {
     if faults.contains(&InjectedFault::NotEnough) {
-        return Outcome::Error(403, "NOT_ENOUGH");
+        return CallResult::Error(403, "NOT_ENOUGH");
     }
 
     match start_refund(state, request, faults) {
         Some(refund) => describe_refund(state, request.refund_no, Some(refund)),
-        None => Outcome::Error(400, "INVALID_REFUND"),
+        None => CallResult::Error(400, "INVALID_REFUND"),
     }
 }
 
-fn describe_refund(state: &Shared, refund_no: &str, refund: Option<RefundEntry>) -> Outcome {
+fn describe_refund(state: &Shared, refund_no: &str, refund: Option<RefundEntry>) -> CallResult {
     let Some(refund) = refund else {
-        return Outcome::Error(404, "RESOURCE_NOT_EXISTS");
+        return CallResult::Error(404, "RESOURCE_NOT_EXISTS");
     };
 
     let body = json!({
@@ -243,7 +243,7 @@ fn describe_refund(state: &Shared, refund_no: &str, refund: Option<RefundEntry>)
         "amount": { "refund": refund.amount_minor, "total": refund.amount_minor },
         "success_time": (refund.status == "SUCCESS").then(|| rfc3339(refund.accepted_at)),
     });
-    Outcome::Success(200, Some(body))
+    CallResult::Success(200, Some(body))
 }
 
 fn transaction(trade_no: &str, trade: &TradeEntry) -> Value {

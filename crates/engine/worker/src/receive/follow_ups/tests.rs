@@ -9,7 +9,7 @@ fn message(body: &str) -> TimeoutMessage {
     TimeoutMessage::for_test("30m.payment", body.as_bytes())
 }
 
-fn batch_outcome(outcomes: impl IntoIterator<Item = (String, Outcome)>) -> BatchOutcome<TimeoutId> {
+fn batch_outcome(outcomes: impl IntoIterator<Item = (String, OrderOutcome)>) -> BatchOutcome<TimeoutId> {
     let mut settled = BatchOutcome::new(0, ServerTime::from(now()));
     settled.outcomes = outcomes
         .into_iter()
@@ -32,7 +32,7 @@ fn attempts(made: u32) -> Attempts {
 #[test]
 fn waiting_orders_with_close_deadlines_share_a_message() {
     let waits = [("a", 1_000), ("b", 1_008), ("c", 1_020), ("d", 60_000)];
-    let outcomes = waits.map(|(name, in_ms)| (name.to_owned(), Outcome::Waiting(deadline(in_ms))));
+    let outcomes = waits.map(|(name, in_ms)| (name.to_owned(), OrderOutcome::Waiting(deadline(in_ms))));
     let settled = batch_outcome(outcomes);
 
     let follow_ups = follow_ups(&[], &settled, Vec::new(), WINDOW, now());
@@ -49,7 +49,7 @@ fn waiting_orders_with_close_deadlines_share_a_message() {
 
 #[test]
 fn orders_are_handed_over_in_small_messages() {
-    let handed_over = Outcome::HandedOver {
+    let handed_over = OrderOutcome::HandedOver {
         deadline: deadline(0),
         gateways: vec!["wechat".to_owned()],
     };
@@ -118,14 +118,14 @@ fn rechecks_share_a_message_only_if_their_attempts_and_back_off_match() {
 
 #[test]
 fn unsettled_orders_of_a_message_stay_together() {
-    let reload = |made, in_s| Outcome::ReloadLater {
+    let reload = |made, in_s| OrderOutcome::ReloadLater {
         attempts: attempts(made),
         when: RetryTime::at(now() + Duration::from_secs(in_s)),
     };
     let settled = batch_outcome([
         ("a".to_owned(), reload(3, 5)),
         ("b".to_owned(), reload(3, 9)),
-        ("c".to_owned(), Outcome::Closed),
+        ("c".to_owned(), OrderOutcome::Closed),
     ]);
     let body = r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"c"},{"id":"a"}]}"#;
     let messages = [message(body), message("c")];
@@ -160,7 +160,7 @@ fn an_order_inherits_neither_attempts_nor_a_needless_wait() {
     let later = RetryTime::at(now() + Duration::from_secs(15));
     let outcomes = [("a", 0, RetryTime::AT_ONCE), ("b", 0, later), ("c", 1, later)].map(|(name, made, when)| {
         let attempts = attempts(made);
-        (name.to_owned(), Outcome::ReloadLater { attempts, when })
+        (name.to_owned(), OrderOutcome::ReloadLater { attempts, when })
     });
     let settled = batch_outcome(outcomes);
     let message = message(r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"c"}]}"#);
@@ -170,13 +170,13 @@ fn an_order_inherits_neither_attempts_nor_a_needless_wait() {
 
 #[test]
 fn parts_that_cannot_be_handled_are_parked_by_reason() {
-    let parked = |reason: ParkReason| Outcome::Parked {
+    let parked = |reason: ParkReason| OrderOutcome::Parked {
         reason,
         detail: "why".to_owned(),
     };
     let settled = batch_outcome([
         ("a".to_owned(), parked(ParkReason::RefusedByDatabase)),
-        ("b".to_owned(), Outcome::Closed),
+        ("b".to_owned(), OrderOutcome::Closed),
     ]);
     let mixed = r#"{"v":1,"orders":[{"id":"a"},{"id":"b"},{"id":"no\tid"},{"id":"a"}]}"#;
     let messages = [

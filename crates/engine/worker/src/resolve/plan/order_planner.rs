@@ -16,7 +16,7 @@ use super::trade_query::{trade_query, with_urgency};
 use super::trade_rules::TradeRules;
 use crate::gateway::gateway_settings::GatewaySettings;
 use crate::gateway::trade_response::{TradeQuery, TradeResponse, older_payment, payment_of};
-use crate::outcome::{Outcome, Recheck, RetryTime};
+use crate::outcome::{OrderOutcome, Recheck, RetryTime};
 use crate::resolve::order_source::OrderSource;
 use crate::resolve::unknown_orders::{Missing, UnknownOrders};
 
@@ -119,7 +119,7 @@ impl OrderPlanner<'_> {
 
         if source == OrderSource::Read && self.order.has_payment_under_way() {
             // Such a payment can take weeks, and a client that polls its order must not cause a query each time.
-            self.set_outcome(Outcome::UnderWay);
+            self.set_outcome(OrderOutcome::UnderWay);
         } else if source.queries_gateways() {
             let queries = trades
                 .iter()
@@ -128,7 +128,7 @@ impl OrderPlanner<'_> {
                 .collect();
             self.plan.queries.push((self.id.clone(), queries));
         } else {
-            self.set_outcome(Outcome::HandedOver {
+            self.set_outcome(OrderOutcome::HandedOver {
                 deadline: self.order.facts.deadline,
                 gateways: trades.iter().map(|trade| trade.gateway.clone()).collect(),
             });
@@ -149,7 +149,7 @@ impl OrderPlanner<'_> {
         // A trade that is missing now may still be created, so that is not recorded.
         let existing = self.responses.iter().filter(|response| response.exists);
         self.plan.notes.extend(existing.filter_map(|response| response.note()));
-        self.set_outcome(self.failed_notification().unwrap_or(Outcome::Unchanged));
+        self.set_outcome(self.failed_notification().unwrap_or(OrderOutcome::Unchanged));
     }
 
     /// Leaves the order to the sweep while its payment is under way.
@@ -162,7 +162,7 @@ impl OrderPlanner<'_> {
             self.add_recheck(Attempts::default(), when);
         }
 
-        self.set_outcome(Outcome::UnderWay);
+        self.set_outcome(OrderOutcome::UnderWay);
     }
 
     /// Schedules another query for an order whose payment is unclear, or parks the order after the last attempt.
@@ -211,7 +211,7 @@ impl OrderPlanner<'_> {
         };
 
         self.add_recheck(attempts, when);
-        self.set_outcome(Outcome::Retried(retry.why));
+        self.set_outcome(OrderOutcome::Retried(retry.why));
     }
 
     /// Returns the description of a rejected close if the order is to be parked for it. The sweep counts no attempts,
@@ -232,7 +232,7 @@ impl OrderPlanner<'_> {
 
         let when = RetryTime::at(self.now + self.gateways.unavailable_delay);
         self.add_recheck(self.attempts.clone(), when);
-        self.set_outcome(Outcome::Deferred(reason.to_owned()));
+        self.set_outcome(OrderOutcome::Deferred(reason.to_owned()));
     }
 
     /// Keeps track of the trades of an order that has already ended, because a customer may still pay one.
@@ -241,14 +241,14 @@ impl OrderPlanner<'_> {
 
         self.plan.notes.extend(notes);
         self.plan.rechecks.extend(recheck);
-        self.set_outcome(Outcome::Unchanged);
+        self.set_outcome(OrderOutcome::Unchanged);
     }
 
     /// Leaves the trades of an unclassified order to the sweep, which queries them rarely.
     fn leave_trades_open(&mut self) {
         let notes = open_trades::notes(self.trades, self.order, self.responses, self.now);
         self.plan.notes.extend(notes);
-        self.set_outcome(self.failed_notification().unwrap_or(Outcome::Unchanged));
+        self.set_outcome(self.failed_notification().unwrap_or(OrderOutcome::Unchanged));
     }
 
     /// Returns true if the trades must be queried although the order is not due. These sources need that:
@@ -280,20 +280,20 @@ impl OrderPlanner<'_> {
         let outcome = match self.failed_notification() {
             Some(failure) => failure,
             // An order without a deadline needs no message. One is sent when the order gets a deadline.
-            None if deadline.is_never() => Outcome::Unchanged,
-            None => Outcome::Waiting(deadline),
+            None if deadline.is_never() => OrderOutcome::Unchanged,
+            None => OrderOutcome::Waiting(deadline),
         };
         self.set_outcome(outcome);
     }
 
     /// Returns the outcome that fails a notification whose query has no result, so that the gateway sends it again.
-    fn failed_notification(&self) -> Option<Outcome> {
+    fn failed_notification(&self) -> Option<OrderOutcome> {
         if self.source != OrderSource::Notification {
             return None;
         }
 
         self.all_responses.iter().find_map(|response| match &response.verdict {
-            Verdict::Held(error) | Verdict::Unclear(error) => Some(Outcome::Deferred(error.clone())),
+            Verdict::Held(error) | Verdict::Unclear(error) => Some(OrderOutcome::Deferred(error.clone())),
             _ => None,
         })
     }
@@ -312,7 +312,7 @@ impl OrderPlanner<'_> {
         });
     }
 
-    fn set_outcome(&mut self, outcome: Outcome) {
+    fn set_outcome(&mut self, outcome: OrderOutcome) {
         self.plan.set_outcome(self.id, outcome);
     }
 }
@@ -341,7 +341,7 @@ pub(super) fn unknown_order_outcome(
     attempts: &Attempts,
     responses: &[&TradeResponse],
     now: OffsetDateTime,
-) -> Outcome {
+) -> OrderOutcome {
     for response in responses {
         if let Verdict::Paid(Receipt { transaction_id, .. }) = &response.verdict {
             let detail = format!("order {id} does not exist, but was paid as {transaction_id}");

@@ -5,7 +5,7 @@ use store::orders::{CloseRequest, Payment, TradeClose, TradeNote, UnmatchedPayme
 
 use super::trade_rules::AfterClose;
 use crate::gateway::trade_response::TradeQuery;
-use crate::outcome::{Outcome, Recheck};
+use crate::outcome::{OrderOutcome, Recheck};
 
 /// `Plan` lists the next steps for the orders of a batch.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub(crate) struct Plan {
     /// Trades to query, by order.
     pub(crate) queries: Vec<(OrderId, Vec<TradeQuery>)>,
     /// Outcomes of the orders that need no more work in this batch.
-    pub(crate) outcomes: Vec<(OrderId, Outcome)>,
+    pub(crate) outcomes: Vec<(OrderId, OrderOutcome)>,
     /// Orders whose gateways are to be queried later.
     pub(crate) rechecks: Vec<Recheck>,
     /// Orders to load again, because the order store returned nothing about them.
@@ -41,11 +41,11 @@ impl Plan {
             .collect()
     }
 
-    pub(super) fn set_outcome(&mut self, id: &OrderId, outcome: Outcome) {
+    pub(super) fn set_outcome(&mut self, id: &OrderId, outcome: OrderOutcome) {
         self.outcomes.push((id.clone(), outcome));
     }
 }
 
-pub(super) fn parked(reason: ParkReason, detail: String) -> Outcome {
-    Outcome::Parked { reason, detail }
+pub(super) fn parked(reason: ParkReason, detail: String) -> OrderOutcome {
+    OrderOutcome::Parked { reason, detail }
 }

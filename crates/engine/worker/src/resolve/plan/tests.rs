@@ -81,7 +81,7 @@ fn plan_with_verdict(verdict: Verdict, made: u32) -> Plan {
     plan(OrderSource::GatewayQueue, &loaded(facts), made, Some(response))
 }
 
-fn only_outcome(plan: &Plan) -> &Outcome {
+fn only_outcome(plan: &Plan) -> &OrderOutcome {
     let [(_, outcome)] = plan.outcomes.as_slice() else {
         panic!("{plan:?}")
     };
@@ -89,7 +89,7 @@ fn only_outcome(plan: &Plan) -> &Outcome {
 }
 
 /// Returns the recheck of a plan that changes nothing else.
-fn only_recheck(plan: &Plan) -> (&Recheck, &Outcome) {
+fn only_recheck(plan: &Plan) -> (&Recheck, &OrderOutcome) {
     assert!(
         plan.close.is_empty() && plan.pay.is_empty() && plan.queries.is_empty(),
         "{plan:?}"
@@ -105,7 +105,7 @@ fn park_reason(plan: &Plan) -> ParkReason {
         plan.close.is_empty() && plan.pay.is_empty() && plan.rechecks.is_empty(),
         "{plan:?}"
     );
-    let Outcome::Parked { reason, .. } = only_outcome(plan) else {
+    let OrderOutcome::Parked { reason, .. } = only_outcome(plan) else {
         panic!("{plan:?}")
     };
     *reason
@@ -183,7 +183,7 @@ fn a_trade_that_is_being_paid_is_queried_later_without_using_an_attempt() {
         let (recheck, outcome) = only_recheck(&paying);
         assert_eq!(recheck.attempts.made, made, "waiting is no attempt");
         assert_eq!(recheck.when, RetryTime::at(at), "waiting is no attempt");
-        assert_eq!(outcome, &Outcome::Retried(RetryReason::UserPaying));
+        assert_eq!(outcome, &OrderOutcome::Retried(RetryReason::UserPaying));
     }
 }
 
@@ -289,7 +289,10 @@ fn an_order_without_a_clear_response_is_parked_after_sixty_attempts_with_growing
             },
             "after {made}"
         );
-        assert_eq!(outcome, &Outcome::Retried(RetryReason::Unclear("timeout".to_owned())));
+        assert_eq!(
+            outcome,
+            &OrderOutcome::Retried(RetryReason::Unclear("timeout".to_owned()))
+        );
     }
 
     assert_eq!(
@@ -326,7 +329,7 @@ fn an_unavailable_gateway_costs_no_attempt() {
     let (recheck, outcome) = only_recheck(&plan);
     assert_eq!(recheck.attempts.made, 7);
     assert_eq!(recheck.when, RetryTime::at(now() + Duration::from_secs(30)));
-    assert_eq!(outcome, &Outcome::Deferred("wrong key".to_owned()));
+    assert_eq!(outcome, &OrderOutcome::Deferred("wrong key".to_owned()));
 }
 
 #[test]
@@ -373,7 +376,7 @@ fn orders_of_gateways_are_queried_or_handed_over_depending_on_the_source() {
         assert_eq!(query.payment, payment_facts());
     }
 
-    let handed_over = Outcome::HandedOver {
+    let handed_over = OrderOutcome::HandedOver {
         deadline: deadline(),
         gateways: vec!["wechat".to_owned()],
     };
@@ -393,14 +396,14 @@ fn an_order_that_is_settled_or_not_due_needs_nothing() {
     let due = ahead.deadline;
     assert_eq!(
         only_outcome(&plan(OrderSource::PaymentQueue, &loaded(ahead), 0, None)),
-        &Outcome::Waiting(due)
+        &OrderOutcome::Waiting(due)
     );
 
     for status in [OrderStatus::Paid, OrderStatus::Closed, OrderStatus::Cancelled] {
         let settled = OrderFacts { status, ..overdue() };
         assert_eq!(
             only_outcome(&plan(OrderSource::PaymentQueue, &loaded(settled), 0, None)),
-            &Outcome::Unchanged
+            &OrderOutcome::Unchanged
         );
     }
 }
@@ -449,7 +452,7 @@ fn the_state_of_a_trade_is_recorded_although_its_order_was_extended() {
             ..response(&queried, verdict)
         };
         let plan = plan_of(OrderSource::GatewayQueue, facts.clone(), response);
-        assert_eq!(only_outcome(&plan), &Outcome::Waiting(extended.deadline));
+        assert_eq!(only_outcome(&plan), &OrderOutcome::Waiting(extended.deadline));
         plan.notes.first().map(|note| note.finding)
     };
 

@@ -8,7 +8,7 @@ use store::monitoring::{OrderStep, StepLog};
 use store::orders::{ClosedOrder, ItemReply, Reply};
 use trace::Throttle;
 
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 use crate::resolve::batch_progress::BatchProgress;
 
 #[derive(Clone)]
@@ -62,26 +62,26 @@ impl Logger {
         let mut deferred: HashMap<&str, Vec<&OrderId>> = HashMap::new();
         for (id, outcome) in &batch.result.outcomes {
             match outcome {
-                Outcome::LatePayment => {
+                OrderOutcome::LatePayment => {
                     tracing::info!(
                         order = %id,
                         "a payment arrived after its order had ended; `overdue refunds list` shows its outcome"
                     );
                 }
-                Outcome::Retried(why) if self.warnings.lets_through(&why.to_string()).is_some() => {
+                OrderOutcome::Retried(why) if self.warnings.lets_through(&why.to_string()).is_some() => {
                     tracing::warn!(
                         order = %id,
                         %why,
                         "the payment of an order is not clear yet; its gateway is queried again later"
                     );
                 }
-                Outcome::Unrecorded => {
+                OrderOutcome::Unrecorded => {
                     self.log_blocked(
                         id,
                         "the gateway has received its payment, but the shop has not recorded it",
                     );
                 }
-                Outcome::Deferred(why) => {
+                OrderOutcome::Deferred(why) => {
                     self.log_blocked(id, why);
                     deferred.entry(why).or_default().push(id);
                 }

@@ -11,7 +11,7 @@ use crate::call::retry_until::SHORT_BACK_OFF;
 use crate::gateway::gateway_queries::GatewayQueries;
 use crate::gateway::gateways::Gateways;
 use crate::gateway::trade_response::{TradeResponse, TradeResponses};
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 use crate::resolve::batch_progress::BatchProgress;
 use crate::resolve::plan::{DueOrder, Plan};
 
@@ -123,7 +123,7 @@ impl<'a> OrderProgress<'a> {
             // An outcome that changes nothing must not replace that of an earlier round, such as `Paid`.
             let only_waits = matches!(
                 outcome,
-                Outcome::Unchanged | Outcome::Retried(_) | Outcome::UnderWay | Outcome::Deferred(_)
+                OrderOutcome::Unchanged | OrderOutcome::Retried(_) | OrderOutcome::UnderWay | OrderOutcome::Deferred(_)
             );
             if only_waits && self.batch.result.outcomes.contains_key(&id) {
                 continue;
@@ -137,12 +137,12 @@ impl<'a> OrderProgress<'a> {
         let mut notes = plan.notes;
         for after_close in plan.after_close {
             match self.batch.result.outcomes.get(&after_close.id) {
-                Some(Outcome::Closed) => {
+                Some(OrderOutcome::Closed) => {
                     notes.extend(after_close.notes);
                     self.batch.result.rechecks.extend(after_close.recheck);
                 }
                 // The close is only postponed, and its retries need not query a closed trade again.
-                Some(Outcome::ReloadLater { when, .. }) if when.back_off.is_zero() => {
+                Some(OrderOutcome::ReloadLater { when, .. }) if when.back_off.is_zero() => {
                     notes.extend(
                         after_close
                             .notes
@@ -159,29 +159,29 @@ impl<'a> OrderProgress<'a> {
 }
 
 /// Returns `None` if the order must be loaded again.
-fn outcome_of_payment(outcome: PaymentOutcome) -> Option<Outcome> {
+fn outcome_of_payment(outcome: PaymentOutcome) -> Option<OrderOutcome> {
     match outcome {
-        PaymentOutcome::Paid | PaymentOutcome::Revived => Some(Outcome::Paid),
-        PaymentOutcome::AlreadyRecorded | PaymentOutcome::Unclassified => Some(Outcome::Unchanged),
-        PaymentOutcome::Late | PaymentOutcome::Duplicate | PaymentOutcome::Disputed => Some(Outcome::LatePayment),
+        PaymentOutcome::Paid | PaymentOutcome::Revived => Some(OrderOutcome::Paid),
+        PaymentOutcome::AlreadyRecorded | PaymentOutcome::Unclassified => Some(OrderOutcome::Unchanged),
+        PaymentOutcome::Late | PaymentOutcome::Duplicate | PaymentOutcome::Disputed => Some(OrderOutcome::LatePayment),
         PaymentOutcome::Shared => {
             let detail = "the transaction that paid it is on record for another trade".to_owned();
-            Some(Outcome::Parked {
+            Some(OrderOutcome::Parked {
                 reason: ParkReason::PaymentMismatch,
                 detail,
             })
         }
         PaymentOutcome::PartlyReturned => {
             let detail = "a part of the payment was refunded at the gateway, but not by Overdue".to_owned();
-            Some(Outcome::Parked {
+            Some(OrderOutcome::Parked {
                 reason: ParkReason::RefundedAtGateway,
                 detail,
             })
         }
-        PaymentOutcome::Awaited | PaymentOutcome::Missed => Some(Outcome::Unrecorded),
+        PaymentOutcome::Awaited | PaymentOutcome::Missed => Some(OrderOutcome::Unrecorded),
         PaymentOutcome::Released => {
             let detail = "the gateway has received its payment, but the shop has not recorded it".to_owned();
-            Some(Outcome::Parked {
+            Some(OrderOutcome::Parked {
                 reason: ParkReason::PaymentMismatch,
                 detail,
             })

@@ -9,7 +9,7 @@ use store::orders::{DirectClose, ItemReply, OrderCopies};
 use super::Resolver;
 use super::order_progress::OrderProgress;
 use crate::call::retry_until::Interrupted;
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 use crate::resolve::batch_progress::BatchProgress;
 use crate::resolve::handler::Context;
 use crate::resolve::order_source::OrderSource;
@@ -76,7 +76,10 @@ impl Resolver {
     /// its extra call is wasted on orders that must be loaded anyway.
     pub(super) fn update_fast_path(&self, batch: &BatchProgress<'_, OrderId>) {
         let outcomes = &batch.result.outcomes;
-        let closed = outcomes.values().filter(|outcome| **outcome == Outcome::Closed).count();
+        let closed = outcomes
+            .values()
+            .filter(|outcome| **outcome == OrderOutcome::Closed)
+            .count();
         let has_closed_most = closed > 0 && closed * 4 >= outcomes.len() * 3;
 
         let mut fast_path_until = self.fast_path_until.lock();
@@ -104,7 +107,8 @@ impl Resolver {
             .plan(&progress.due_orders(&loaded), &progress.responses, loaded.time.now());
 
         let BatchProgress { result, open, .. } = &mut progress.batch;
-        let is_handed_over = |(_, outcome): &(OrderId, Outcome)| matches!(outcome, Outcome::HandedOver { .. });
+        let is_handed_over =
+            |(_, outcome): &(OrderId, OrderOutcome)| matches!(outcome, OrderOutcome::HandedOver { .. });
         result.time = loaded.time;
         result.outcomes.extend(plan.outcomes.into_iter().filter(is_handed_over));
         open.retain(|id| !result.outcomes.contains_key(id));

@@ -54,13 +54,16 @@ async fn each_order_of_a_batch_has_its_own_outcome() {
     )
     .await;
 
-    assert_eq!(settled.outcomes[&id("due")], Outcome::Closed);
-    assert_eq!(settled.outcomes[&id("paid")], Outcome::Unchanged);
+    assert_eq!(settled.outcomes[&id("due")], OrderOutcome::Closed);
+    assert_eq!(settled.outcomes[&id("paid")], OrderOutcome::Unchanged);
     assert!(matches!(
         settled.outcomes[&id("at-gateway")],
-        Outcome::HandedOver { .. }
+        OrderOutcome::HandedOver { .. }
     ));
-    assert!(matches!(settled.outcomes[&id("unknown")], Outcome::ReloadLater { .. }));
+    assert!(matches!(
+        settled.outcomes[&id("unknown")],
+        OrderOutcome::ReloadLater { .. }
+    ));
     assert_eq!(store.status("at-gateway"), OrderStatus::Pending);
 
     let metrics: WorkerMetrics = gateways.metrics();
@@ -91,8 +94,8 @@ async fn orders_are_loaded_only_if_others_needed_a_decision() {
     assert_eq!(settle(&["1"]).await.1, [id("1")]);
 
     let (outcomes, loaded) = settle(&["2", "3", "5"]).await;
-    assert_eq!(outcomes[&id("2")], Outcome::Closed);
-    assert_eq!(outcomes[&id("5")], Outcome::Unchanged);
+    assert_eq!(outcomes[&id("2")], OrderOutcome::Closed);
+    assert_eq!(outcomes[&id("5")], OrderOutcome::Unchanged);
     assert_eq!(loaded, [id("5")], "the others were closed at once");
 
     assert_eq!(
@@ -114,7 +117,7 @@ async fn an_order_closes_if_its_gateway_reports_the_trade_as_closed() {
     )
     .await;
 
-    assert_eq!(settled.outcomes[&id("1")], Outcome::Closed);
+    assert_eq!(settled.outcomes[&id("1")], OrderOutcome::Closed);
     assert_eq!(store.status("1"), OrderStatus::Closed);
     assert_eq!(store.state().closings[0].payments, [payment_facts()]);
     assert_eq!(store.state().notes[0].finding, TradeFinding::Gone);
@@ -140,7 +143,7 @@ async fn an_order_that_changes_between_load_and_close_is_loaded_again() {
 
     let settled = settle(&store, &Gateways::none(), OrderSource::PaymentQueue, &["1"]).await;
 
-    assert_eq!(settled.outcomes[&id("1")], Outcome::Unchanged);
+    assert_eq!(settled.outcomes[&id("1")], OrderOutcome::Unchanged);
     assert_eq!(store.status("1"), OrderStatus::Paid);
     assert!(store.state().closings.is_empty());
 }
@@ -160,8 +163,8 @@ async fn an_order_that_never_changes_is_parked_and_delays_no_other() {
     )
     .await;
 
-    assert_eq!(settled.outcomes[&id("easy")], Outcome::Closed);
-    let Outcome::Parked { reason, .. } = &settled.outcomes[&id("stubborn")] else {
+    assert_eq!(settled.outcomes[&id("easy")], OrderOutcome::Closed);
+    let OrderOutcome::Parked { reason, .. } = &settled.outcomes[&id("stubborn")] else {
         panic!("{settled:?}")
     };
     assert_eq!(*reason, ParkReason::NotClosed);
@@ -186,7 +189,7 @@ async fn an_order_that_changes_is_retried_immediately_and_then_with_pauses() {
         };
         let settled = resolver.settle(&due(&["1"]), &context).await.unwrap();
 
-        assert_eq!(settled.outcomes[&id("1")], Outcome::Closed, "{changes} changes");
+        assert_eq!(settled.outcomes[&id("1")], OrderOutcome::Closed, "{changes} changes");
         assert_eq!(pauses.get(), expected, "{changes} changes");
     }
 }
@@ -208,7 +211,7 @@ async fn an_order_gets_another_round_if_others_closed_in_the_last_one() {
 
     assert_eq!(
         [&settled.outcomes[&id("first")], &settled.outcomes[&id("late")]],
-        [&Outcome::Closed; 2]
+        [&OrderOutcome::Closed; 2]
     );
 }
 
@@ -235,7 +238,7 @@ async fn orders_that_wait_for_a_gateway_delay_no_other() {
     };
     let (settled, ()) = tokio::join!(resolver.settle(&all, &context), watching);
 
-    assert_eq!(settled.unwrap().outcomes[&id("2")], Outcome::Closed);
+    assert_eq!(settled.unwrap().outcomes[&id("2")], OrderOutcome::Closed);
 }
 
 #[tokio::test]
@@ -246,11 +249,11 @@ async fn rejected_credentials_defer_orders_without_using_an_attempt() {
     let gateways = gateways(gateway);
 
     let settled = settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
-    assert!(matches!(&settled.outcomes[&id("1")], Outcome::Deferred(why) if why.contains("SIGN_ERROR")));
+    assert!(matches!(&settled.outcomes[&id("1")], OrderOutcome::Deferred(why) if why.contains("SIGN_ERROR")));
     assert_eq!(settled.rechecks[0].attempts, Attempts::default());
 
     let settled = settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
-    assert!(matches!(&settled.outcomes[&id("1")], Outcome::Deferred(_)));
+    assert!(matches!(&settled.outcomes[&id("1")], OrderOutcome::Deferred(_)));
     assert_eq!(
         queries.load(Ordering::Relaxed),
         1,
@@ -264,7 +267,7 @@ async fn an_order_at_an_unconfigured_gateway_is_deferred() {
     let settled = settle(&store, &Gateways::none(), OrderSource::GatewayQueue, &["1"]).await;
 
     assert!(
-        matches!(&settled.outcomes[&id("1")], Outcome::Deferred(why) if why.contains("wechat")),
+        matches!(&settled.outcomes[&id("1")], OrderOutcome::Deferred(why) if why.contains("wechat")),
         "{settled:?}"
     );
     assert_eq!(store.status("1"), OrderStatus::Pending);
@@ -278,7 +281,10 @@ async fn an_unclear_response_costs_an_attempt() {
     let settled = settle(&store, &gateways(gateway), OrderSource::GatewayQueue, &["1"]).await;
 
     assert!(
-        matches!(&settled.outcomes[&id("1")], Outcome::Retried(RetryReason::Unclear(_))),
+        matches!(
+            &settled.outcomes[&id("1")],
+            OrderOutcome::Retried(RetryReason::Unclear(_))
+        ),
         "{settled:?}"
     );
     assert_eq!(settled.rechecks[0].attempts.made, 1);
@@ -301,16 +307,16 @@ async fn locked_orders_are_retried_and_rejected_ones_are_parked() {
     )
     .await;
 
-    let Outcome::ReloadLater { attempts, .. } = &settled.outcomes[&id("locked")] else {
+    let OrderOutcome::ReloadLater { attempts, .. } = &settled.outcomes[&id("locked")] else {
         panic!("{settled:?}")
     };
     assert_eq!(attempts.made, 1);
 
-    let Outcome::Parked { reason, .. } = &settled.outcomes[&id("bad")] else {
+    let OrderOutcome::Parked { reason, .. } = &settled.outcomes[&id("bad")] else {
         panic!("{settled:?}")
     };
     assert_eq!(*reason, ParkReason::RefusedByDatabase);
-    assert_eq!(settled.outcomes[&id("good")], Outcome::Closed);
+    assert_eq!(settled.outcomes[&id("good")], OrderOutcome::Closed);
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@ use std::time::Instant;
 use order::{OrderId, ParkReason, RetryReason};
 
 use super::{OrderSweep, is_skipped};
-use crate::outcome::Outcome;
+use crate::outcome::OrderOutcome;
 
 impl OrderSweep {
     /// Records the outcomes of the orders whose gateways were queried since the last round.
@@ -17,11 +17,11 @@ impl OrderSweep {
 
     /// Requests that orders with invalid rows or rejected closes are parked, because they may have no message that
     /// would bring them to an operator. After an error, a later round tries again.
-    async fn request_parking(&self, outcomes: &HashMap<OrderId, Outcome>) {
-        let needs_operator = |outcome: &Outcome| {
+    async fn request_parking(&self, outcomes: &HashMap<OrderId, OrderOutcome>) {
+        let needs_operator = |outcome: &OrderOutcome| {
             matches!(
                 outcome,
-                Outcome::Parked {
+                OrderOutcome::Parked {
                     reason: ParkReason::UnreadableOrder | ParkReason::PaymentUnknown,
                     ..
                 }
@@ -39,32 +39,32 @@ impl OrderSweep {
     }
 
     /// Counts the orders that were settled, and delays those that were not.
-    pub(super) async fn record_outcomes(&mut self, outcomes: &HashMap<OrderId, Outcome>) {
+    pub(super) async fn record_outcomes(&mut self, outcomes: &HashMap<OrderId, OrderOutcome>) {
         self.request_parking(outcomes).await;
 
         let mut settled = Vec::new();
         let now = Instant::now();
         for (id, outcome) in outcomes {
             match outcome {
-                Outcome::HandedOver { .. } => {}
+                OrderOutcome::HandedOver { .. } => {}
                 _ if is_skipped(outcome) => {}
-                Outcome::Retried(RetryReason::NotFoundYet) => self.back_off.postpone(id, now, self.not_found_gap),
-                Outcome::Unrecorded
-                | Outcome::Retried(_)
-                | Outcome::Deferred(_)
-                | Outcome::ReloadLater { .. }
-                | Outcome::Parked { .. } => {
+                OrderOutcome::Retried(RetryReason::NotFoundYet) => self.back_off.postpone(id, now, self.not_found_gap),
+                OrderOutcome::Unrecorded
+                | OrderOutcome::Retried(_)
+                | OrderOutcome::Deferred(_)
+                | OrderOutcome::ReloadLater { .. }
+                | OrderOutcome::Parked { .. } => {
                     self.back_off.delay(id, now);
                 }
-                Outcome::Closed | Outcome::Paid => {
+                OrderOutcome::Closed | OrderOutcome::Paid => {
                     settled.push(id.clone());
                     self.back_off.remove(id);
                 }
-                Outcome::LatePayment
-                | Outcome::Fired
-                | Outcome::UnderWay
-                | Outcome::Unchanged
-                | Outcome::Waiting(_) => self.back_off.remove(id),
+                OrderOutcome::LatePayment
+                | OrderOutcome::Fired
+                | OrderOutcome::UnderWay
+                | OrderOutcome::Unchanged
+                | OrderOutcome::Waiting(_) => self.back_off.remove(id),
             }
         }
 

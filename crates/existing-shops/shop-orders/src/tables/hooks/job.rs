@@ -33,7 +33,7 @@ pub(super) struct ClaimedJob {
 
 /// Result for one order. An order has none if the batch has ended before its turn.
 #[derive(Debug, Clone)]
-pub(super) enum Outcome {
+pub(super) enum HookOutcome {
     /// The order had the requested status at this time of the shop's database.
     Done(OffsetDateTime),
     /// The order has changed in another way.

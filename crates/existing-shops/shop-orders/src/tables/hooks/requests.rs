@@ -12,7 +12,7 @@ use store::orders::{CloseRequest, Payment};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::job::{Job, Outcome};
+use super::job::{HookOutcome, Job};
 use super::session::HookSession;
 use super::starter::Starter;
 use super::verifier::Verifier;
@@ -102,7 +102,7 @@ impl<'a> HookSession<'a> {
     }
 
     /// Runs jobs that have no order in common. Orders that have not had their turn have no outcome.
-    async fn run(self, jobs: Vec<Job>) -> Result<HashMap<OrderId, Outcome>, StoreError> {
+    async fn run(self, jobs: Vec<Job>) -> Result<HashMap<OrderId, HookOutcome>, StoreError> {
         let mut jobs = self.without_held(jobs).await?;
 
         while !jobs.is_empty() {
@@ -111,7 +111,7 @@ impl<'a> HookSession<'a> {
             let (started, continuations) = tokio::join!(starter.run(), Verifier::new(&self).run(receiver));
 
             // Closed orders must be reported. A lasting error also fails the next attempt for the others.
-            let is_done = |outcome: &Outcome| matches!(outcome, Outcome::Done(_));
+            let is_done = |outcome: &HookOutcome| matches!(outcome, HookOutcome::Done(_));
             if !self.outcomes.lock().values().any(is_done) {
                 started?;
             }
@@ -131,9 +131,9 @@ impl<'a> HookSession<'a> {
             let Some(call) = last.get(&job.ids[0]) else { return true };
             if call.is_held {
                 let outcome = if call.age > STALLED_AFTER {
-                    Outcome::Stalled
+                    HookOutcome::Stalled
                 } else {
-                    Outcome::Unfinished
+                    HookOutcome::Unfinished
                 };
                 self.set_outcome(&job.ids, &outcome);
             }
@@ -147,25 +147,25 @@ impl<'a> HookSession<'a> {
     }
 }
 
-fn close_result(outcome: Option<Outcome>) -> CloseResult {
+fn close_result(outcome: Option<HookOutcome>) -> CloseResult {
     match outcome {
-        Some(Outcome::Done(at)) => Ok(Closed { at: Some(at) }),
-        Some(Outcome::Changed) => Err(OrderError::Changed),
-        Some(Outcome::Unfinished) => Err(OrderError::Unfinished),
-        Some(Outcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
-        Some(Outcome::HookFailed(error)) => Err(OrderError::Later(error)),
-        Some(Outcome::OrderFailed(error)) => Err(OrderError::Blocked(error)),
+        Some(HookOutcome::Done(at)) => Ok(Closed { at: Some(at) }),
+        Some(HookOutcome::Changed) => Err(OrderError::Changed),
+        Some(HookOutcome::Unfinished) => Err(OrderError::Unfinished),
+        Some(HookOutcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
+        Some(HookOutcome::HookFailed(error)) => Err(OrderError::Later(error)),
+        Some(HookOutcome::OrderFailed(error)) => Err(OrderError::Blocked(error)),
         None => Err(OrderError::Skipped),
     }
 }
 
-fn payment_result(outcome: Option<Outcome>) -> Result<ShopRecord, OrderError> {
+fn payment_result(outcome: Option<HookOutcome>) -> Result<ShopRecord, OrderError> {
     match outcome {
-        Some(Outcome::Done(_)) => Ok(ShopRecord::Accepted),
-        Some(Outcome::HookFailed(error) | Outcome::OrderFailed(error)) => Ok(ShopRecord::Failed(error)),
-        Some(Outcome::Unfinished) => Err(OrderError::Unfinished),
-        Some(Outcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
-        Some(Outcome::Changed) | None => Err(OrderError::Skipped),
+        Some(HookOutcome::Done(_)) => Ok(ShopRecord::Accepted),
+        Some(HookOutcome::HookFailed(error) | HookOutcome::OrderFailed(error)) => Ok(ShopRecord::Failed(error)),
+        Some(HookOutcome::Unfinished) => Err(OrderError::Unfinished),
+        Some(HookOutcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
+        Some(HookOutcome::Changed) | None => Err(OrderError::Skipped),
     }
 }
 

@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use trace::Throttle;
 
 use super::breaker::Breaker;
-use super::job::{ClaimedJob, Outcome};
+use super::job::{ClaimedJob, HookOutcome};
 
 /// Hook for one action.
 pub(crate) struct Endpoint {
@@ -30,7 +30,7 @@ pub(crate) struct HookSession<'a> {
     pub(super) calls: &'a HookCalls,
     pub(super) guard: Option<&'a dyn CloseGuard>,
     pub(super) started_at: Instant,
-    pub(super) outcomes: Mutex<HashMap<OrderId, Outcome>>,
+    pub(super) outcomes: Mutex<HashMap<OrderId, HookOutcome>>,
 }
 
 /// Request that has ended, and whose result has yet to be read from the shop's database.
@@ -97,7 +97,7 @@ impl<'a> HookSession<'a> {
         }
     }
 
-    pub(super) fn set_outcome(&self, ids: &[OrderId], outcome: &Outcome) {
+    pub(super) fn set_outcome(&self, ids: &[OrderId], outcome: &HookOutcome) {
         let mut outcomes = self.outcomes.lock();
         outcomes.extend(ids.iter().map(|id| (id.clone(), outcome.clone())));
     }
@@ -105,7 +105,7 @@ impl<'a> HookSession<'a> {
     /// Ends claims. A failure only delays their orders, as a crash would.
     pub(super) async fn end_claims(&self, ends: &[(HookClaim, CallEnd)]) {
         match self.calls.end(ends).await {
-            Ok(overtaken) => self.set_outcome(&overtaken, &Outcome::Changed),
+            Ok(overtaken) => self.set_outcome(&overtaken, &HookOutcome::Changed),
             Err(error) => {
                 if let Some(more) = self.endpoint.warnings.lets_through("claims") {
                     tracing::warn!(%error, more, "the results of calls of the shop's hook cannot be stored");

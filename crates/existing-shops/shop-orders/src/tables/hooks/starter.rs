@@ -11,7 +11,7 @@ use store::orders::remote::{CallEnd, HookClaim};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::UnboundedSender;
 
-use super::job::{ClaimedJob, Job, Outcome, valid};
+use super::job::{ClaimedJob, HookOutcome, Job, valid};
 use super::session::{Call, HookSession};
 use crate::tables::errors::store_error;
 use crate::tables::reading::Orders;
@@ -87,7 +87,7 @@ impl<'a> Starter<'a> {
         {
             match endpoint.breaker.lock().check(&job, Instant::now()) {
                 Ok(()) => jobs.push(job),
-                Err(error) => self.session.set_outcome(&job.ids, &Outcome::HookFailed(error)),
+                Err(error) => self.session.set_outcome(&job.ids, &HookOutcome::HookFailed(error)),
             }
         }
         jobs
@@ -115,9 +115,9 @@ impl<'a> Starter<'a> {
         let mut claimed = Vec::new();
         for job in jobs {
             if !job.ids.iter().all(|id| claims.contains_key(id)) {
-                session.set_outcome(&job.ids, &Outcome::Unfinished);
+                session.set_outcome(&job.ids, &HookOutcome::Unfinished);
             } else if !job.is_current(&orders) || job.ids.iter().any(|id| outdated.contains(id)) {
-                session.set_outcome(&job.ids, &Outcome::Changed);
+                session.set_outcome(&job.ids, &HookOutcome::Changed);
             } else {
                 claimed.push(ClaimedJob {
                     claims: job.ids.iter().filter_map(|id| claims.remove(id)).collect(),

@@ -9,7 +9,7 @@ use store::orders::remote::{CallEnd, HookClaim};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::job::{Job, Outcome, status_of, valid};
+use super::job::{HookOutcome, Job, status_of, valid};
 use super::session::{Call, HookSession};
 use crate::tables::reading::Orders;
 
@@ -88,7 +88,7 @@ impl<'a> Verifier<'a> {
                 Err(error) if !may_wait => {
                     let reason = format!("the order cannot be read after the call of the hook: {error}");
                     for claim in call.claimed.claims {
-                        self.end(claim, CallEnd::Unknown(Some(reason.clone())), &Outcome::Unfinished);
+                        self.end(claim, CallEnd::Unknown(Some(reason.clone())), &HookOutcome::Unfinished);
                     }
                 }
                 _ => self.open.push(call),
@@ -117,10 +117,12 @@ impl<'a> Verifier<'a> {
         let mut next = Vec::new();
         for (id, claim) in job.ids.iter().zip(claims) {
             let (end, outcome) = match status_of(orders, id) {
-                _ if is_done(id) => (CallEnd::Done, Outcome::Done(now)),
+                _ if is_done(id) => (CallEnd::Done, HookOutcome::Done(now)),
                 // The order stays held, so that it is reviewed in case the hook has ignored its status.
-                Some(ShopStatus::Paid | ShopStatus::Closed) => (CallEnd::Overtaken, Outcome::Changed),
-                Some(ShopStatus::Pending) if has_succeeded && may_run => (CallEnd::Unknown(None), Outcome::Unfinished),
+                Some(ShopStatus::Paid | ShopStatus::Closed) => (CallEnd::Overtaken, HookOutcome::Changed),
+                Some(ShopStatus::Pending) if has_succeeded && may_run => {
+                    (CallEnd::Unknown(None), HookOutcome::Unfinished)
+                }
                 Some(ShopStatus::Pending) if has_succeeded => {
                     next.push(id.clone());
                     self.ends.push((claim, CallEnd::NotSent));
@@ -137,7 +139,7 @@ impl<'a> Verifier<'a> {
     }
 
     /// Logs and returns the result for an order that has not reached its status.
-    fn failure(&self, call: &Call, id: &OrderId, orders: &Orders) -> (CallEnd, Outcome) {
+    fn failure(&self, call: &Call, id: &OrderId, orders: &Orders) -> (CallEnd, HookOutcome) {
         let endpoint = self.session.endpoint;
         let job = &call.claimed.job;
 
@@ -161,16 +163,16 @@ impl<'a> Verifier<'a> {
 
         let has_ended = matches!(call.response, HookResponse::Failed(_));
         let outcome = if !has_ended && job.failed_at.is_none() {
-            Outcome::Unfinished
+            HookOutcome::Unfinished
         } else if endpoint.breaker.lock().blames(job) {
-            Outcome::OrderFailed(error.clone())
+            HookOutcome::OrderFailed(error.clone())
         } else {
-            Outcome::HookFailed(error.clone())
+            HookOutcome::HookFailed(error.clone())
         };
 
         if let Some(more) = endpoint.warnings.lets_through(&error) {
             let action = job.action.name();
-            if matches!(outcome, Outcome::Unfinished) {
+            if matches!(outcome, HookOutcome::Unfinished) {
                 tracing::warn!(order = %id, action, error, more, "the shop's hook has not settled an order yet");
             } else {
                 tracing::error!(order = %id, action, error, more, "the shop's hook does not settle an order");
@@ -188,7 +190,7 @@ impl<'a> Verifier<'a> {
         (end, outcome)
     }
 
-    fn end(&mut self, claim: HookClaim, end: CallEnd, outcome: &Outcome) {
+    fn end(&mut self, claim: HookClaim, end: CallEnd, outcome: &HookOutcome) {
         self.session.set_outcome(std::slice::from_ref(&claim.id), outcome);
         self.ends.push((claim, end));
     }

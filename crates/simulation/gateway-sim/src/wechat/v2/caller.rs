@@ -6,7 +6,7 @@ use super::fields::{Fields, SignType};
 use crate::ledger::Version;
 use crate::message::Reply;
 use crate::shared::Shared;
-use crate::wechat::attempt::{Api, Outcome};
+use crate::wechat::attempt::{Api, CallResult};
 use crate::{API_V2_KEY, APPID, Call, InjectedFault, MCHID, MINI_PROGRAM_APPID};
 
 /// Application and algorithm of an authenticated request, which its response uses too.
@@ -79,10 +79,10 @@ impl Api for Caller<'_> {
         self.appid == appid
     }
 
-    fn not_found(call: Call) -> Outcome {
+    fn not_found(call: Call) -> CallResult {
         match call {
-            Call::RefundQuery(_) => Outcome::Error(200, "REFUNDNOTEXIST"),
-            _ => Outcome::Error(200, "ORDERNOTEXIST"),
+            Call::RefundQuery(_) => CallResult::Error(200, "REFUNDNOTEXIST"),
+            _ => CallResult::Error(200, "ORDERNOTEXIST"),
         }
     }
 

@@ -33,7 +33,7 @@ pub(crate) struct BatchResult {
 }
 
 /// A `BatchResult` before the clocks are compared.
-struct Outcome {
+struct BatchRows {
     rows: Vec<Row>,
     skipped: Vec<OrderId>,
 }
@@ -137,7 +137,7 @@ impl OrderLocks {
             _ => {}
         }
 
-        let Outcome { rows, skipped } = result?;
+        let BatchRows { rows, skipped } = result?;
         let time = self.clock.time_of_change(&rows, "id")?;
         Ok(BatchResult { rows, skipped, time })
     }
@@ -163,7 +163,7 @@ impl OrderLocks {
         &self,
         items: &[T],
         call: &Call<'_, T, C>,
-    ) -> Result<Outcome, Failure> {
+    ) -> Result<BatchRows, Failure> {
         let known_locked = self.locked_rows.recent();
 
         if known_locked.is_empty() {
@@ -182,7 +182,7 @@ impl OrderLocks {
         &self,
         items: &[T],
         call: &Call<'_, T, C>,
-    ) -> Result<Outcome, Failure> {
+    ) -> Result<BatchRows, Failure> {
         let ids = call.ids(items);
         let columns = (call.columns)(items);
 
@@ -214,7 +214,7 @@ impl OrderLocks {
             Ok(rows)
         });
 
-        Ok(Outcome {
+        Ok(BatchRows {
             rows: rows.await?,
             skipped: Vec::new(),
         })
@@ -227,7 +227,7 @@ impl OrderLocks {
         items: &[T],
         call: &Call<'_, T, C>,
         known_locked: &HashSet<LockedRow>,
-    ) -> Result<Outcome, Failure> {
+    ) -> Result<BatchRows, Failure> {
         let until = Instant::now() + LONG_LOCK;
         let mut rows = Vec::new();
         let mut remaining = items.to_vec();
@@ -249,7 +249,7 @@ impl OrderLocks {
         }
 
         let skipped = remaining.iter().map(|item| (call.id)(item).clone()).collect();
-        Ok(Outcome { rows, skipped })
+        Ok(BatchRows { rows, skipped })
     }
 
     /// Runs the statement for the items whose order and stock can be locked without waiting.

@@ -32,7 +32,7 @@ fn a_missing_trade_is_rechecked_fifteen_minutes_after_the_first_query() {
     let plan = plan_cancelled(missing_for(MINUTE), absent());
 
     assert_eq!(finding(&plan), TradeFinding::NotFound);
-    assert_eq!(only_outcome(&plan), &Outcome::Unchanged);
+    assert_eq!(only_outcome(&plan), &OrderOutcome::Unchanged);
     assert_eq!(plan.rechecks[0].when, RetryTime::at(now() + 14 * MINUTE));
 }
 
@@ -127,7 +127,7 @@ fn money_that_cannot_be_credited_is_recorded_for_every_status_of_the_order() {
         assert_eq!(unmatched.problem.as_str(), "too little");
         assert_eq!(unmatched.payment.money.said.as_slice(), b"signed".as_slice());
 
-        let parked = matches!(only_outcome(&plan), Outcome::Parked { .. });
+        let parked = matches!(only_outcome(&plan), OrderOutcome::Parked { .. });
         assert_eq!(
             parked,
             status == OrderStatus::Pending,

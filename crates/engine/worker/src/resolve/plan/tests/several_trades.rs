@@ -55,7 +55,7 @@ fn a_closed_trade_is_recorded_while_another_is_unclear() {
 
     let deferred = plan_of_two(&facts, [Verdict::Unpaid, Verdict::Held("down".to_owned())]);
     assert_eq!(finding(&deferred), TradeFinding::Gone);
-    assert_eq!(only_outcome(&deferred), &Outcome::Deferred("down".to_owned()));
+    assert_eq!(only_outcome(&deferred), &OrderOutcome::Deferred("down".to_owned()));
 }
 
 #[test]

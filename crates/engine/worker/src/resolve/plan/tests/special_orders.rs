@@ -84,7 +84,7 @@ fn the_sweep_queries_the_trade_of_an_extended_order_once_and_does_not_close_it()
     ] {
         let plan = plan(OrderSource::SweepGateway, &loaded(facts), 0, response);
         assert_eq!(plan.queries, [], "{case}");
-        assert_eq!(only_outcome(&plan), &Outcome::Waiting(extended.deadline), "{case}");
+        assert_eq!(only_outcome(&plan), &OrderOutcome::Waiting(extended.deadline), "{case}");
     }
 }
 

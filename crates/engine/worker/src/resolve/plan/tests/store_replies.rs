@@ -6,7 +6,7 @@ use super::*;
 fn an_unknown_order_is_loaded_again_and_then_parked() {
     for (made, back_off_s) in [(0, 1), (3, 8)] {
         let plan = plan(OrderSource::PaymentQueue, &ItemReply::Unknown, made, None);
-        let Outcome::ReloadLater { attempts, when } = only_outcome(&plan) else {
+        let OrderOutcome::ReloadLater { attempts, when } = only_outcome(&plan) else {
             panic!("{plan:?}")
         };
         assert_eq!(attempts.made, made + 1);
@@ -29,7 +29,7 @@ fn an_unknown_order_is_loaded_again_and_then_parked() {
 fn an_unknown_order_that_was_paid_is_parked_immediately() {
     let paid = response(&overdue_at_gateway(), Verdict::Paid(receipt()));
     let plan = plan(OrderSource::GatewayQueue, &ItemReply::Unknown, 0, Some(paid));
-    let Outcome::Parked { detail, .. } = only_outcome(&plan) else {
+    let OrderOutcome::Parked { detail, .. } = only_outcome(&plan) else {
         panic!("{plan:?}")
     };
     assert!(detail.contains("4200"), "the detail names the transaction: {detail}");
@@ -43,7 +43,7 @@ fn a_locked_order_is_loaded_again_and_eventually_parked() {
         1,
         None,
     );
-    let Outcome::ReloadLater { attempts, when } = only_outcome(&locked) else {
+    let OrderOutcome::ReloadLater { attempts, when } = only_outcome(&locked) else {
         panic!("{locked:?}")
     };
     assert_eq!(attempts.made, 2);
@@ -67,7 +67,7 @@ fn a_locked_order_is_loaded_again_and_eventually_parked() {
 #[test]
 fn a_deferred_order_is_loaded_again_without_using_an_attempt() {
     let later = plan(OrderSource::PaymentQueue, &ItemReply::Later(MINUTE), 1, None);
-    let Outcome::ReloadLater { attempts, when } = only_outcome(&later) else {
+    let OrderOutcome::ReloadLater { attempts, when } = only_outcome(&later) else {
         panic!("{later:?}")
     };
     assert_eq!(attempts.made, 1);

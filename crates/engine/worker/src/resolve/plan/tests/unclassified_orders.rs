@@ -68,7 +68,7 @@ fn an_open_trade_is_queried_less_and_less_often_and_needs_no_message() {
         let plan = plan(OrderSource::GatewayQueue, &ItemReply::Done(order), 0, Some(response));
 
         assert_eq!(plan.notes[0].next_query, Some(pause_minutes * MINUTE));
-        assert_eq!(only_outcome(&plan), &Outcome::Unchanged);
+        assert_eq!(only_outcome(&plan), &OrderOutcome::Unchanged);
         assert_eq!(plan.rechecks, []);
     }
 }

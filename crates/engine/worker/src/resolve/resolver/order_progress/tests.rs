@@ -67,7 +67,7 @@ fn a_rejected_payment_is_reported_with_its_own_transaction() {
 
         let outcome = &progress.batch.result.outcomes[&id("2")];
         assert!(
-            matches!(outcome, Outcome::Parked { detail, .. } if detail.contains("4202")),
+            matches!(outcome, OrderOutcome::Parked { detail, .. } if detail.contains("4202")),
             "{outcome:?}"
         );
     });
@@ -102,7 +102,7 @@ fn an_unrecorded_payment_ends_the_work_unless_a_second_one_is_left() {
 
                 progress.apply_payment_reply(id("1"), ItemReply::Done(outcome), &[payment("1", "4200")], now());
 
-                assert_eq!(progress.batch.result.outcomes[&id("1")], Outcome::Unrecorded);
+                assert_eq!(progress.batch.result.outcomes[&id("1")], OrderOutcome::Unrecorded);
                 assert_eq!(progress.batch.open.len(), reloads);
             });
         }
@@ -111,13 +111,13 @@ fn an_unrecorded_payment_ends_the_work_unless_a_second_one_is_left() {
 
 #[test]
 fn a_later_round_replaces_an_outcome_unless_the_order_only_waits() {
-    let parked = || Outcome::Parked {
+    let parked = || OrderOutcome::Parked {
         reason: ParkReason::PaymentMismatch,
         detail: String::new(),
     };
-    for (later, expected) in [(Outcome::Unchanged, Outcome::Paid), (parked(), parked())] {
+    for (later, expected) in [(OrderOutcome::Unchanged, OrderOutcome::Paid), (parked(), parked())] {
         in_round(|progress| {
-            progress.batch.set_outcome(id("1"), Outcome::Paid);
+            progress.batch.set_outcome(id("1"), OrderOutcome::Paid);
             progress.finish_plan(Plan {
                 outcomes: vec![(id("1"), later)],
                 ..Plan::default()
@@ -138,8 +138,8 @@ fn the_notes_of_a_close_are_recorded_only_if_it_has_succeeded() {
             recheck: None,
         };
 
-        progress.batch.set_outcome(id("closed"), Outcome::Closed);
-        progress.batch.set_outcome(id("unchanged"), Outcome::Unchanged);
+        progress.batch.set_outcome(id("closed"), OrderOutcome::Closed);
+        progress.batch.set_outcome(id("unchanged"), OrderOutcome::Unchanged);
         let after_close = ["closed", "unchanged", "open"].map(after_close).into();
 
         let notes = progress.finish_plan(Plan {

@@ -18,7 +18,7 @@ async fn settle_with_failures(failures: usize) -> (Vec<usize>, usize) {
 
     let settled = settle(&store, &Gateways::none(), OrderSource::PaymentQueue, &names).await;
 
-    let is_parked = |outcome: &Outcome| matches!(outcome, Outcome::Parked { .. });
+    let is_parked = |outcome: &OrderOutcome| matches!(outcome, OrderOutcome::Parked { .. });
     assert!(!settled.outcomes.values().any(is_parked));
 
     let state = store.state();

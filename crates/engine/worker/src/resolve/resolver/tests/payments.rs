@@ -13,7 +13,7 @@ async fn an_order_is_paid_if_its_gateway_reports_a_payment() {
     )
     .await;
 
-    assert_eq!(settled.outcomes[&id("1")], Outcome::Paid);
+    assert_eq!(settled.outcomes[&id("1")], OrderOutcome::Paid);
     assert_eq!(store.status("1"), OrderStatus::Paid);
     assert_eq!(store.state().payments[0].receipt, receipt());
     assert_eq!(store.state().received[0].id, Some(id("1")));
@@ -37,7 +37,7 @@ async fn the_rejection_of_a_payment_names_its_transaction() {
     let detail = "paid at the gateway as 4200, but: a rule is broken".to_owned();
     assert_eq!(
         settled.outcomes[&id("1")],
-        Outcome::Parked {
+        OrderOutcome::Parked {
             reason: ParkReason::RefusedByDatabase,
             detail
         }
@@ -60,7 +60,7 @@ async fn a_payment_after_the_close_is_late() {
     )
     .await;
 
-    assert_eq!(settled.outcomes[&id("1")], Outcome::LatePayment);
+    assert_eq!(settled.outcomes[&id("1")], OrderOutcome::LatePayment);
 }
 
 struct TwoGateways {
@@ -104,8 +104,8 @@ fn paid_at_one_of_two(status: OrderStatus, state: TradeState) -> TwoGateways {
 #[tokio::test]
 async fn the_other_trades_of_an_order_are_settled_after_one_was_paid() {
     for (status, outcome) in [
-        (OrderStatus::Pending, Outcome::Paid),
-        (OrderStatus::Closed, Outcome::LatePayment),
+        (OrderStatus::Pending, OrderOutcome::Paid),
+        (OrderStatus::Closed, OrderOutcome::LatePayment),
     ] {
         for (state, finding, rechecks) in [
             (TradeState::UserPaying, TradeFinding::Exists, 1),
@@ -136,7 +136,7 @@ async fn a_payment_that_cannot_pay_its_order_is_not_queried_forever() {
     let settled = settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
 
     assert!(
-        matches!(settled.outcomes[&id("1")], Outcome::Parked { .. }),
+        matches!(settled.outcomes[&id("1")], OrderOutcome::Parked { .. }),
         "{settled:?}"
     );
     assert_eq!(queries.load(Ordering::Relaxed), 2);
@@ -158,13 +158,13 @@ async fn an_order_waits_until_money_that_cannot_be_credited_is_recorded() {
     store.state().busy = vec![id("1")];
     let settled = settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
     assert!(
-        matches!(settled.outcomes[&id("1")], Outcome::ReloadLater { .. }),
+        matches!(settled.outcomes[&id("1")], OrderOutcome::ReloadLater { .. }),
         "{settled:?}"
     );
 
     store.state().busy.clear();
     let settled = settle(&store, &gateways, OrderSource::GatewayQueue, &["1"]).await;
-    let Outcome::Parked { reason, .. } = &settled.outcomes[&id("1")] else {
+    let OrderOutcome::Parked { reason, .. } = &settled.outcomes[&id("1")] else {
         panic!("{settled:?}")
     };
     assert_eq!(*reason, ParkReason::PaymentMismatch);

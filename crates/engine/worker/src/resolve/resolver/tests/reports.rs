@@ -33,7 +33,7 @@ fn many_orders_with_the_same_problem_cause_one_warning() {
 
     let mut batch = BatchProgress::new(&due);
     for id in due.keys() {
-        batch.set_outcome(id.clone(), Outcome::Retried(RetryReason::UserPaying));
+        batch.set_outcome(id.clone(), OrderOutcome::Retried(RetryReason::UserPaying));
     }
     assert_eq!(count_warnings(|| resolver.logger.log_outcomes(&batch)), 1, "retried");
 }

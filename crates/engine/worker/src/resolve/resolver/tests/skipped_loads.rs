@@ -44,7 +44,7 @@ async fn orders_are_loaded_again_after_a_batch_without_orders() {
 }
 
 /// Settles an order that the shop has marked as paid, and whose copy is outdated.
-async fn settle_outdated(copy: order::OrderFacts, gateways: &Gateways) -> Outcome {
+async fn settle_outdated(copy: order::OrderFacts, gateways: &Gateways) -> OrderOutcome {
     let paid = order::OrderFacts {
         status: OrderStatus::Paid,
         ..overdue()
@@ -71,10 +71,10 @@ async fn only_a_due_copy_with_an_open_trade_is_handed_over_without_a_sync() {
     };
 
     let outcome = settle_outdated(overdue_at_gateway(), &gateways).await;
-    assert!(matches!(outcome, Outcome::HandedOver { .. }), "{outcome:?}");
+    assert!(matches!(outcome, OrderOutcome::HandedOver { .. }), "{outcome:?}");
 
     for copy in [overdue(), not_due, ended] {
-        assert_eq!(settle_outdated(copy, &gateways).await, Outcome::Unchanged);
+        assert_eq!(settle_outdated(copy, &gateways).await, OrderOutcome::Unchanged);
     }
 }
 
@@ -82,6 +82,6 @@ async fn only_a_due_copy_with_an_open_trade_is_handed_over_without_a_sync() {
 async fn a_process_without_gateways_does_not_use_copies() {
     assert_eq!(
         settle_outdated(overdue_at_gateway(), &Gateways::none()).await,
-        Outcome::Unchanged
+        OrderOutcome::Unchanged
     );
 }

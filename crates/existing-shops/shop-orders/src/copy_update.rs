@@ -1,6 +1,6 @@
 //! Resolves differences between the status of orders in Overdue's table (`copies`, `local`) and at the shop
 //! (`reported`, `remote`). They arise when the shop changes an order itself, or when a process dies between a change at
-//! the shop and its record in Overdue's table. `RemoteStore` calls `reconcile` with every sync.
+//! the shop and its record in Overdue's table. `RemoteStore` applies a [`CopyUpdate`] with every sync.
 
 use std::collections::HashMap;
 
@@ -21,16 +21,16 @@ type Replies = HashMap<OrderId, ItemReply<LoadedOrder>>;
 type Statuses = HashMap<OrderId, ShopStatus>;
 
 /// Updates Overdue's table from the state of orders at the shop.
-pub(crate) struct Reconciler<'a> {
+pub(crate) struct CopyUpdate<'a> {
     pub(crate) shop: &'a dyn OrderBackend,
     pub(crate) table: &'a RemoteOrderTable,
 }
 
-impl Reconciler<'_> {
+impl CopyUpdate<'_> {
     /// Updates Overdue's table for all orders that have another status there than at the shop. Returns replies for the
     /// orders that must be loaded again, or need an operator. Reopened rows of a shop's table get their stored deadline
     /// in `reported`.
-    pub(crate) async fn reconcile(
+    pub(crate) async fn apply(
         &self,
         reported: &mut HashMap<OrderId, ShopOrder>,
         copies: &HashMap<OrderId, LoadedOrder>,
@@ -95,7 +95,7 @@ impl Reconciler<'_> {
             .await?;
         ShopRechecks::new(self.table.client().clone()).add(&overwritten).await?;
         if !ended_locally.is_empty() {
-            replies.extend(self.reconcile_ended(&ended_locally, &statuses, reported).await?);
+            replies.extend(self.update_ended(&ended_locally, &statuses, reported).await?);
         }
 
         Ok(replies)
@@ -157,7 +157,7 @@ impl Reconciler<'_> {
     /// Handles orders that do not wait in Overdue's table, and had another status at the shop. The shop's report may be
     /// older than Overdue's row, so the orders are loaded from the shop again. If the difference remains, Overdue's
     /// table takes the shop's status, with the exceptions below.
-    async fn reconcile_ended(
+    async fn update_ended(
         &self,
         ids: &[OrderId],
         statuses: &Statuses,
