@@ -41,6 +41,15 @@ const MODULES: &[(&str, &str)] = &[
         "overdue_worker::resolve::shared_book",
         "overdue_worker::resolve::shared_store",
     ),
+    ("overdue::installed", "overdue_settings::installed"),
+    ("overdue::order_location", "overdue_runtime::order_location"),
+    ("overdue::run", "overdue_runtime::run"),
+    ("overdue::telemetry", "overdue_runtime::telemetry"),
+    ("overdue_deadlines", "overdue_order_actions"),
+    ("overdue_payment", "overdue_gateway_clients"),
+    ("overdue_remote", "overdue_shop_orders"),
+    ("overdue_watch", "overdue_dry_run"),
+    ("overdue_webhook::hook", "overdue_hook_client"),
 ];
 
 /// Returns the filter, and the parts of the text that are ignored because they are invalid.
@@ -77,8 +86,10 @@ pub(crate) fn log_filter(text: &str) -> (EnvFilter, Vec<String>) {
         directives.push(tracing::Level::INFO.into());
     }
 
-    let filter = directives
+    // Of two directives for one module the later one counts, so those that the text only implies come first.
+    let filter = implied_directives(&parts, &ignored)
         .into_iter()
+        .chain(directives)
         .fold(EnvFilter::new("off"), EnvFilter::add_directive);
     (filter, ignored)
 }
@@ -105,6 +116,30 @@ fn resolve_module_alias(directive: &str) -> String {
     directive
 }
 
+/// Returns directives for the modules that have moved out of a part's target: `overdue_webhook=debug` also selects the
+/// client of hooks. Those of shorter targets come first.
+fn implied_directives(parts: &[&str], ignored: &[String]) -> Vec<Directive> {
+    let mut targets: Vec<(&str, &str)> = parts
+        .iter()
+        .filter(|part| part.starts_with("overdue") && !ignored.iter().any(|other| other == *part))
+        .map(|part| part.split_at(part.find(['[', '=']).unwrap_or(part.len())))
+        .collect();
+    targets.sort_by_key(|(target, _)| target.len());
+
+    let mut directives = Vec::new();
+    for (target, rest) in targets {
+        let selected = resolve_module_alias(target);
+
+        for (alias, _) in MODULES.iter().filter(|(alias, _)| alias.starts_with(target)) {
+            let module = resolve_module_alias(alias);
+            if !module.starts_with(&selected) {
+                directives.extend(format!("{module}{rest}").parse::<Directive>());
+            }
+        }
+    }
+    directives
+}
+
 /// Returns true if a part of the filter cannot be a mistyped level.
 fn is_unambiguous(part: &str) -> bool {
     let is_own_module = part.starts_with("overdue") && is_module_path(part);
@@ -122,6 +157,10 @@ fn is_module_path(part: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use std::path::{Path, PathBuf};
+
+    use tracing_subscriber::layer::SubscriberExt as _;
+
     use super::*;
 
     #[test]
@@ -196,6 +235,50 @@ mod tests {
 
         for other in ["overdue_bookings=info", "overdue_store::orders::postgres::settle=info"] {
             assert_eq!(resolve_module_alias(other), other);
+        }
+    }
+
+    /// Returns true if the filter selects a line of a module at the level `debug`.
+    macro_rules! selects {
+        ($text:expr, $module:literal) => {{
+            let subscriber = tracing_subscriber::registry().with(log_filter($text).0);
+            tracing::subscriber::with_default(subscriber, || tracing::enabled!(target: $module, tracing::Level::DEBUG))
+        }};
+    }
+
+    #[test]
+    fn released_targets_select_the_modules_that_have_moved() {
+        assert!(selects!("overdue_watch=debug", "overdue_dry_run::follower"));
+        assert!(selects!("overdue_remote::search", "overdue_shop_orders::search"));
+        assert!(selects!("overdue::gateways=debug", "overdue_gateway_clients::config"));
+        assert!(selects!("overdue::run::roles=debug", "overdue_runtime::run::roles"));
+
+        // The target contained the module, or began like it.
+        assert!(selects!("info,overdue_webhook=debug", "overdue_hook_client::keys"));
+        assert!(selects!("info,overdue_pay=debug", "overdue_gateway_clients::alipay"));
+        assert!(selects!("overdue=debug", "overdue_runtime::run"));
+        assert!(selects!("overdue::=debug", "overdue_runtime::run"));
+        assert!(!selects!("debug,overdue_webhook=off", "overdue_hook_client::keys"));
+
+        // The longest target decides, wherever it stands.
+        assert!(!selects!("overdue::run=warn,overdue::=debug", "overdue_runtime::run"));
+        assert!(!selects!("overdue_webhook=warn,overdue_w=debug", "overdue_hook_client"));
+    }
+
+    #[test]
+    fn every_alias_leads_to_a_module() {
+        let crates = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
+        let groups = crates.read_dir().unwrap().map(|entry| entry.unwrap().path());
+        let folders: Vec<_> = groups.chain([crates.to_owned()]).collect();
+
+        for (alias, _) in MODULES {
+            let module = resolve_module_alias(alias);
+            let (name, inner) = module.split_once("::").unwrap_or((&module, ""));
+            let name = name.trim_start_matches("overdue_").replace('_', "-");
+            let source = Path::new(&name).join("src").join(inner.replace("::", "/"));
+
+            let exists = |path: PathBuf| path.is_dir() || path.with_extension("rs").is_file();
+            assert!(folders.iter().any(|folder| exists(folder.join(&source))), "{module}");
         }
     }
 }
