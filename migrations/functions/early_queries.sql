@@ -1,8 +1,31 @@
 -- Queries of open trades before the deadline.
 --
--- `payments.ask_at` is the time of every query that no message causes. The sweep is too slow for early ones, so
--- `early_at` marks them for the workers by having the same value. A statement that changes only `ask_at` thus hands the
--- trade to the sweep, which hands it back if the order still waits.
+-- `payments.ask_at` is the time of every query that no message causes. The sweep is too slow for early ones, so workers
+-- make those. `early_at` tells who is next, and the first three functions define how. Never assign either column alone:
+--
+--     update payments set (ask_at, early_at) = (select * from overdue_query_by_workers(...))
+--
+-- The columns keep this encoding because processes of the previous release share them during an upgrade.
+
+-- Returns true if workers make the next query of a trade, and false or null if the sweep does. PostgreSQL inlines this
+-- function, so that it matches the condition of the index `payments_to_ask_early`.
+create or replace function overdue_workers_query(ask_at timestamptz, early_at timestamptz)
+returns boolean language sql immutable as $$
+    select ask_at = early_at
+$$;
+
+-- Hands a trade to the workers, who query it at `query_at`. If that is null, the sweep queries it at `or_sweep_at`.
+create or replace function overdue_query_by_workers(query_at timestamptz, or_sweep_at timestamptz default null)
+returns table (ask_at timestamptz, early_at timestamptz) language sql immutable as $$
+    select coalesce(query_at, or_sweep_at), query_at
+$$;
+
+-- Hands a trade to the sweep, which queries it at `query_at`. If the order still waits then, the sweep hands the trade
+-- back to the workers: for `then_workers_at`, or without it for the next time of the schedule.
+create or replace function overdue_query_by_sweep(query_at timestamptz, then_workers_at timestamptz default null)
+returns table (ask_at timestamptz, early_at timestamptz) language sql immutable as $$
+    select query_at, nullif(then_workers_at, query_at)
+$$;
 
 -- Returns the time of the next early query for an attempt to pay, or null if there is none before `deadline`.
 --
@@ -47,8 +70,7 @@ begin
         first_at := overdue_next_early_query(new.attempt_at, new.ask_at);
 
         if first_at is not null then
-            new.ask_at := first_at;
-            new.early_at := first_at;
+            select * into new.ask_at, new.early_at from overdue_query_by_workers(first_at);
         end if;
     end if;
     return new;
@@ -64,4 +86,5 @@ returns timestamptz language sql stable as $$
 $$;
 
 -- These functions have only the privileges of their caller.
-grant execute on function overdue_next_early_query, overdue_recordable_at to public;
+grant execute on function overdue_workers_query, overdue_query_by_workers, overdue_query_by_sweep, overdue_next_early_query,
+    overdue_recordable_at to public;

@@ -177,7 +177,8 @@ begin
       and not exists (select from payments p where p.order_id = old.id);
     perform set_config('overdue.keeps_attempt', kept, true);
     -- The sweep queries the trades now, in case the message is lost.
-    update payments set ask_at = clock_timestamp()
+    update payments
+    set (ask_at, early_at) = (select * from overdue_query_by_sweep(clock_timestamp(), then_workers_at => early_at))
     where not exists (select from watch_mode where ended_at is null) and order_id = old.id and state = 'open';
     insert into outbox (order_id, due_at)
     select old.id, clock_timestamp()

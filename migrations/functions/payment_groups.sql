@@ -1,4 +1,4 @@
--- Groups, which are the orders and payments that are connected through trades. crates/store/src/money/group has their
+-- Groups, which are the orders and payments that are connected through trades. store/src/money/group has their
 -- rules. These functions request a review after each change, and answer the questions that statements ask under lock.
 
 -- Requests a review of an order's group. A group without a row in `refunds` needs none, because the decision table has

@@ -100,7 +100,9 @@ begin
     end if;
     if new.state = 'open' and (is_new or begins) then
         select status::text as status, payment_deadline, amount_minor, currency::text as currency into o from orders where id = id_of_order;
-        new.ask_at := greatest(least(coalesce(o.payment_deadline, clock_timestamp()), '9000-01-01Z'), '2000-01-01Z');
+        select * into new.ask_at, new.early_at
+        from overdue_query_by_sweep(greatest(least(coalesce(o.payment_deadline, clock_timestamp()), '9000-01-01Z'), '2000-01-01Z'),
+                                    then_workers_at => new.early_at);
         -- A row with a gateway's answer (not found, or created) is stored unchecked, because the gateway was already called.
         if new.not_found_at is not null or new.prepay = 'created' then
             return new;

@@ -34,7 +34,10 @@ begin
         idempotency_key = overlay(idempotency_key placing kept_as from strpos(idempotency_key, ':') + 1 for length(reused_id))
     where order_id = reused_id;
     -- The sweep closes the open trades in its next round.
-    update payments set order_id = kept_as, ask_at = clock_timestamp() where order_id = reused_id;
+    update payments
+    set order_id = kept_as,
+        (ask_at, early_at) = (select * from overdue_query_by_sweep(clock_timestamp(), then_workers_at => early_at))
+    where order_id = reused_id;
     update order_trail set subject = kept_as where subject = reused_id;
     foreach name in array '{refunds, received_payments, order_items, order_options, shop_closes, trade_closes}'::text[] loop
         execute format('update %I set order_id = $1 where order_id = $2', name) using kept_as, reused_id;

@@ -359,6 +359,21 @@ fn the_source_files_that_the_architecture_names_exist() {
     }
 }
 
+/// An assignment to one of the two columns would hand a trade to the sweep or to the workers without saying so.
+#[test]
+fn statements_name_who_queries_a_trade_next() {
+    let places = ["crates", "migrations/functions"];
+
+    let mut found = Vec::new();
+    for (path, text) in places.into_iter().flat_map(|place| text_files(&repository(place))) {
+        let uses = captures(r"(?m)^(.*(?-u:\b)(?:ask_at|early_at)\s*:?= .*)$", &text);
+        found.extend(uses.into_iter().map(|line| (path.clone(), line.trim().to_owned())));
+    }
+
+    let definition = repository("migrations/functions/early_queries.sql");
+    assert_eq!(found, [(definition, "select ask_at = early_at".to_owned())]);
+}
+
 #[test]
 fn no_page_or_target_assumes_where_cargo_builds() {
     for file in pages()

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use database::Purpose;
 use order::ReportedPayment;
+use sqlx::{AssertSqlSafe, Row as _};
 use store::money::EarlySchedule;
 use store::orders::ReceivedPayment;
-use tests::World;
+use tests::{World, read};
 use time::OffsetDateTime;
 
 use crate::rows::{ENTRIES, arrange, assert_rows, cny, id, insert_orders};
@@ -322,5 +323,45 @@ async fn a_missed_payment_is_claimed_again_if_the_decision_for_another_order_has
     arrange(&world, &decisions).await;
 
     assert_eq!(claim(&world).await, ["matched!"]);
+    world.close().await;
+}
+
+#[tokio::test]
+async fn a_handover_decides_who_claims_the_trade() {
+    let world = world_with_attempts("a", "30 minutes").await;
+
+    for (handover, is_for_workers) in [
+        ("workers(now())", true),
+        ("workers(null, or_sweep_at => now())", false),
+        ("sweep(now())", false),
+        ("sweep(now(), then_workers_at => now())", false),
+    ] {
+        let update = format!("update payments set (ask_at, early_at) = (select * from overdue_query_by_{handover})");
+        world.execute(&update).await;
+
+        assert_rows(&world, "select ask_at <= now() from payments", &["true"]).await;
+        assert_eq!(claim(&world).await.len(), usize::from(is_for_workers), "{handover}");
+    }
+
+    world.close().await;
+}
+
+/// The index matches only while PostgreSQL can inline `overdue_workers_query`.
+#[tokio::test]
+async fn workers_find_their_trades_through_the_index() {
+    let world = World::without_broker().await;
+    let claim = read("crates/engine/store/src/orders/postgres/payments/early_queries.sql");
+    let explain = format!(
+        "drop index payments_to_ask; set local enable_seqscan = off;
+         prepare claim as {claim}; explain execute claim('wechat', 10)"
+    );
+
+    let rows = sqlx::raw_sql(AssertSqlSafe(explain))
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
+
+    let plan: Vec<String> = rows.iter().map(|row| row.get(0)).collect();
+    assert!(plan.concat().contains("payments_to_ask_early"), "{plan:#?}");
     world.close().await;
 }

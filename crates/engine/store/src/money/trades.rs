@@ -45,7 +45,9 @@ impl Trades {
     /// other trades of their orders that the gateway has, which may be the same payment under another number.
     pub async fn reopen(&self, gateway: &str, trade_numbers: &[String]) -> Result<(), StoreError> {
         let reopen = "
-            update payments set state = 'open', prepay = 'created', ask_at = clock_timestamp() + interval '1 minute'
+            update payments
+            set state = 'open', prepay = 'created', (ask_at, early_at) = (select * from overdue_query_by_sweep(
+                clock_timestamp() + interval '1 minute', then_workers_at => early_at))
             where order_id = any(array(select order_id from payments where trade_no = any($2) and state = 'closed'))
               and gateway = $1 and state = 'closed' and (trade_no = any($2) or seen_at is not null)
               and not exists (select from payments where trade_no = any($2) and state = 'paid')";

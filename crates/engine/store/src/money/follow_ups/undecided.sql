@@ -16,7 +16,8 @@ with waiting as materialized (
 
 hurried as (
     update payments p
-    set ask_at = clock_timestamp() + interval '5 seconds'
+    set (ask_at, early_at) = (
+        select * from overdue_query_by_sweep(clock_timestamp() + interval '5 seconds', then_workers_at => p.early_at))
     from waiting
     where (p.order_id, p.gateway, p.trade_no) = (waiting.order_id, waiting.gateway, waiting.trade_no)
 )

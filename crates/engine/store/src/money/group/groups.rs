@@ -115,7 +115,8 @@ impl Groups {
     /// for a pending order, and the sweep for any other.
     pub async fn request_decision(&self, order: &GroupOrder, payment: &GroupPayment) -> Result<(), StoreError> {
         let hurry = "update payments
-                     set ask_at = statement_timestamp(), early_at = case when $4 then statement_timestamp() end
+                     set (ask_at, early_at) = (select * from overdue_query_by_workers(
+                         case when $4 then statement_timestamp() end, or_sweep_at => statement_timestamp()))
                      where (order_id, gateway, trade_no) = ($1, $2, $3)
                        and (state = 'open' and ask_at > statement_timestamp()) is true";
 

@@ -7,7 +7,7 @@ with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
     select order_id collate "default" as order_id, trade_no, attempt_at
     from payments
-    where state = 'open' and ask_at <= statement_timestamp() and ask_at = early_at and gateway = $1
+    where state = 'open' and ask_at <= statement_timestamp() and overdue_workers_query(ask_at, early_at) and gateway = $1
     order by ask_at
     limit $2
     for update skip locked
@@ -54,7 +54,8 @@ planned as materialized (
 
 -- After its last early query, a trade is due at the deadline, as if there had been none.
 update payments p
-set early_at = next_at, ask_at = coalesce(next_at, greatest(deadline, clock_timestamp()))
+set (ask_at, early_at) = (
+    select * from overdue_query_by_workers(next_at, or_sweep_at => greatest(deadline, clock_timestamp())))
 from planned
 where (p.order_id, p.gateway, p.trade_no) = (planned.order_id, $1, planned.trade_no)
 returning p.order_id, p.trade_no, is_waiting is true as is_waiting,

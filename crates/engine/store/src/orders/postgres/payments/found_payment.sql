@@ -17,7 +17,7 @@ trades as materialized (
 ),
 
 scheduled as (
-    update payments p set ask_at = recordable_at, early_at = recordable_at
+    update payments p set (ask_at, early_at) = (select * from overdue_query_by_workers(recordable_at))
     from trades, found
     where (p.order_id, p.gateway, p.trade_no) = (trades.order_id, $1, $2) and recordable_at is not null
 )

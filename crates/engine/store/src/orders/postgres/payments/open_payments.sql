@@ -17,11 +17,11 @@
 with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
     select order_id collate "default" as order_id, gateway, trade_no, prepay, under_way_at, attempt_at, early_at,
-           (ask_at = early_at) is true as is_early
+           overdue_workers_query(ask_at, early_at) is true as is_early
     from payments
     where state = 'open' and ask_at <= statement_timestamp()
       -- Workers make the early queries. The sweep only looks at those that have waited for a minute.
-      and (ask_at = early_at and ask_at > statement_timestamp() - interval '1 minute') is not true
+      and (overdue_workers_query(ask_at, early_at) and ask_at > statement_timestamp() - interval '1 minute') is not true
     order by ask_at
     limit $1
     for update skip locked
@@ -70,14 +70,13 @@ planned as materialized (
 -- `overdue_next_query` adds a quarter of the payment's age, from five seconds to six hours.
 postponed as (
     update payments p
-    set early_at = found.next_early_at, ask_at = case
-        when found.next_early_at is not null then found.next_early_at
+    set (ask_at, early_at) = (select * from overdue_query_by_workers(found.next_early_at, or_sweep_at => case
         when found.extended_at is not null
             then clock_timestamp() + greatest(clock_timestamp() - found.extended_at, interval '10 seconds')
         when found.status = 'pending' and not found.is_under_way
             then greatest(least(found.payment_deadline, '9000-01-01Z'), clock_timestamp() + interval '1 minute')
         else overdue_next_query(p.created_at)
-    end
+    end))
     from planned found
     where p.order_id = found.order_id and p.gateway = found.gateway and p.trade_no = found.trade_no
     returning p.order_id, p.gateway,

@@ -72,7 +72,9 @@ async fn reschedule(client: &Client, notes: &[TradeNote]) -> Result<(), StoreErr
     let trade_nos = array_of(&notes, |note| &note.trade_no);
     let delays_s = array_of(&notes, |note| note.next_query.unwrap_or_default().as_secs_f64());
 
-    let update = "update payments p set ask_at = clock_timestamp() + note.delay_s * interval '1 second'
+    let update = "update payments p
+                  set (ask_at, early_at) = (select * from overdue_query_by_sweep(
+                      clock_timestamp() + note.delay_s * interval '1 second', then_workers_at => p.early_at))
                   from unnest($1::text[], $2::text[], $3::text[], $4::float8[]) as note (id, gateway, trade_no, delay_s)
                   where (p.order_id, p.gateway, p.trade_no) = (note.id, note.gateway, note.trade_no)";
     client

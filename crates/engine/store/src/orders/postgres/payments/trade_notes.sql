@@ -70,12 +70,10 @@ set state = case
     seen_at = coalesce(payments.seen_at, excluded.seen_at),
     under_way_at = case excluded.state when 'closed' then payments.under_way_at else excluded.under_way_at end,
 
-    -- The sweep takes the trade over, and schedules the next early query if its order still waits.
-    early_at = null,
-
-    -- `ask_at` is the time of the sweep's next query. It is brought forward, because it may still be set to the order's
-    -- deadline, although that deadline has moved or the order has ended long before it.
-    ask_at = case
+    -- The sweep takes the trade over, and schedules the next early query if its order still waits. Its query is brought
+    -- forward, because it may still be set to the order's deadline, although that deadline has moved or the order has
+    -- ended long before it.
+    (ask_at, early_at) = (select * from overdue_query_by_sweep(case
         when excluded.under_way_at is not null then overdue_next_query(payments.created_at)
         -- The finding is `missed`.
         when excluded.prepay = 'none' and excluded.not_found_at is not null
@@ -84,5 +82,5 @@ set state = case
                      where o.id = (select payments.order_id collate "default") and o.status::text = 'pending')
             then least(payments.ask_at, clock_timestamp() + interval '1 minute')
         else least(payments.ask_at, overdue_next_query(payments.created_at))
-    end
+    end))
 where payments.state <> 'paid'

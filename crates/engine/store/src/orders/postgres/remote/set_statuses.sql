@@ -52,14 +52,15 @@ followed as (
 
 -- The trades of an unclassified order were left open. Once it is paid or cancelled, the sweep settles them.
 released as (
-    update payments p set ask_at = clock_timestamp()
+    update payments p
+    set (ask_at, early_at) = (select * from overdue_query_by_sweep(clock_timestamp(), then_workers_at => p.early_at))
     from changed
     where p.order_id = changed.id and was = 'unclassified' and (p.state = 'open') is true
 ),
 
 -- The shop has recorded a payment that it had missed, or has ended its order, so a worker decides about it again.
 caught_up as (
-    update payments p set ask_at = statement_timestamp(), early_at = statement_timestamp()
+    update payments p set (ask_at, early_at) = (select * from overdue_query_by_workers(statement_timestamp()))
     from changed, overdue_missed_trades(changed.id) missed
     where p.order_id = changed.id and p.trade_no = missed.trade_no and was = 'pending'
 ),

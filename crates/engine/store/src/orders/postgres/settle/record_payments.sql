@@ -284,7 +284,7 @@ spent as (
 -- doubling pauses in case it has become recordable. They start short only after a failure, which may be a passing one.
 followed as (
     update payments p
-    set ask_at = next.at, early_at = next.at
+    set (ask_at, early_at) = (select * from overdue_query_by_workers(next.at))
     from judged j, clock,
          lateral (select least(
              case when j.is_awaited then j.awaited_until end,
