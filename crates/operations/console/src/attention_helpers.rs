@@ -7,7 +7,7 @@ use crate::layout::Layout;
 use crate::text::attention::Texts;
 
 impl Layout {
-    pub(crate) fn attention_texts(&self) -> &'static Texts {
+    pub(crate) fn attention_texts(&self) -> Texts {
         Texts::of(self.language())
     }
 
@@ -15,8 +15,8 @@ impl Layout {
     pub(crate) fn attention_title(&self, item: &AttentionItem) -> String {
         plain(match &item.subject {
             AttentionSubject::ParkedMessages(group, _) => park_reason_name(&group.reason, self.language()),
-            AttentionSubject::OldOrders { .. } => self.attention_texts().old_orders,
-            _ => self.attention_texts().unknown_payment,
+            AttentionSubject::OldOrders { .. } => self.attention_texts().old_orders(),
+            _ => self.attention_texts().unknown_payment(),
         })
     }
 
@@ -67,13 +67,13 @@ impl Layout {
         let texts = self.attention_texts();
 
         match action {
-            AttentionAction::Check => texts.check,
-            AttentionAction::Accept => texts.accept,
-            AttentionAction::Return => texts.refund,
-            AttentionAction::Retry => texts.retry,
-            AttentionAction::Resolve => texts.resolve,
-            AttentionAction::Assign => texts.assign,
-            AttentionAction::Dismiss => texts.dismiss,
+            AttentionAction::Check => texts.check(),
+            AttentionAction::Accept => texts.accept(),
+            AttentionAction::Return => texts.refund(),
+            AttentionAction::Retry => texts.retry(),
+            AttentionAction::Resolve => texts.resolve(),
+            AttentionAction::Assign => texts.assign(),
+            AttentionAction::Dismiss => texts.dismiss(),
         }
     }
 }

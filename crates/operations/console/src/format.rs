@@ -9,7 +9,7 @@ use support::format::{duration, number};
 use support::text;
 
 use crate::snapshot::GROUP_MAX;
-use crate::text::{Language, Texts, fill};
+use crate::text::{Language, Texts, names};
 
 /// Characters that are percent-encoded: all but the unreserved (<https://www.rfc-editor.org/rfc/rfc3986#section-2.3>).
 const ENCODED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -17,19 +17,9 @@ const ENCODED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_'
 /// Returns a duration like [`duration`], with the unit in a language.
 pub(crate) fn duration_in(span: Duration, language: Language) -> String {
     let text = duration(span);
-    if language == Language::English {
-        return text;
-    }
-
     let (value, unit) = text.split_once(' ').unwrap_or((&text, ""));
-    let unit = match unit {
-        "ms" => "毫秒",
-        "s" => "秒",
-        "min" => "分钟",
-        "h" => "小时",
-        "d" => "天",
-        other => other,
-    };
+    let unit = names::Texts::of(language).unit(unit);
+
     format!("{value} {unit}")
 }
 
@@ -67,10 +57,10 @@ pub(crate) fn rate(per_second: f64, language: Language) -> String {
 }
 
 /// Formats a count that may be capped: `10,000 or more`.
-pub(crate) fn count(count: Count, texts: &Texts) -> String {
+pub(crate) fn count(count: Count, texts: Texts) -> String {
     let counted = number(count.number);
     if count.is_more {
-        fill(texts.or_more, &[&counted])
+        texts.or_more(&counted)
     } else {
         counted
     }
@@ -95,7 +85,7 @@ pub(crate) fn group_size(counted: i64) -> Count {
 }
 
 /// Formats the number of parked messages of one reason, such as `12` or `1,000 or more`.
-pub(crate) fn messages(counted: i64, texts: &Texts) -> String {
+pub(crate) fn messages(counted: i64, texts: Texts) -> String {
     count(group_size(counted), texts)
 }
 

@@ -18,13 +18,13 @@ use crate::menu::Menu;
 use crate::notice::Notice;
 use crate::page_request::{PageRequest, REFRESH_INTERVALS};
 use crate::snapshot::{LastResponse, Snapshot};
-use crate::text::{Language, Texts, fill, pause};
+use crate::text::{Language, Texts, pause};
 
 /// Data for `base.html`. Every page has it in its field `layout`.
 pub(crate) struct Layout {
     pub(crate) request: PageRequest,
     /// Texts in the user's language.
-    pub(crate) texts: &'static Texts,
+    pub(crate) texts: Texts,
     pub(crate) title: String,
     pub(crate) snapshot: Snapshot,
     /// The database's time, or this machine's while the database has not responded.
@@ -159,8 +159,8 @@ impl Layout {
             .into_iter()
             .map(|seconds| FooterLink {
                 choice: match seconds {
-                    0 => self.texts.refresh_off.to_owned(),
-                    _ => fill(self.texts.seconds_short, &[&seconds]),
+                    0 => self.texts.refresh_off().to_owned(),
+                    _ => self.texts.seconds_short(seconds),
                 },
                 href: self.request.here_with_refresh(seconds),
                 is_current: seconds == self.request.refresh_s,
@@ -170,11 +170,11 @@ impl Layout {
 
     pub(crate) fn user_and_role(&self) -> String {
         let role = if self.request.may_act() {
-            self.texts.may_act
+            self.texts.may_act()
         } else {
-            self.texts.may_look
+            self.texts.may_look()
         };
-        fill(self.texts.user_and_role, &[&self.request.visitor.name, &role])
+        self.texts.user_and_role(&self.request.visitor.name, role)
     }
 
     /// Returns the outages of PostgreSQL, RabbitMQ and the shop's database.
@@ -184,12 +184,12 @@ impl Layout {
         let clock_offset = self.now - OffsetDateTime::now_utc();
 
         let mut outages = Vec::new();
-        outages.extend(server_outage(self.texts.outage_database, database, clock_offset));
-        outages.extend(server_outage(self.texts.outage_broker, queues, clock_offset));
+        outages.extend(server_outage(self.texts.outage_database(), database, clock_offset));
+        outages.extend(server_outage(self.texts.outage_broker(), queues, clock_offset));
 
         if let Some(shop) = database.value().and_then(|database| database.shop_outage.as_ref()) {
             outages.push(Outage {
-                title: self.texts.outage_shop,
+                title: self.texts.outage_shop(),
                 error: plain(&shop.problem),
                 since: shop.since,
                 shown: None,
@@ -206,7 +206,7 @@ impl Layout {
             .is_some_and(|database| database.mode == Mode::Watching)
     }
 
-    pub(crate) fn pause_texts(&self) -> &'static pause::Texts {
+    pub(crate) fn pause_texts(&self) -> pause::Texts {
         pause::Texts::of(self.language())
     }
 
@@ -215,7 +215,7 @@ impl Layout {
         if self.snapshot.database.last.is_some() {
             placeholder
         } else {
-            self.texts.not_known
+            self.texts.not_known()
         }
     }
 

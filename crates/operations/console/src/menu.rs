@@ -66,28 +66,28 @@ impl Menu {
     }
 }
 
-fn tabs(texts: &Texts) -> [(&'static str, Vec<Page>); 5] {
+fn tabs(texts: Texts) -> [(&'static str, Vec<Page>); 5] {
     let reports = vec![
-        ("/console/doctor", texts.doctor),
-        ("/console/audit", texts.audit),
-        ("/console/watch", texts.watch),
-        ("/console/actions", texts.actions),
+        ("/console/doctor", texts.doctor()),
+        ("/console/audit", texts.audit()),
+        ("/console/watch", texts.watch()),
+        ("/console/actions", texts.actions()),
     ];
     let system = vec![
-        ("/console/system", texts.overview),
-        ("/console/lanes", texts.lanes),
-        ("/console/parked", texts.parked),
-        ("/console/gateways", texts.gateways),
-        ("/console/processes", texts.processes),
-        ("/console/timers", texts.timers),
-        ("/console/pause", texts.pause),
+        ("/console/system", texts.overview()),
+        ("/console/lanes", texts.lanes()),
+        ("/console/parked", texts.parked()),
+        ("/console/gateways", texts.gateways()),
+        ("/console/processes", texts.processes()),
+        ("/console/timers", texts.timers()),
+        ("/console/pause", texts.pause()),
     ];
 
     [
-        (texts.home, vec![(HOME, texts.home)]),
-        (texts.attention, vec![(ATTENTION, texts.attention)]),
-        (texts.orders, vec![("/console/orders", texts.orders)]),
-        (texts.reports, reports),
-        (texts.system, system),
+        (texts.home(), vec![(HOME, texts.home())]),
+        (texts.attention(), vec![(ATTENTION, texts.attention())]),
+        (texts.orders(), vec![("/console/orders", texts.orders())]),
+        (texts.reports(), reports),
+        (texts.system(), system),
     ]
 }

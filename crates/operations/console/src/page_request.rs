@@ -71,7 +71,7 @@ impl PageRequest {
         }
     }
 
-    pub(crate) fn texts(&self) -> &'static Texts {
+    pub(crate) fn texts(&self) -> Texts {
         Texts::of(self.language)
     }
 

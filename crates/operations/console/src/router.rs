@@ -143,11 +143,11 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
             next.run(request).await
         }
         Err(AccessError::Foreign(detail)) => {
-            let reason = Texts::of(language).only_local;
+            let reason = Texts::of(language).only_local();
             failure::no_access(&path, StatusCode::FORBIDDEN, language, reason, Some(&detail))
         }
         Err(AccessError::TooManyAttempts) => {
-            no_access(StatusCode::TOO_MANY_REQUESTS, Texts::of(language).too_many_attempts)
+            no_access(StatusCode::TOO_MANY_REQUESTS, Texts::of(language).too_many_attempts())
         }
         Err(AccessError::LoginRequired { had_credentials }) => {
             if had_credentials && let Some(more) = console.warnings.lets_through("password") {
@@ -155,7 +155,7 @@ async fn authenticate(console: ConsoleState, mut request: Request, next: Next) -
             }
 
             let challenge = [(WWW_AUTHENTICATE, "Basic realm=\"Overdue\", charset=\"UTF-8\"")];
-            let page = no_access(StatusCode::UNAUTHORIZED, Texts::of(language).login_required);
+            let page = no_access(StatusCode::UNAUTHORIZED, Texts::of(language).login_required());
             (challenge, page).into_response()
         }
     }

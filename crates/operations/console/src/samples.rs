@@ -175,7 +175,7 @@ pub(crate) fn layout(
     Layout {
         request,
         texts,
-        title: texts.overview.to_owned(),
+        title: texts.overview().to_owned(),
         snapshot,
         now: now(),
         refresh_s_min: 0,

@@ -10,7 +10,7 @@ use crate::text::Language;
 impl Layout {
     /// Returns English text for engineers, folded away.
     pub(crate) fn technical(&self, text: impl Display) -> String {
-        let label = self.texts.technical_detail;
+        let label = self.texts.technical_detail();
         let text = escape(&text.to_string());
 
         format!("<details><summary>{label}</summary><pre class=\"technical\" lang=\"en\">{text}</pre></details>")
@@ -35,8 +35,8 @@ impl Layout {
                 format!("<ul>{}</ul>", items.concat())
             }
             Language::Chinese => format!(
-                "<p>共 {} 项。</p>{}",
-                statements.len(),
+                "<p>{}</p>{}",
+                self.texts.statement_count(statements.len()),
                 self.technical(statements.join("\n"))
             ),
         }
@@ -44,7 +44,7 @@ impl Layout {
 
     /// Returns the banner for data that a page could not load.
     pub(crate) fn cannot_load(&self, error: impl Display) -> String {
-        let (text, detail) = (self.texts.load_failed, self.technical(error));
+        let (text, detail) = (self.texts.load_failed(), self.technical(error));
         format!("<div class=\"banner bad\" role=\"alert\">{text}{detail}</div>")
     }
 

@@ -1,9 +1,8 @@
 //! Functions that all templates call on their [`Layout`]: links, formatted values, and the state of buttons.
 
-use std::fmt::Display;
-
 use helpdesk::{ActionState, park_reason_name};
 use store::monitoring::ActionRow;
+use support::finding::Finding;
 use support::format::number;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
@@ -12,7 +11,7 @@ use crate::asset;
 use crate::format::{duration_in, money, order_path, plain};
 use crate::layout::Layout;
 use crate::notice::action_tone;
-use crate::text::fill;
+use crate::text::{findings, names};
 
 impl Layout {
     pub(crate) fn may_act(&self) -> bool {
@@ -50,8 +49,8 @@ impl Layout {
     }
 
     /// Makes control characters and invisible characters of an untrusted string visible.
-    pub(crate) fn plain(&self, text: &str) -> String {
-        plain(text)
+    pub(crate) fn plain(&self, text: impl AsRef<str>) -> String {
+        plain(text.as_ref())
     }
 
     /// As [`Self::plain`]; `None` becomes an empty string.
@@ -91,16 +90,12 @@ impl Layout {
     pub(crate) fn time(&self, at: &OffsetDateTime) -> String {
         let distance = duration_in((self.now - *at).unsigned_abs(), self.language());
         let label = if *at > self.now {
-            self.texts.in_time
+            self.texts.in_time(distance)
         } else {
-            self.texts.ago
+            self.texts.ago(distance)
         };
 
-        format!(
-            "{} <span class=\"ago\">{}</span>",
-            self.time_only(at),
-            fill(label, &[&distance])
-        )
+        format!("{} <span class=\"ago\">{label}</span>", self.time_only(at))
     }
 
     /// Returns a time as HTML, without its distance from now.
@@ -122,19 +117,26 @@ impl Layout {
         format!("<time datetime=\"{rfc3339}\">{local}{fraction}</time>")
     }
 
-    /// Inserts one untrusted value into a label.
-    pub(crate) fn fill_one(&self, text: &str, value: impl Display) -> String {
-        plain(&fill(text, &[&value]))
+    /// Returns the names of codes in the user's language.
+    pub(crate) fn names(&self) -> names::Texts {
+        names::Texts::of(self.language())
+    }
+
+    /// Returns the problem and the advice of a finding in the user's language.
+    pub(crate) fn finding<'a>(&self, finding: &'a Finding) -> (&'a str, &'a str) {
+        findings::Texts::of(self.language())
+            .problem_and_advice(finding.code, [&finding.problem, &finding.advice])
+            .into()
     }
 
     pub(crate) fn progress(&self, handled: &i64, total: &i64) -> String {
-        fill(self.texts.progress, &[&number(*handled.min(total)), &number(*total)])
+        self.texts.progress(number(*handled.min(total)), number(*total))
     }
 
     /// Returns the time, the operator and the duration of a check as HTML.
     pub(crate) fn ran(&self, at: &OffsetDateTime, by: &str, took: &str) -> String {
         let by = by.replace('&', "&amp;").replace('<', "&lt;");
-        fill(self.texts.ran, &[&self.time(at), &by, &took])
+        self.texts.ran(self.time(at), &by, took)
     }
 
     /// Returns the attribute that disables a button for users with the role `look`.
@@ -147,7 +149,7 @@ impl Layout {
         if self.may_act() {
             otherwise
         } else {
-            self.texts.why_disabled
+            self.texts.why_disabled()
         }
     }
 }

@@ -1,16 +1,5 @@
 //! The languages of texts for operators.
 
-/// Formats the English or the Chinese string, as [`format!`] does. Both capture their arguments by name.
-#[macro_export]
-macro_rules! localized {
-    ($language:expr, $english:literal, $chinese:literal $(,)?) => {
-        match $language {
-            $crate::Language::English => format!($english),
-            $crate::Language::Chinese => format!($chinese),
-        }
-    };
-}
-
 /// Language of a reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Language {
@@ -24,11 +13,11 @@ impl Language {
     /// All languages.
     pub const ALL: [Self; 2] = [Self::English, Self::Chinese];
 
-    /// Returns the argument for this language.
-    pub fn choose<T>(self, english: T, chinese: T) -> T {
+    /// Joins whole sentences into a paragraph.
+    pub(crate) fn join_sentences(self, sentences: &[String]) -> String {
         match self {
-            Self::English => english,
-            Self::Chinese => chinese,
+            Self::English => sentences.join(" "),
+            Self::Chinese => sentences.concat(),
         }
     }
 

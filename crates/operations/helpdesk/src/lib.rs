@@ -1,5 +1,6 @@
 //! Answers the questions of a shop's support staff, for the console and the commands alike. A [`Helpdesk`] only reads,
-//! and returns typed facts. A [`Locale`] turns them into sentences in the reader's language and time zone.
+//! and returns typed facts. A [`Locale`] turns them into sentences in the reader's language and time zone. Each
+//! file ends with the [`texts!`] that it needs.
 
 mod attention;
 mod error;
@@ -12,6 +13,7 @@ mod order_state;
 mod park_reason;
 mod parked_advice;
 mod search;
+mod translation;
 
 pub use self::attention::{
     AttentionAction, AttentionCount, AttentionCursor, AttentionItem, AttentionKind, AttentionPage, AttentionSubject,
@@ -32,3 +34,4 @@ pub use self::search::{
     BadSearchText, MatchedField, OrphanPayment, OrphanState, SearchGap, SearchHit, SearchResult, SearchText,
     describe_orphan,
 };
+pub use self::translation::is_translated;

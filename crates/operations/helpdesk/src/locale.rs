@@ -8,6 +8,7 @@ use time::{OffsetDateTime, UtcOffset};
 
 use crate::helpdesk::{Helpdesk, ShopAccess};
 use crate::language::Language;
+use crate::texts;
 
 /// Language, time zone and current time of a reader.
 #[derive(Debug, Clone)]
@@ -99,11 +100,13 @@ impl Locale {
     /// Returns the name under which customers know a gateway. A replaced account has that of its gateway.
     #[must_use]
     pub fn gateway<'a>(&self, name: &'a str) -> &'a str {
+        let texts = Texts::of(self.language);
+
         match name.split('@').next() {
-            Some("alipay") => self.language.choose("Alipay", "支付宝"),
-            Some("wechat") => self.language.choose("WeChat Pay", "微信支付"),
+            Some("alipay") => texts.alipay(),
+            Some("wechat") => texts.wechat(),
             Some("stripe") => "Stripe",
-            Some("http") => self.language.choose("the payment service", "支付服务"),
+            Some("http") => texts.payment_service(),
             _ => name,
         }
     }
@@ -133,6 +136,12 @@ fn timestamp(at: OffsetDateTime) -> Timestamp {
     let limit = if seconds < 0 { Timestamp::MIN } else { Timestamp::MAX };
 
     Timestamp::from_second(seconds).unwrap_or(limit)
+}
+
+texts! {
+    alipay: "Alipay", "支付宝";
+    wechat: "WeChat Pay", "微信支付";
+    payment_service: "the payment service", "支付服务";
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use store::mode::Mode;
 use store::orders::order_location::OrderLocation;
 
 use crate::language::Language;
-use crate::localized;
+use crate::texts;
 
 /// Source of the advice on the parked messages of one deployment.
 #[derive(Debug, Clone, Default)]
@@ -41,124 +41,83 @@ impl ParkedAdvice {
     /// Returns the advice for a message that was parked for this reason.
     #[must_use]
     pub fn text(&self, reason: ParkReason, language: Language) -> String {
-        let specific = match &self.location {
-            _ if self.is_dry_run && reason == ParkReason::PaymentMismatch => Some((
-                "A gateway has a payment that does not match its order; the message's detail has the difference. \
-                 During the dry run, settle it in the shop or at the gateway.",
-                "支付网关有一笔与订单不符的付款，差异见消息详情。试运行期间，请在商城或支付网关处理。",
-            )),
-            Some(OrderLocation::ShopTables(_)) => for_shop_file(reason).or(for_remote_orders(reason)),
-            Some(OrderLocation::ShopService) => for_service(reason).or(for_remote_orders(reason)),
-            Some(OrderLocation::Database) | None => None,
+        let texts = Texts::of(language);
+        let has_shop_file = matches!(self.location, Some(OrderLocation::ShopTables(_)));
+        let has_service = matches!(self.location, Some(OrderLocation::ShopService));
+
+        let advice = if self.is_dry_run && reason == ParkReason::PaymentMismatch {
+            texts.mismatch_in_dry_run()
+        } else {
+            texts.advice(reason, has_shop_file, has_service)
         };
-        let (english, chinese) = specific.unwrap_or((english(reason), chinese(reason)));
 
         if reason == ParkReason::PaymentMismatch && self.has_wechat {
-            return localized!(
-                language,
-                "{english} If it was made at WeChat Pay through an application that is not configured, add that to \
-                 OVERDUE_WECHAT_APPID of every process instead, then requeue.",
-                "{chinese}如果这是通过未配置的应用完成的微信支付，请改为在所有进程的 `OVERDUE_WECHAT_APPID` \
-                 中加入该应用，然后重新投递。"
-            );
+            return texts.or_other_application(advice);
         }
-        language.choose(english, chinese).to_owned()
+        advice.to_owned()
     }
 }
 
-/// Advice in English and in Chinese.
-type Translations = (&'static str, &'static str);
+texts! {
+    mismatch_in_dry_run:
+        "A gateway has a payment that does not match its order; the message's detail has the difference. During the \
+         dry run, settle it in the shop or at the gateway.",
+        "支付网关有一笔与订单不符的付款，差异见消息详情。试运行期间，请在商城或支付网关处理。";
+    or_other_application(advice):
+        "{advice} If it was made at WeChat Pay through an application that is not configured, add that to \
+         OVERDUE_WECHAT_APPID of every process instead, then requeue.",
+        "{advice}如果这是通过未配置的应用完成的微信支付，请改为在所有进程的 `OVERDUE_WECHAT_APPID` 中加入该应用，\
+         然后重新投递。";
 
-fn for_shop_file(reason: ParkReason) -> Option<Translations> {
-    Some(match reason {
-        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => (
+    advice(reason: ParkReason, has_shop_file: bool, has_service: bool) -> &'static str {
+        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase if has_shop_file =>
             "Give the detail to the shop's developer, who must correct the order's data or the shop file. Then \
              requeue.",
-            "请把详情交给商城的开发人员，修正该订单的数据或商城配置文件，然后重新投递。",
-        ),
-        ParkReason::TradeMissing => (
+            "请把详情交给商城的开发人员，修正该订单的数据或商城配置文件，然后重新投递。";
+        ParkReason::TradeMissing if has_shop_file =>
             "Run `overdue doctor`: the credentials may be those of another account or mode. Also compare the trade \
              number that `trades` in the shop file returns with the gateway's. Then requeue.",
             "运行 `overdue doctor`：凭据可能属于其他账户或模式。再核对商城配置文件中 `trades` \
-             返回的商户单号是否与支付网关一致，然后重新投递。",
-        ),
-        ParkReason::IllegalTradeNo => (
+             返回的商户单号是否与支付网关一致，然后重新投递。";
+        ParkReason::IllegalTradeNo if has_shop_file =>
             "Correct the order's trade number in the shop, or `trades` in the shop file. Set `state = 'closed'` of \
              the wrong row in Overdue's table `payments`, then requeue.",
-            "修正商城中该订单的商户单号或商城配置文件中的 `trades`，将 Overdue 的 `payments` 表中错误的行设为 \
-             `state = 'closed'`，然后重新投递。",
-        ),
-        _ => return None,
-    })
-}
-
-fn for_service(reason: ParkReason) -> Option<Translations> {
-    Some(match reason {
+            "修正商城中该订单的商户单号或商城配置文件中的 `trades`，将 Overdue 的 `payments` 表中错误的行设为 `state \
+             = 'closed'`，然后重新投递。";
         ParkReason::UnreadableOrder
         | ParkReason::RefusedByDatabase
         | ParkReason::StaysLocked
-        | ParkReason::NotClosed => (
+        | ParkReason::NotClosed if has_service =>
             "Give the detail to the developer of the order service, whose log may have the cause. Requeue after the \
              fix.",
-            "请把详情交给订单服务的开发人员，结合服务日志排查原因，修复后重新投递。",
-        ),
-        ParkReason::TradeMissing => (
+            "请把详情交给订单服务的开发人员，结合服务日志排查原因，修复后重新投递。";
+        ParkReason::TradeMissing if has_service =>
             "Run `overdue doctor`: the credentials may be those of another account or mode. Also compare the trade \
              number that the order service reports with the gateway's. Then requeue.",
             "运行 `overdue doctor`：凭据可能属于其他账户或模式。再核对订单服务返回的商户单号是否与支付网关一致，\
-             然后重新投递。",
-        ),
-        ParkReason::IllegalTradeNo => (
+             然后重新投递。";
+        ParkReason::IllegalTradeNo if has_service =>
             "Correct the trade number that the order service reports. Set `state = 'closed'` of the wrong row in \
              Overdue's table `payments`, then requeue.",
-            "修正订单服务返回的商户单号，将 Overdue 的 `payments` 表中错误的行设为 `state = 'closed'`，然后重新投递。",
-        ),
-        _ => return None,
-    })
-}
+            "修正订单服务返回的商户单号，将 Overdue 的 `payments` 表中错误的行设为 `state = 'closed'`，然后重新投递。";
 
-/// Replaces the advice to change an order, which only the shop can do.
-fn for_remote_orders(reason: ParkReason) -> Option<Translations> {
-    Some(match reason {
-        ParkReason::UnknownOrder => (
+        // Only the shop can change such an order.
+        ParkReason::UnknownOrder if has_shop_file || has_service =>
             "Look the order up in the shop. If it exists, requeue; otherwise drop the message.",
-            "在商城中查找该订单：存在则重新投递，否则丢弃此异常消息。",
-        ),
-        ParkReason::RefundedAtGateway => (
+            "在商城中查找该订单：存在则重新投递，否则丢弃此异常消息。";
+        ParkReason::RefundedAtGateway if has_shop_file || has_service =>
             "If the shop keeps the remaining amount, accept the payment. Otherwise cancel the order in the shop, and \
              mark the payment as resolved. `overdue attention` lists it.",
-            "如果商城保留剩余款项，请接受这笔付款；否则在商城中取消订单，并将这笔付款标记为已处理。",
-        ),
-        ParkReason::AccountGone => (
+            "如果商城保留剩余款项，请接受这笔付款；否则在商城中取消订单，并将这笔付款标记为已处理。";
+        ParkReason::AccountGone if has_shop_file || has_service =>
             "Look the payment up in the records of the merchant account. If it was made, mark the order as paid in \
              the shop; otherwise cancel it there.",
-            "在该商户账户的记录中查找这笔付款：已付款则在商城中将订单标记为已支付，否则在商城中取消订单。",
-        ),
-        ParkReason::NothingToPay => (
+            "在该商户账户的记录中查找这笔付款：已付款则在商城中将订单标记为已支付，否则在商城中取消订单。";
+        ParkReason::NothingToPay if has_shop_file || has_service =>
             "Mark the order as paid or cancel it in the shop, then drop the message. Or correct its amount there, \
              then requeue.",
-            "在商城中将订单标记为已支付或取消订单，然后丢弃此异常消息；或在商城中修正金额，然后重新投递。",
-        ),
-        _ => return None,
-    })
-}
+            "在商城中将订单标记为已支付或取消订单，然后丢弃此异常消息；或在商城中修正金额，然后重新投递。";
 
-fn english(reason: ParkReason) -> &'static str {
-    match reason {
-        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => {
-            "Give the detail to the shop's developer, who must correct the data or the database rule that rejects it. \
-             Then requeue."
-        }
-        ParkReason::PaymentMismatch => {
-            "Look the order up to see the problem with its payment, then accept or return the payment. `overdue \
-             attention` lists it."
-        }
-        _ => reason.advice(),
-    }
-}
-
-fn chinese(reason: ParkReason) -> &'static str {
-    match reason {
         ParkReason::TooLarge
         | ParkReason::NotUtf8
         | ParkReason::NotCompressed
@@ -167,53 +126,69 @@ fn chinese(reason: ParkReason) -> &'static str {
         | ParkReason::TooManyOrders
         | ParkReason::IllegalOrderId
         | ParkReason::IllegalTimerId
-        | ParkReason::IllegalCommand => "修复发布方并由其重新发布，然后丢弃此异常消息。",
-        ParkReason::UnknownVersion | ParkReason::MalformedEntry => {
+        | ParkReason::IllegalCommand =>
+            reason.advice(),
+            "修复发布方并由其重新发布，然后丢弃此异常消息。";
+        ParkReason::UnknownVersion | ParkReason::MalformedEntry =>
+            reason.advice(),
             "如果消息体是商城自有的对象，在 worker 的 `OVERDUE_ORDER_ID_FIELD` 中配置订单号字段，然后重新投递；\
-             否则修复发布方并由其重新发布，再丢弃此异常消息。"
-        }
-        ParkReason::JavaSerialized => {
+             否则修复发布方并由其重新发布，再丢弃此异常消息。";
+        ParkReason::JavaSerialized =>
+            reason.advice(),
             "让发布方以文本发送订单号（Spring：`convertAndSend(exchange, key, id.toString())`）并重新发布，\
-             然后丢弃此异常消息。"
-        }
-        ParkReason::UnknownKind => {
-            "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此异常消息。"
-        }
-        ParkReason::Unroutable => "运行 `overdue topology declare`，或修正发布方路由键中的延迟队列，然后重新投递。",
-        ParkReason::DeliveryLimit => "在 worker 日志中查找崩溃原因，修复后重新投递。",
-        ParkReason::UnknownOrder => "确认订单是否已提交到数据库：已提交则重新投递，否则丢弃。",
-        ParkReason::UnknownTimer => "确认定时器是否已设置（`overdue timer show`）：待触发则重新投递，否则丢弃。",
-        ParkReason::UnexpectedTimer => {
+             然后丢弃此异常消息。";
+        ParkReason::UnknownKind =>
+            reason.advice(),
+            "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此异常消息。";
+        ParkReason::Unroutable =>
+            reason.advice(),
+            "运行 `overdue topology declare`，或修正发布方路由键中的延迟队列，然后重新投递。";
+        ParkReason::DeliveryLimit => reason.advice(), "在 worker 日志中查找崩溃原因，修复后重新投递。";
+        ParkReason::UnknownOrder => reason.advice(), "确认订单是否已提交到数据库：已提交则重新投递，否则丢弃。";
+        ParkReason::UnknownTimer =>
+            reason.advice(),
+            "确认定时器是否已设置（`overdue timer show`）：待触发则重新投递，否则丢弃。";
+        ParkReason::UnexpectedTimer =>
+            reason.advice(),
             "在所有进程的 `OVERDUE_TIMER_KINDS` 中加入该类型，然后重新投递；如果是拼写错误，设置正确的定时器，\
-             取消此定时器（`overdue timer cancel`），再丢弃异常消息。"
-        }
-        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase => {
-            "请把详情交给商城的开发人员，修正数据或拒绝该数据的数据库规则，然后重新投递。"
-        }
-        ParkReason::StaysLocked => "找到锁住该订单或其库存的会话，或执行过慢的触发器，处理后重新投递。",
-        ParkReason::NotClosed => "找到阻止该行更新的触发器或策略，处理后重新投递。",
-        ParkReason::PaymentUnknown => {
-            "查看支付网关上的交易和历次尝试。如果网关拒绝关单，请根据详情中的原因在网关上结束该交易。然后重新投递。"
-        }
-        ParkReason::PaymentMismatch => "打开订单查看这笔付款的问题，然后接受或退还付款。",
-        ParkReason::RefundedAtGateway => {
-            "如果商城保留剩余款项，请接受这笔付款；否则取消订单，并将这笔付款标记为已处理。"
-        }
-        ParkReason::AccountGone => {
-            "在该商户账户的记录中查找这笔付款：已付款则延长订单的支付期限并将其标记为已支付，否则取消订单\
-             （`overdue order cancel`）。"
-        }
-        ParkReason::TradeMissing => {
-            "运行 `overdue doctor`：凭据可能属于其他账户或模式。若商户单号有误，将 `payments` 表中该行设为 \
-             `state = 'closed'`，插入正确的行。然后重新投递。"
-        }
-        ParkReason::IllegalTradeNo => "将 `payments` 表中错误的行设为 `state = 'closed'`，插入正确的行，然后重新投递。",
-        ParkReason::NothingToPay => {
-            "将订单标记为已支付或取消订单，然后丢弃此异常消息；或修正订单的金额或支付网关，然后重新投递。"
-        }
-        ParkReason::EventTooLarge => "缩短事件内容，人工通知订阅方，然后丢弃此异常消息。",
-        ParkReason::WebhookExhausted => "确认端点恢复正常，然后重新投递（`overdue parked requeue --endpoint NAME`）。",
-        ParkReason::WebhookRefused => "在端点日志中查找拒收原因，修复后重新投递，或丢弃。",
+             取消此定时器（`overdue timer cancel`），再丢弃异常消息。";
+        ParkReason::UnreadableOrder | ParkReason::RefusedByDatabase =>
+            "Give the detail to the shop's developer, who must correct the data or the database rule that rejects \
+             it. Then requeue.",
+            "请把详情交给商城的开发人员，修正数据或拒绝该数据的数据库规则，然后重新投递。";
+        ParkReason::StaysLocked =>
+            reason.advice(),
+            "找到锁住该订单或其库存的会话，或执行过慢的触发器，处理后重新投递。";
+        ParkReason::NotClosed => reason.advice(), "找到阻止该行更新的触发器或策略，处理后重新投递。";
+        ParkReason::PaymentUnknown =>
+            reason.advice(),
+            "查看支付网关上的交易和历次尝试。如果网关拒绝关单，请根据详情中的原因在网关上结束该交易。然后重新投递。";
+        ParkReason::PaymentMismatch =>
+            "Look the order up to see the problem with its payment, then accept or return the payment. `overdue \
+             attention` lists it.",
+            "打开订单查看这笔付款的问题，然后接受或退还付款。";
+        ParkReason::RefundedAtGateway =>
+            reason.advice(),
+            "如果商城保留剩余款项，请接受这笔付款；否则取消订单，并将这笔付款标记为已处理。";
+        ParkReason::AccountGone =>
+            reason.advice(),
+            "在该商户账户的记录中查找这笔付款：已付款则延长订单的支付期限并将其标记为已支付，否则取消订单（`overdue \
+             order cancel`）。";
+        ParkReason::TradeMissing =>
+            reason.advice(),
+            "运行 `overdue doctor`：凭据可能属于其他账户或模式。若商户单号有误，将 `payments` 表中该行设为 `state = \
+             'closed'`，插入正确的行。然后重新投递。";
+        ParkReason::IllegalTradeNo =>
+            reason.advice(),
+            "将 `payments` 表中错误的行设为 `state = 'closed'`，插入正确的行，然后重新投递。";
+        ParkReason::NothingToPay =>
+            reason.advice(),
+            "将订单标记为已支付或取消订单，然后丢弃此异常消息；或修正订单的金额或支付网关，然后重新投递。";
+        ParkReason::EventTooLarge => reason.advice(), "缩短事件内容，人工通知订阅方，然后丢弃此异常消息。";
+        ParkReason::WebhookExhausted =>
+            reason.advice(),
+            "确认端点恢复正常，然后重新投递（`overdue parked requeue --endpoint NAME`）。";
+        ParkReason::WebhookRefused => reason.advice(), "在端点日志中查找拒收原因，修复后重新投递，或丢弃。";
     }
 }
 
@@ -244,7 +219,11 @@ mod tests {
                 let text = all_advice(location.clone(), false, language);
 
                 for (other, english, chinese) in &locations {
-                    let term = language.choose(english, chinese);
+                    let term = if language == Language::English {
+                        english
+                    } else {
+                        chinese
+                    };
                     assert_eq!(text.contains(term), other == location, "{term} at {location:?}");
                 }
             }

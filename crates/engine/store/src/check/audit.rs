@@ -11,6 +11,7 @@ use serde::Serialize;
 use tokio_postgres::Transaction;
 
 use self::rules::Rule;
+pub use self::rules::RuleName;
 use super::balance::{Balance, BalancePeriod, balances};
 use crate::StoreError;
 use crate::money::group::unbalanced_orders;
@@ -81,7 +82,7 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
 
     let (balances, balance_period) = balances(&transaction, grace).await?;
     checks.push(Check {
-        name: "payments_balance",
+        name: RuleName::PaymentsBalance.into(),
         rule: "every received payment has an outcome",
         violations: balances.iter().map(|balance| balance.unexplained).sum(),
         examples: balances
@@ -93,7 +94,7 @@ pub async fn audit(client: &Client, grace: Duration) -> Result<Audit, StoreError
 
     let mut unbalanced = unbalanced_orders(&transaction, grace).await?;
     checks.push(Check {
-        name: "groups_balance",
+        name: RuleName::GroupsBalance.into(),
         rule: "the payments that the shop holds match its paid orders, or the difference is explained or listed \
                (`overdue order check` lists it)",
         violations: bigint(unbalanced.len()),
@@ -130,7 +131,7 @@ async fn check_rule(snapshot: &Transaction<'_>, rule: &Rule, grace: Duration) ->
     let row = snapshot.query_one(&query, &[&grace.as_secs_f64(), &reasons]).await?;
 
     Ok(Check {
-        name: rule.name,
+        name: rule.name.into(),
         rule: rule.description,
         violations: row.try_get("violations")?,
         examples: row.try_get("examples")?,

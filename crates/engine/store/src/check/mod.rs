@@ -13,7 +13,7 @@ mod clocks;
 mod held_orders;
 mod slow_lookups;
 
-pub use self::audit::{AUDIT_GRACE, Audit, Check, audit};
+pub use self::audit::{AUDIT_GRACE, Audit, Check, RuleName, audit};
 pub use self::balance::{Balance, BalancePeriod};
 pub use self::clocks::clock_difference;
 pub use self::held_orders::{count_held_orders, held_orders_finding, is_time_zone_in_doubt};

@@ -97,8 +97,11 @@ async fn assignment(request: &ActionRequest, layout: &Layout, item: &AttentionIt
     let label = helpdesk.numbers(&[&order.id]).await.remove(&order.id);
 
     let mut facts = payment_facts(layout, item, item.amount());
-    facts.push((layout.texts.order, label.unwrap_or_else(|| order.id.clone())));
-    facts.push((layout.attention_texts().order_amount, order.amount.in_main_unit(number)));
+    facts.push((layout.texts.order(), label.unwrap_or_else(|| order.id.clone())));
+    facts.push((
+        layout.attention_texts().order_amount(),
+        order.amount.in_main_unit(number),
+    ));
 
     let fields = vec![("order", order.id)];
     Ok(Details { facts, fields })
@@ -110,11 +113,11 @@ async fn dismissal(request: &ActionRequest, layout: &Layout, item: &AttentionIte
     let count: i64 = totals.iter().map(|total| total.count).sum();
 
     let texts = layout.attention_texts();
-    let mut facts = vec![(texts.day, day.to_string()), (texts.payment_count, number(count))];
+    let mut facts = vec![(texts.day(), day.to_string()), (texts.payment_count(), number(count))];
     for total in &totals {
         let sum = money(total.amount_minor, &total.currency);
         facts.push((
-            layout.texts.amount,
+            layout.texts.amount(),
             format!("{sum} · {}", layout.locale().gateway(&total.gateway)),
         ));
     }
@@ -138,21 +141,21 @@ fn decision(request: &ActionRequest, layout: &Layout, item: &AttentionItem, offe
 
     details
         .facts
-        .extend(item.order_label().map(|label| (layout.texts.order, label.to_owned())));
+        .extend(item.order_label().map(|label| (layout.texts.order(), label.to_owned())));
     details.facts.extend(payment_facts(layout, item, amount));
     Ok(details)
 }
 
 fn payment_facts(layout: &Layout, item: &AttentionItem, amount: Option<Money>) -> Vec<(&'static str, String)> {
     let texts = layout.texts;
-    let amount = amount.map_or_else(|| texts.not_known.to_owned(), |amount| amount.in_main_unit(number));
+    let amount = amount.map_or_else(|| texts.not_known().to_owned(), |amount| amount.in_main_unit(number));
 
-    let mut facts = vec![(texts.amount, amount)];
+    let mut facts = vec![(texts.amount(), amount)];
     facts.extend(
         item.trade()
-            .map(|(gateway, _)| (texts.gateway, layout.locale().gateway(gateway).to_owned())),
+            .map(|(gateway, _)| (texts.gateway(), layout.locale().gateway(gateway).to_owned())),
     );
-    facts.extend(item.transaction_id().map(|id| (texts.transaction, id.to_owned())));
+    facts.extend(item.transaction_id().map(|id| (texts.transaction(), id.to_owned())));
     facts
 }
 

@@ -36,9 +36,9 @@ impl ActionsPage {
     fn role(&self, row: &ActionRow) -> &'static str {
         let texts = self.layout.texts;
         if row.action.role == Role::Act.as_str() {
-            texts.may_act
+            texts.may_act()
         } else {
-            texts.may_look
+            texts.may_look()
         }
     }
 

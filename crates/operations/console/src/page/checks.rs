@@ -10,7 +10,7 @@ use crate::console::{Console, ConsoleState};
 use crate::format::{duration_in, encode, order_path, plain};
 use crate::layout::{Layout, render};
 use crate::queries::Checks;
-use crate::text::check_rule;
+use crate::text::audit;
 
 #[derive(Template)]
 #[template(path = "doctor.html")]
@@ -71,8 +71,13 @@ pub(crate) async fn audit(console: ConsoleState, layout: Layout) -> Response {
     let is_running = is_running(&layout, "audit.run");
 
     if let Some(report) = &mut report {
+        let texts = audit::Texts::of(layout.language());
+
         for check in &mut report.checks {
-            check.rule = check_rule(&check.name, &check.rule, layout.request.language).to_owned();
+            // The report may be from a version with other rules.
+            if let Ok(name) = check.name.parse() {
+                check.rule = texts.rule(name, &check.rule).to_owned();
+            }
         }
     }
 

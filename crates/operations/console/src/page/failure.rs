@@ -45,7 +45,7 @@ pub(crate) fn no_access(
         language,
         root: to_root(path),
         status,
-        title: Texts::of(language).denied_title,
+        title: Texts::of(language).denied_title(),
         reason,
         detail,
     };
@@ -54,7 +54,7 @@ pub(crate) fn no_access(
 
 /// Returns the page for an action that the user may not run.
 pub(crate) async fn denied(console: &Console, request: PageRequest, reason: &ActionError, message: &str) -> Response {
-    let title = request.texts().denied_title;
+    let title = request.texts().denied_title();
     let text = reason.text(request.language);
     page(
         StatusCode::FORBIDDEN,
@@ -76,7 +76,7 @@ pub(crate) async fn failed(
     message: &str,
     back: &str,
 ) -> Response {
-    let title = request.texts().failed_title;
+    let title = request.texts().failed_title();
     let text = reason.text(request.language);
     page(
         StatusCode::CONFLICT,
@@ -91,8 +91,8 @@ pub(crate) async fn failed(
 }
 
 pub(crate) async fn not_found(console: &Console, request: PageRequest) -> Response {
-    let title = request.texts().not_found_title;
-    let reason = request.texts().not_found;
+    let title = request.texts().not_found_title();
+    let reason = request.texts().not_found();
     page(
         StatusCode::NOT_FOUND,
         console,

@@ -12,13 +12,13 @@ use crate::format::{money, plain};
 use crate::layout::{Layout, render};
 use crate::queries::{PeriodResult, Results, StatementProgress};
 use crate::snapshot::LastResponse;
-use crate::text::{fill, home};
+use crate::text::home;
 
 #[derive(Template)]
 #[template(path = "home.html")]
 struct HomePage {
     layout: Layout,
-    texts: &'static home::Texts,
+    texts: home::Texts,
     has_broker: bool,
     attention: LastResponse<AttentionPage>,
     /// Results of today and of 30 days.
@@ -99,15 +99,15 @@ impl HomePage {
             && self.layout.outages().is_empty();
 
         if !is_known {
-            Some(("bad", self.texts.unknown))
+            Some(("bad", self.texts.unknown()))
         } else if !self.items().is_empty() || self.has_faults() {
             None
         } else if self.is_reconciliation_behind() {
-            Some(("plain", self.texts.unreconciled))
+            Some(("plain", self.texts.unreconciled()))
         } else if self.has_broker {
-            Some(("good", self.texts.all_clear))
+            Some(("good", self.texts.all_clear()))
         } else {
-            Some(("plain", self.texts.no_broker))
+            Some(("plain", self.texts.no_broker()))
         }
     }
 
@@ -132,20 +132,31 @@ impl HomePage {
             return Vec::new();
         }
 
-        let card = |title, help, caveat, of: fn(&Results) -> &PeriodResult| ResultCard {
-            title,
-            help,
-            figures: [Figure::new(texts.today, of(today)), Figure::new(texts.month, of(month))],
-            caveat: of(month)
-                .incomplete_before
-                .map(|at| fill(caveat, &[&self.layout.locale.time(at)])),
-        };
+        let card =
+            |title, help, caveat: fn(home::Texts, String) -> String, of: fn(&Results) -> &PeriodResult| ResultCard {
+                title,
+                help,
+                figures: [
+                    Figure::new(texts.today(), of(today)),
+                    Figure::new(texts.month(), of(month)),
+                ],
+                caveat: of(month)
+                    .incomplete_before
+                    .map(|at| caveat(texts, self.layout.locale.time(at))),
+            };
         vec![
-            card(texts.closed, texts.closed_help, texts.uncounted, |all| &all.closed),
-            card(texts.recovered, texts.recovered_help, texts.uncounted, |all| {
-                &all.recovered
+            card(texts.closed(), texts.closed_help(), home::Texts::uncounted, |all| {
+                &all.closed
             }),
-            card(texts.refunded, texts.refunded_help, texts.pruned, |all| &all.refunded),
+            card(
+                texts.recovered(),
+                texts.recovered_help(),
+                home::Texts::uncounted,
+                |all| &all.recovered,
+            ),
+            card(texts.refunded(), texts.refunded_help(), home::Texts::pruned, |all| {
+                &all.refunded
+            }),
         ]
     }
 
@@ -153,11 +164,11 @@ impl HomePage {
     fn status(&self, progress: &StatementProgress) -> Option<(&'static str, &'static str)> {
         match progress.status {
             StatementStatus::On if progress.last_day.is_some() => None,
-            StatementStatus::On => Some(("help", self.texts.no_day)),
-            StatementStatus::Behind => Some(("tag warn", self.texts.behind)),
-            StatementStatus::Off => Some(("help", self.texts.off)),
-            StatementStatus::DryRun => Some(("help", self.texts.paused)),
-            StatementStatus::Unsupported => Some(("help", self.texts.unsupported)),
+            StatementStatus::On => Some(("help", self.texts.no_day())),
+            StatementStatus::Behind => Some(("tag warn", self.texts.behind())),
+            StatementStatus::Off => Some(("help", self.texts.off())),
+            StatementStatus::DryRun => Some(("help", self.texts.paused())),
+            StatementStatus::Unsupported => Some(("help", self.texts.unsupported())),
         }
     }
 }
@@ -182,10 +193,12 @@ mod tests {
     use crate::samples::{database, layout, queues, responding, unreachable_server};
     use crate::text::Language;
 
+    const EN: home::Texts = home::Texts::of(Language::English);
+
     fn healthy() -> HomePage {
         HomePage {
             layout: layout(Language::English, responding(database()), responding(queues())),
-            texts: &home::EN,
+            texts: EN,
             has_broker: true,
             attention: responding(AttentionPage {
                 items: Vec::new(),
@@ -198,7 +211,7 @@ mod tests {
 
     #[test]
     fn all_is_clear_only_if_everything_was_read() {
-        assert!(healthy().to_string().contains(home::EN.all_clear));
+        assert!(healthy().to_string().contains(EN.all_clear()));
 
         let faults: [fn(&mut HomePage); 7] = [
             |page| page.layout.snapshot.database = LastResponse::default(),
@@ -212,7 +225,7 @@ mod tests {
         for (index, fault) in faults.into_iter().enumerate() {
             let mut page = healthy();
             fault(&mut page);
-            assert!(!page.to_string().contains(home::EN.all_clear), "{index}");
+            assert!(!page.to_string().contains(EN.all_clear()), "{index}");
         }
     }
 
@@ -224,7 +237,7 @@ mod tests {
         page.layout.snapshot.database = responding(database);
 
         assert!(page.cards().is_empty());
-        assert!(page.to_string().contains(home::EN.dry_run_report));
+        assert!(page.to_string().contains(EN.dry_run_report()));
 
         let mut month = Results::default();
         month.closed.totals.count = 1;

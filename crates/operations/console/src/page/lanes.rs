@@ -68,11 +68,11 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let mut queues: Vec<&QueueState> = layout.snapshot.queues.value().into_iter().flatten().collect();
     queues.sort_by_key(|queue| (queue.ttl_ms().or_else(|| ttl_by_name(&queue.name)), queue.name.clone()));
 
-    let mut due = Group::new(layout.texts.due_queues);
-    let mut own_lanes = Group::new(layout.texts.lanes_ours);
-    let mut foreign_lanes = Group::new(layout.texts.lanes_foreign);
-    let mut webhooks = Group::new(layout.texts.endpoint_queues);
-    let mut others = Group::new(layout.texts.other_queues);
+    let mut due = Group::new(layout.texts.due_queues());
+    let mut own_lanes = Group::new(layout.texts.lanes_ours());
+    let mut foreign_lanes = Group::new(layout.texts.lanes_foreign());
+    let mut webhooks = Group::new(layout.texts.endpoint_queues());
+    let mut others = Group::new(layout.texts.other_queues());
 
     for queue in queues {
         let is_own_lane = queue.name.starts_with(OWN_LANES);
@@ -100,9 +100,9 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     groups.retain(|group| !group.rows.is_empty() || !group.empty.is_empty());
 
     let source = if by_management {
-        layout.texts.by_management
+        layout.texts.by_management()
     } else {
-        layout.texts.by_amqp
+        layout.texts.by_amqp()
     };
     render(&LanesPage {
         source,

@@ -14,7 +14,7 @@ use crate::text::pause::Texts;
 #[template(path = "pause.html")]
 struct PausePage {
     layout: Layout,
-    texts: &'static Texts,
+    texts: Texts,
     /// Action that can succeed now.
     offer: Result<Option<Action>>,
 }

@@ -10,7 +10,6 @@ use time::OffsetDateTime;
 use crate::console::ConsoleState;
 use crate::format::duration_in;
 use crate::layout::{Layout, render};
-use crate::text::names;
 
 #[derive(Template)]
 #[template(path = "processes.html")]
@@ -47,7 +46,7 @@ impl ProcessesPage {
             .counters
             .iter()
             .filter(|(_, count)| **count > 0)
-            .map(|(name, count)| format!("{} {}", names::counter(name, self.layout.language()), number(*count)))
+            .map(|(name, count)| format!("{} {}", self.layout.names().counter(name), number(*count)))
             .collect();
 
         if counters.is_empty() {

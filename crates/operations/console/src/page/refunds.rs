@@ -62,18 +62,18 @@ impl RefundsPage {
         let texts = self.layout.attention_texts();
 
         match refund.status {
-            RecordStatus::Requested => texts.refund_requested,
-            RecordStatus::Processing => texts.refund_processing,
-            RecordStatus::Refunded => texts.refund_succeeded,
-            RecordStatus::NeedsOperator => texts.refund_needs_operator,
-            RecordStatus::Resolved(_) => texts.refund_resolved,
+            RecordStatus::Requested => texts.refund_requested(),
+            RecordStatus::Processing => texts.refund_processing(),
+            RecordStatus::Refunded => texts.refund_succeeded(),
+            RecordStatus::NeedsOperator => texts.refund_needs_operator(),
+            RecordStatus::Resolved(_) => texts.refund_resolved(),
         }
     }
 
     fn amount(&self, refund: &RefundRecord) -> String {
         match refund.amount() {
             Some(amount) => money(amount.minor, &amount.currency),
-            None => self.layout.texts.not_known.to_owned(),
+            None => self.layout.texts.not_known().to_owned(),
         }
     }
 

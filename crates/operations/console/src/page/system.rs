@@ -78,9 +78,9 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 
 fn latencies(database: &DatabaseState, layout: &Layout) -> Vec<Latency> {
     let periods = [
-        (layout.texts.span_1, 1),
-        (layout.texts.span_5, 5),
-        (layout.texts.span_60, i64::from(MINUTES)),
+        (layout.texts.span_1(), 1),
+        (layout.texts.span_5(), 5),
+        (layout.texts.span_60(), i64::from(MINUTES)),
     ];
     periods
         .map(|(period, minutes)| latency(database, layout, period, minutes))
@@ -149,17 +149,17 @@ fn pending(database: &DatabaseState, layout: &Layout) -> Vec<PendingCount> {
     };
 
     vec![
-        orders(texts.due_in_minutes, overview.due_in_minutes, "due-5m"),
-        orders(texts.due_in_an_hour, overview.due_in_an_hour, "due-1h"),
-        row(texts.timers_due, count(overview.timers_due, texts), None),
-        row(texts.buffered_orders, number(buffered), None),
+        orders(texts.due_in_minutes(), overview.due_in_minutes, "due-5m"),
+        orders(texts.due_in_an_hour(), overview.due_in_an_hour, "due-1h"),
+        row(texts.timers_due(), count(overview.timers_due, texts), None),
+        row(texts.buffered_orders(), number(buffered), None),
         row(
-            texts.outbox_timeouts,
+            texts.outbox_timeouts(),
             count(overview.timeouts.count, texts),
             overview.timeouts.oldest,
         ),
         row(
-            texts.outbox_events,
+            texts.outbox_events(),
             count(overview.events.count, texts),
             overview.events.oldest,
         ),

@@ -48,9 +48,9 @@ async fn load(console: &Console, filter: &TimerFilter) -> Result<Vec<Timer>> {
 impl TimersPage {
     fn state(&self, timer: &Timer) -> &'static str {
         match timer.state {
-            TimerState::Armed => self.layout.texts.timer_armed,
-            TimerState::Fired => self.layout.texts.timer_fired,
-            TimerState::Cancelled => self.layout.texts.timer_cancelled,
+            TimerState::Armed => self.layout.texts.timer_armed(),
+            TimerState::Fired => self.layout.texts.timer_fired(),
+            TimerState::Cancelled => self.layout.texts.timer_cancelled(),
         }
     }
 }

@@ -13,21 +13,21 @@ use crate::format::{duration_in, plain};
 use crate::layout::{Layout, render};
 use crate::page::order_numbers::OrderNumbers;
 use crate::report_cache::LastReport;
-use crate::text::{self, fill};
+use crate::text::watch::Texts;
 
 #[derive(Template)]
 #[template(path = "watch.html")]
 struct WatchPage {
     layout: Layout,
     numbers: OrderNumbers,
-    texts: &'static text::watch::Texts,
+    texts: Texts,
     report: LastReport,
 }
 
 pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let layout = layout.without_refresh();
     let report = console.watch_report.get(console.context.checks.watch()).await;
-    let texts = text::watch::Texts::of(layout.language());
+    let texts = Texts::of(layout.language());
 
     let mut page = WatchPage {
         layout,
@@ -61,25 +61,20 @@ impl WatchPage {
     /// Returns the name of an order's status in the shop.
     fn status<'a>(&self, status: &'a str) -> &'a str {
         match status {
-            "deleted" => self.texts.deleted,
-            "unknown" => self.layout.texts.not_known,
+            "deleted" => self.texts.deleted(),
+            "unknown" => self.layout.texts.not_known(),
             _ => self.layout.texts.order_status(status),
         }
-    }
-
-    /// Inserts a formatted number into a label.
-    fn count(&self, text: &str, count: &i64) -> String {
-        fill(text, &[&number(*count)])
     }
 
     fn pending(&self, pending: &PendingOrders) -> String {
         let seen = number(pending.seen);
         let in_shop = pending
             .in_shop
-            .map_or_else(|| self.layout.texts.not_known.to_lowercase(), number);
+            .map_or_else(|| self.layout.texts.not_known().to_lowercase(), number);
         let with_timeout = number(pending.with_timeout);
 
-        fill(self.texts.pending, &[&seen, &in_shop, &with_timeout])
+        self.texts.pending(&seen, &in_shop, &with_timeout)
     }
 
     /// Describes what the switch from watching to closing has done with the overdue orders, or would do now: recent
@@ -90,23 +85,18 @@ impl WatchPage {
         if let Some(closed) = report.period.closed_at_once
             && let Some(on_hold) = report.period.held
         {
-            return Some(fill(texts.switched, &[&number(closed), &number(on_hold)]));
+            return Some(texts.switched(number(closed), number(on_hold)));
         }
 
         let pending = report.pending.as_ref()?;
-        Some(fill(
-            texts.switch_now,
-            &[&number(pending.close_at_once), &number(pending.held)],
-        ))
+        Some(texts.switch_now(number(pending.close_at_once), number(pending.held)))
     }
 
     /// Formats the median, the 99th percentile and the maximum.
     fn delays(&self, delays: &Delays) -> String {
         let text = |seconds| self.seconds(seconds);
-        fill(
-            self.texts.delays,
-            &[&text(delays.p50_s), &text(delays.p99_s), &text(delays.max_s)],
-        )
+        self.texts
+            .delays(text(delays.p50_s), text(delays.p99_s), text(delays.max_s))
     }
 
     fn seconds(&self, seconds: f64) -> String {
@@ -120,23 +110,20 @@ impl WatchPage {
     fn missed(&self, missed: &MissedByShop) -> Vec<String> {
         let texts = self.texts;
         if missed.payments == 0 {
-            return vec![texts.none_missed.to_owned()];
+            return vec![texts.none_missed().to_owned()];
         }
 
         let sums: Vec<String> = missed.amounts().map(|sum| sum.in_main_unit(number)).collect();
-        let mut lines = vec![fill(
-            texts.missed,
-            &[&number(missed.payments), &plain(&sums.join(" + "))],
-        )];
+        let mut lines = vec![texts.missed(number(missed.payments), plain(&sums.join(" + ")))];
 
         for (text, outcome) in [
-            (texts.missed_recorded, missed.recorded),
-            (texts.missed_ended, missed.ended),
-            (texts.missed_waiting, missed.waiting),
+            (texts.missed_recorded(number(missed.recorded.payments)), missed.recorded),
+            (texts.missed_ended(number(missed.ended.payments)), missed.ended),
+            (texts.missed_waiting(number(missed.waiting.payments)), missed.waiting),
         ] {
             if let Some(Delays { p50_s, max_s, .. }) = outcome.waits {
-                let waits = fill(texts.waits, &[&self.seconds(p50_s), &self.seconds(max_s)]);
-                lines.push(format!("{} {waits}", self.count(text, &outcome.payments)));
+                let waits = texts.waits(self.seconds(p50_s), self.seconds(max_s));
+                lines.push(format!("{text} {waits}"));
             }
         }
 
@@ -145,40 +132,44 @@ impl WatchPage {
 
     /// Returns the groups of orders for which Overdue's decision differs from what happened in the shop, each with its
     /// heading.
-    fn differences<'a>(&self, report: &'a Report) -> [(&'static str, &'a OrderGroup); 7] {
-        let texts = self.texts;
+    fn differences<'a>(&self, report: &'a Report) -> [(String, &'a OrderGroup); 7] {
+        let headed = |heading, group| self.headed(heading, group);
         let comparison = &report.comparison;
 
         [
-            (texts.never_closed, &comparison.never_closed),
-            (texts.closed_although_paid, &comparison.closed_although_paid),
-            (texts.paid_after_close, &comparison.paid_after_close),
-            (texts.cancelled_with_payment, &comparison.cancelled_with_payment),
-            (texts.paid_around_close, &comparison.paid_around_close),
-            (texts.paid_afterwards, &comparison.paid_afterwards),
-            (texts.missed_payments, &comparison.missed_payments),
+            headed(Texts::never_closed, &comparison.never_closed),
+            headed(Texts::closed_although_paid, &comparison.closed_although_paid),
+            headed(Texts::paid_after_close, &comparison.paid_after_close),
+            headed(Texts::cancelled_with_payment, &comparison.cancelled_with_payment),
+            headed(Texts::paid_around_close, &comparison.paid_around_close),
+            headed(Texts::paid_afterwards, &comparison.paid_afterwards),
+            headed(Texts::missed_payments, &comparison.missed_payments),
         ]
     }
 
     /// Returns the groups of orders that could not be settled in time, unless they are empty.
-    fn unsettled<'a>(&self, report: &'a Report) -> Vec<(&'static str, &'a OrderGroup)> {
-        let texts = self.texts;
+    fn unsettled<'a>(&self, report: &'a Report) -> Vec<(String, &'a OrderGroup)> {
+        let headed = |heading, group| self.headed(heading, group);
         let comparison = &report.comparison;
 
         let groups = [
-            (texts.without_timeout, &comparison.without_timeout),
-            (texts.would_park, &comparison.would_park),
-            (texts.unanswered, &comparison.unanswered),
-            (texts.undecided, &comparison.undecided),
+            headed(Texts::without_timeout, &comparison.without_timeout),
+            headed(Texts::would_park, &comparison.would_park),
+            headed(Texts::unanswered, &comparison.unanswered),
+            headed(Texts::undecided, &comparison.undecided),
         ];
         groups.into_iter().filter(|(_, group)| group.count > 0).collect()
+    }
+
+    fn headed<'a>(&self, heading: fn(Texts, String) -> String, group: &'a OrderGroup) -> (String, &'a OrderGroup) {
+        (heading(self.texts, number(group.count)), group)
     }
 
     /// Returns the payment of an order, without its time.
     fn details(&self, order: &WatchedOrder) -> String {
         let late = order
             .paid_late_by()
-            .map(|late| fill(self.texts.late_by, &[&duration_in(late, self.layout.language())]));
+            .map(|late| self.texts.late_by(duration_in(late, self.layout.language())));
         let amount = order.amount().map(|amount| amount.in_main_unit(number));
         let gateway = order
             .gateway
@@ -193,11 +184,11 @@ impl WatchPage {
     /// Returns the reason why the stock sample has no changes to list, if it has none.
     fn without_changes(&self, sample: &StockSample) -> Option<&'static str> {
         match sample {
-            StockSample::Changes(changes) => changes.is_empty().then_some(self.texts.no_items),
-            StockSample::NoOrders => Some(self.texts.no_sample),
-            StockSample::InService => Some(self.texts.stock_in_service),
-            StockSample::InHook => Some(self.texts.stock_in_hook),
-            StockSample::Failed => Some(self.texts.sample_failed),
+            StockSample::Changes(changes) => changes.is_empty().then_some(self.texts.no_items()),
+            StockSample::NoOrders => Some(self.texts.no_sample()),
+            StockSample::InService => Some(self.texts.stock_in_service()),
+            StockSample::InHook => Some(self.texts.stock_in_hook()),
+            StockSample::Failed => Some(self.texts.sample_failed()),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Texts of the list of problems, and of the confirmation of a decision.
 
+use helpdesk::texts;
+
 texts! {
     nothing: "No payment, refund or message waits for a decision.", "没有等待人工处理的付款、退款或消息。";
     no_more: "There are no further problems.", "后面没有更多问题了。";
@@ -12,7 +14,7 @@ texts! {
 
     // The form of a row.
     note: "Note (required for a decision)", "处理说明（作决定时必填）";
-    rest: "Amount that is left, in {}", "剩余金额（{}）";
+    rest(currency): "Amount that is left, in {currency}", "剩余金额（{currency}）";
     order_to_assign: "Order to assign it to", "要关联的订单";
     check: "Check the shop now", "立即核对商城";
     accept: "Accept the payment", "接受付款";
@@ -23,7 +25,7 @@ texts! {
     dismiss: "Dismiss the whole day", "忽略当天全部";
 
     // The confirmation.
-    confirm: "Confirm: {}", "确认{}";
+    confirm(action): "Confirm: {action}", "确认{action}";
     order_amount: "Amount of the order", "订单金额";
     day: "Day of the statement", "账单日期";
     payment_count: "Number of payments", "付款笔数";

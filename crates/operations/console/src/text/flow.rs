@@ -1,5 +1,7 @@
 //! Texts of the diagram on the system page.
 
+use helpdesk::texts;
+
 texts! {
     title: "Order flow", "订单流转";
 
@@ -16,9 +18,11 @@ texts! {
     per_second: "per second, last minute or two", "每秒，最近一两分钟";
 
     // Notes below a figure.
-    outbox_kinds: "timeouts: {}, event rows: {}", "超时消息 {}，事件行 {}";
-    oldest: "oldest: {}", "最早：{}前";
-    due: "in the due queue: {}", "到期队列：{} 条消息";
+    outbox_kinds(timeouts, events):
+        "timeouts: {timeouts}, event rows: {events}",
+        "超时消息 {timeouts}，事件行 {events}";
+    oldest(age): "oldest: {age}", "最早：{age}前";
+    due(count): "in the due queue: {count}", "到期队列：{count} 条消息";
     outdated: "old figure: no response now", "旧数据：当前无响应";
 
     // Longest wait in the lanes of a bar.
@@ -37,7 +41,7 @@ texts! {
     no_worker: "No worker reports it", "没有 worker 上报";
     no_gateway: "No gateway: the shop records payments", "未配置支付网关：由商城记录支付";
     in_shop: "Orders are in the shop's service", "订单存储在商城服务中";
-    in_shop_rows: "other rows: {}", "其他行：{}";
+    in_shop_rows(count): "other rows: {count}", "其他行：{count}";
 
     // Marks of problems.
     mark_outbox: "backlog: over a minute old", "积压超过一分钟";
@@ -48,7 +52,7 @@ texts! {
     mark_no_consumer: "queue has no consumer", "队列没有消费者";
     mark_stuck: "expired messages are stuck", "过期消息滞留";
     mark_paused: "closing is paused", "自动关单已暂停";
-    mark_overdue: "past the deadline: {}", "超时未关闭：{}";
-    mark_gateway: "{}: circuit breaker open", "{}：已熔断";
+    mark_overdue(count): "past the deadline: {count}", "超时未关闭：{count}";
+    mark_gateway(gateway): "{gateway}: circuit breaker open", "{gateway}：已熔断";
     mark_parked: "needs an operator", "待人工处理";
 }

@@ -1,5 +1,7 @@
 //! Texts of the start page.
 
+use helpdesk::texts;
+
 texts! {
     all_clear: "Nothing needs attention", "没有需要处理的事项";
     unknown: "Some data cannot be read, so problems may be missing here", "部分数据无法读取，这里可能遗漏问题";
@@ -8,7 +10,7 @@ texts! {
         "没有需要处理的订单或付款。本控制台无法检查 RabbitMQ。";
     unreconciled: "Nothing is waiting, but some statements are unchecked", "暂无待处理事项，但部分账单尚未核对";
     review: "Review all", "查看全部";
-    order: "Order {}", "订单 {}";
+    order(order): "Order {order}", "订单 {order}";
     faults: "For your administrator", "请联系管理员处理";
     old_data: "This data cannot be read now. Any figures below are old.", "当前无法读取这些数据，下方如有数字则为旧数据。";
 
@@ -21,8 +23,12 @@ texts! {
     recovered_help: "Missed payments that Overdue recorded.", "由 Overdue 主动查到并补记的漏单支付。";
     refunded: "Refunds", "已退款";
     refunded_help: "Completed refunds that Overdue requested.", "由 Overdue 发起且已完成的退款。";
-    uncounted: "May be incomplete before {}, when an older version ran.", "{} 之前运行过旧版本，统计可能不完整。";
-    pruned: "May be incomplete before {}, because old orders are deleted.", "旧订单会被清理，{} 之前的统计可能不完整。";
+    uncounted(time):
+        "May be incomplete before {time}, when an older version ran.",
+        "{time} 之前运行过旧版本，统计可能不完整。";
+    pruned(time):
+        "May be incomplete before {time}, because old orders are deleted.",
+        "旧订单会被清理，{time} 之前的统计可能不完整。";
     results: "Results", "处理结果";
     dry_run:
         "During a dry run, Overdue does not close orders, recover payments or refund them.",
@@ -32,11 +38,11 @@ texts! {
     // Reconciliation.
     reconciliation: "Reconciliation", "对账";
     no_gateway: "No payment gateway is in use, so no statements are compared.", "未使用支付网关，没有可核对的账单。";
-    last_day: "Last reconciled day: {}", "最近完成对账的日期：{}";
+    last_day(day): "Last reconciled day: {day}", "最近完成对账的日期：{day}";
     no_day: "No day has been reconciled yet.", "尚未完成任何一天的对账。";
     behind: "The daily reconciliation is behind.", "每日对账进度滞后。";
     off: "The daily reconciliation is off.", "每日对账未开启。";
     paused: "The daily reconciliation does not run during a dry run.", "试运行期间不进行每日对账。";
     unsupported: "This gateway has no statements.", "该支付网关不提供账单。";
-    unverified: "Days of the last 30 that are not verified: {}", "最近 30 天中有 {} 天未能核实";
+    unverified(days): "Days of the last 30 that are not verified: {days}", "最近 30 天中有 {days} 天未能核实";
 }

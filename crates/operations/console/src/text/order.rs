@@ -1,5 +1,7 @@
 //! Labels of an order's page. The crate `helpdesk` has the sentences about its state.
 
+use helpdesk::texts;
+
 texts! {
     invalid_id: "No order has this ID.", "没有此 ID 的订单。";
     search: "Search for this number", "搜索此号码";
@@ -7,7 +9,7 @@ texts! {
     refunded: "Refunded", "已退款金额";
     status: "Order status", "订单状态";
     id: "Order ID", "订单 ID";
-    refund_no: "Refund {}", "退款单号 {}";
+    refund_no(number): "Refund {number}", "退款单号 {number}";
     step: "What to do", "处理建议";
     open_parked: "Open the parked message", "查看异常消息";
     change_in_shop:
@@ -27,25 +29,27 @@ texts! {
     next_outbox:
         "The relay publishes the timeout message from the outbox.",
         "relay 将从发件箱发布超时消息。";
-    next_outbox_events: "Events that wait for the relay: {}", "等待 relay 发布的事件：{} 个";
+    next_outbox_events(count): "Events that wait for the relay: {count}", "等待 relay 发布的事件：{count} 个";
     next_lane:
         "A worker receives the timeout message and buffers the order until its deadline.",
         "worker 收到超时消息，在内存中等待订单到期。";
-    next_hop: "The timeout message moves to the lane {}.", "超时消息进入延迟队列 {}。";
+    next_hop(lane): "The timeout message moves to the lane {lane}.", "超时消息进入延迟队列 {lane}。";
     next_due: "The deadline passes: an unpaid order closes.", "支付截止：未支付则关闭订单。";
     next_sweep: "If the timeout message was lost, the sweep closes the order.", "若超时消息丢失，由兜底扫描关闭订单。";
-    next_query_at_deadline:
-        "Payment {} at {} is open: the gateway is queried before the order closes.",
-        "支付 {}（{}）尚未完结：关闭订单前先向支付网关查单。";
+    next_query_at_deadline(trade, gateway):
+        "Payment {trade} at {gateway} is open: the gateway is queried before the order closes.",
+        "支付 {trade}（{gateway}）尚未完结：关闭订单前先向支付网关查单。";
     next_no_refunder: "No worker is running, so no refund proceeds.", "没有 worker 在运行，退款不会继续。";
-    next_query: "Payment {} at {} is still open: the gateway is queried again.", "支付 {}（{}）仍未完结，将再次查单。";
-    next_refund_request:
-        "Payment {} is being refunded ({}): the refund is requested at {}.",
-        "支付 {} 正在退款（{}）：将向 {} 申请退款。";
-    next_refund_query:
-        "Payment {} is being refunded ({}): {} is queried until the money has arrived.",
-        "支付 {} 正在退款（{}）：将持续向 {} 查询，直至退款到账。";
-    next_timer: "Timer {} fires.", "定时器 {} 触发。";
+    next_query(trade, gateway):
+        "Payment {trade} at {gateway} is still open: the gateway is queried again.",
+        "支付 {trade}（{gateway}）仍未完结，将再次查单。";
+    next_refund_request(trade, amount, gateway):
+        "Payment {trade} is being refunded ({amount}): the refund is requested at {gateway}.",
+        "支付 {trade} 正在退款（{amount}）：将向 {gateway} 申请退款。";
+    next_refund_query(trade, amount, gateway):
+        "Payment {trade} is being refunded ({amount}): {gateway} is queried until the money has arrived.",
+        "支付 {trade} 正在退款（{amount}）：将持续向 {gateway} 查询，直至退款到账。";
+    next_timer(timer): "Timer {timer} fires.", "定时器 {timer} 触发。";
     next_no_relay: "No relay is running, so nothing is published.", "没有 relay 在运行，消息不会发布。";
     history_created: "order created", "创建订单";
     history_relayed: "timeout message published", "发布超时消息";

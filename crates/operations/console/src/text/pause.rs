@@ -1,5 +1,7 @@
 //! Texts about a pause of closing.
 
+use helpdesk::texts;
+
 texts! {
     paused: "Closing is paused", "自动关单已暂停";
     resume_link: "Resume closing…", "恢复自动关单…";

@@ -1,5 +1,7 @@
 //! Texts of the search results.
 
+use helpdesk::texts;
+
 texts! {
     title: "Search results", "搜索结果";
     several:

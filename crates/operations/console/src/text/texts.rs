@@ -1,34 +1,6 @@
-//! The fixed labels of the pages, in English and Chinese. Templates read them as `layout.texts.NAME`.
+//! The fixed labels of the pages, in English and Chinese. Templates read them as `layout.texts.NAME()`.
 
-/// Declares a struct of texts, and a constant with its values for each language.
-macro_rules! texts {
-    ($($name:ident: $english:literal, $chinese:literal;)*) => {
-        /// Texts in one language. `{}` is a placeholder for a value.
-        pub(crate) struct Texts {
-            $(pub(crate) $name: &'static str,)*
-        }
-
-        /// English texts.
-        pub(crate) const EN: Texts = Texts { $($name: $english,)* };
-
-        /// Chinese texts.
-        pub(crate) const ZH: Texts = Texts { $($name: $chinese,)* };
-
-        impl Texts {
-            /// Returns the texts in a language.
-            pub(crate) fn of(language: helpdesk::Language) -> &'static Self {
-                language.choose(&EN, &ZH)
-            }
-        }
-
-        #[cfg(test)]
-        impl Texts {
-            pub(crate) fn all(&self) -> Vec<(&'static str, &'static str)> {
-                vec![$((stringify!($name), self.$name),)*]
-            }
-        }
-    };
-}
+use helpdesk::texts;
 
 texts! {
     // Frame of every page.
@@ -53,13 +25,14 @@ texts! {
     find_order: "Find an order", "查找订单";
     find_by: "Order, transaction or refund number", "订单号、交易号或退款单号";
     find_button: "Search", "搜索";
-    time_zone: "Time zone: {}", "时区：{}";
+    statement_count(count): "Statements: {count}", "共 {count} 项。";
+    time_zone(zone): "Time zone: {zone}", "时区：{zone}";
     language: "Language", "语言";
     refresh: "Refresh", "刷新";
     refresh_every: "Refresh every", "刷新间隔";
     refresh_off: "off", "关闭";
-    seconds_short: "{} s", "{} 秒";
-    user_and_role: "User: {} ({})", "用户：{}（{}）";
+    seconds_short(seconds): "{seconds} s", "{seconds} 秒";
+    user_and_role(user, role): "User: {user} ({role})", "用户：{user}（{role}）";
     may_look: "look", "只读";
     may_act: "act", "可操作";
     as_of: "As of", "数据时间：";
@@ -89,9 +62,9 @@ texts! {
     more: "More", "更多";
     none: "None", "无";
     not_known: "Unknown", "未知";
-    or_more: "{} or more", "{} 以上";
-    ago: "{} ago", "{}前";
-    in_time: "in {}", "{}后";
+    or_more(count): "{count} or more", "{count} 以上";
+    ago(duration): "{duration} ago", "{duration}前";
+    in_time(duration): "in {duration}", "{duration}后";
     why_disabled: "This action requires the role act.", "此操作需要 act 角色。";
     why_no_broker:
         "RabbitMQ is not configured for this process (OVERDUE_AMQP_URL).",
@@ -111,7 +84,7 @@ texts! {
 
     // System.
     no_problems: "No problems in the system", "系统运行正常";
-    problem_count: "Problems: {}", "发现 {} 个问题";
+    problem_count(count): "Problems: {count}", "发现 {count} 个问题";
     unknown_now: "State unknown", "状态未知";
     lateness: "Lateness", "关单延迟";
     lateness_help:
@@ -150,7 +123,7 @@ texts! {
     lanes_foreign: "Lanes of other publishers", "其他发布方的延迟队列";
     endpoint_queues: "Webhook queues", "Webhook 队列";
     other_queues: "Other queues", "其他队列";
-    empty_queues: "Empty queues: {}", "空队列：{}";
+    empty_queues(count): "Empty queues: {count}", "空队列：{count}";
     by_management: "Source: RabbitMQ management API.", "数据来源：RabbitMQ 管理 API。";
     by_amqp:
         "Source: AMQP. Set OVERDUE_MANAGEMENT_URL to see unacked and stuck messages.",
@@ -177,9 +150,9 @@ texts! {
     earliest_first: "earliest first", "最早在前";
     first_page: "First page", "第一页";
     next_page: "Next page", "下一页";
-    list_of_parked:
-        "Orders of the newest parked messages, up to {} per reason.",
-        "最新异常消息中的订单，每种原因最多 {} 个。";
+    list_of_parked(count):
+        "Orders of the newest parked messages, up to {count} per reason.",
+        "最新异常消息中的订单，每种原因最多 {count} 个。";
     list_from_service:
         "Your service has listed these orders, the earliest deadline first.",
         "这些订单由商城服务列出，截止时间最早的在前。";
@@ -213,8 +186,8 @@ texts! {
         "与到期关闭相同：先向支付网关查单。";
     extend: "Extend deadline", "延长截止时间";
     extension: "Extension", "延长时长";
-    minutes: "{} minutes", "{} 分钟";
-    hours: "{} hours", "{} 小时";
+    minutes(count): "{count} minutes", "{count} 分钟";
+    hours(count): "{count} hours", "{count} 小时";
     check_now: "Check now", "立即检查";
 
     // Parked messages.
@@ -231,7 +204,7 @@ texts! {
     message: "Message", "异常消息";
     times: "Occurrences", "出现次数";
     choose_all: "Select all on this page", "全选本页";
-    choose: "Select message {}", "选择异常消息 {}";
+    choose(id): "Select message {id}", "选择异常消息 {id}";
     chosen_requeue: "Requeue selected", "重新投递所选";
     chosen_drop: "Drop selected", "丢弃所选";
     chosen_restore: "Restore selected", "恢复所选";
@@ -242,26 +215,26 @@ texts! {
     properties: "Properties", "消息属性";
     body_text: "Body as text", "消息体（文本）";
     body_hex: "Body as bytes", "消息体（字节）";
-    bytes_left_out: "First {} of {} bytes", "前 {} 字节，共 {} 字节";
-    unknown_message:
-        "No parked message {}. Requeued and dropped messages are deleted after a day.",
-        "没有异常消息 {}。重新投递或丢弃的异常消息会在一天后删除。";
+    bytes_left_out(shown, total): "First {shown} of {total} bytes", "前 {shown} 字节，共 {total} 字节";
+    unknown_message(id):
+        "No parked message {id}. Requeued and dropped messages are deleted after a day.",
+        "没有异常消息 {id}。重新投递或丢弃的异常消息会在一天后删除。";
     confirm_title: "Confirmation", "操作确认";
-    confirm_requeue:
-        "Messages to requeue: {}. Their attempts are counted from zero.",
-        "将重新投递的异常消息：{}。尝试次数清零。";
-    confirm_drop:
-        "Messages to drop: {}. You can restore them within 24 hours.",
-        "将丢弃的异常消息：{}。24 小时内可恢复。";
-    confirm_restore: "Messages to restore: {}.", "将恢复的异常消息：{}。";
-    confirm_cutoff:
-        "Only messages up to number {} are included, not those that arrive now.",
-        "仅包含编号不大于 {} 的异常消息，不含此后新增的消息。";
+    confirm_requeue(count):
+        "Messages to requeue: {count}. Their attempts are counted from zero.",
+        "将重新投递的异常消息：{count}。尝试次数清零。";
+    confirm_drop(count):
+        "Messages to drop: {count}. You can restore them within 24 hours.",
+        "将丢弃的异常消息：{count}。24 小时内可恢复。";
+    confirm_restore(count): "Messages to restore: {count}.", "将恢复的异常消息：{count}。";
+    confirm_cutoff(id):
+        "Only messages up to number {id} are included, not those that arrive now.",
+        "仅包含编号不大于 {id} 的异常消息，不含此后新增的消息。";
     nothing_chosen: "No messages are selected, or they were handled already.", "未选择异常消息，或所选消息已被处理。";
-    progress: "{} of {}", "{} / {} 条";
+    progress(handled, total): "{handled} of {total}", "{handled} / {total} 条";
     message_parked: "parked", "待处理";
-    message_requeued: "requeued by {}", "由 {} 重新投递";
-    message_dropped: "dropped by {}", "由 {} 丢弃";
+    message_requeued(operator): "requeued by {operator}", "由 {operator} 重新投递";
+    message_dropped(operator): "dropped by {operator}", "由 {operator} 丢弃";
 
     // Refunds.
 
@@ -277,7 +250,7 @@ texts! {
     circuit_open: "open", "已熔断";
     endpoint_closed: "delivering", "正常投递";
     endpoint_open: "circuit breaker open", "已熔断";
-    endpoint_stopped: "stopped by {}", "已被 {} 停用";
+    endpoint_stopped(operator): "stopped by {operator}", "已被 {operator} 停用";
     last_error: "Last error", "最近错误";
     next_probe: "Next probe", "下次探测";
     in_flight: "In flight", "进行中";
@@ -321,7 +294,7 @@ texts! {
     fire: "Fire now", "立即触发";
     cancel: "Cancel", "取消";
     next_timers: "Next timers", "即将触发的定时器";
-    timers_of: "Timers of {}", "{} 的定时器";
+    timers_of(subject): "Timers of {subject}", "{subject} 的定时器";
     timer_armed: "armed", "待触发";
     timer_fired: "fired", "已触发";
     timer_cancelled: "cancelled", "已取消";
@@ -330,7 +303,9 @@ texts! {
     // Doctor and audit.
     run_now: "Run", "运行";
     running: "The check is running.", "检查正在运行。";
-    ran: "Last run: {}, by {}, took {}.", "上次运行：{}，由 {} 启动，耗时 {}。";
+    ran(time, operator, duration):
+        "Last run: {time}, by {operator}, took {duration}.",
+        "上次运行：{time}，由 {operator} 启动，耗时 {duration}。";
     never_ran: "Not yet run from the console.", "尚未从控制台运行。";
     doctor_help:
         "Finds problems of this deployment and recommends actions, like the command `overdue doctor`.",
@@ -345,7 +320,7 @@ texts! {
     rule: "Rule", "规则";
     broken_by: "Violations", "违反数";
     examples: "Examples", "示例";
-    audit_clean: "All rules hold. Orders checked: {}", "校验全部通过，共 {} 个订单";
+    audit_clean(count): "All rules hold. Orders checked: {count}", "校验全部通过，共 {count} 个订单";
     audit_violated: "Some rules are violated", "校验发现异常";
 
     // Operator actions.

@@ -10,7 +10,7 @@ use time::OffsetDateTime;
 
 use super::cursor::AttentionCursor;
 use crate::attention::records::{OpenRecord, UnrecordedPayment};
-use crate::{Locale, ParkedAdvice};
+use crate::{Locale, ParkedAdvice, texts};
 
 /// Number up to which rows, parked messages and old orders are counted.
 pub(super) const COUNT_MAX: i64 = 1_000;
@@ -226,7 +226,11 @@ impl AttentionItem {
     pub(super) fn gateway(&self, locale: &Locale) -> &str {
         match self.trade() {
             Some((gateway, _)) => locale.gateway(gateway),
-            None => locale.language.choose("the gateway", "支付网关"),
+            None => Texts::of(locale.language).any_gateway(),
         }
     }
+}
+
+texts! {
+    any_gateway: "the gateway", "支付网关";
 }

@@ -4,6 +4,7 @@ use store::monitoring::ActionRow;
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
 use crate::language::Language;
+use crate::texts;
 
 /// Action that an operator can start. Its form is posted to `/console/act/` followed by [`Action::slug`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr, VariantArray)]
@@ -85,31 +86,34 @@ impl Action {
     /// Returns the name for readers. It is an imperative, so that it also fits an action that has failed.
     #[must_use]
     pub fn label(self, language: Language) -> &'static str {
-        let (english, chinese) = match self {
-            Self::OrderClose => ("Close order", "关闭订单"),
-            Self::OrderExtend => ("Extend deadline", "延长支付期限"),
-            Self::OrderLook => ("Check order", "检查订单"),
-            Self::ClosingPause => ("Pause closing", "暂停自动关单"),
-            Self::ClosingResume => ("Resume closing", "恢复自动关单"),
-            Self::ParkedRequeue => ("Requeue messages", "重新投递异常消息"),
-            Self::ParkedDrop => ("Drop messages", "丢弃异常消息"),
-            Self::ParkedRestore => ("Restore messages", "恢复异常消息"),
-            Self::RefundResolve => ("Mark as resolved", "标记为已处理"),
-            Self::RefundRetry => ("Retry refund", "重试退款"),
-            Self::PaymentAccept => ("Accept payment", "接受付款"),
-            Self::PaymentReturn => ("Refund payment", "退还付款"),
-            Self::PaymentCheck => ("Check payment", "核对付款"),
-            Self::PaymentAssign => ("Assign payment", "关联付款"),
-            Self::PaymentDismiss => ("Dismiss unknown payments", "忽略未知付款"),
-            Self::CircuitProbe => ("Probe connection", "探测连接"),
-            Self::EndpointStop => ("Stop endpoint", "停用端点"),
-            Self::EndpointResume => ("Resume endpoint", "恢复端点"),
-            Self::ProcessForget => ("Remove process", "移除进程"),
-            Self::TimerFire => ("Fire timer", "触发定时器"),
-            Self::TimerCancel => ("Cancel timer", "取消定时器"),
-            Self::DoctorRun => ("Run doctor", "运行诊断"),
-            Self::AuditRun => ("Run audit", "运行数据校验"),
-        };
-        language.choose(english, chinese)
+        Texts::of(language).label(self)
+    }
+}
+
+texts! {
+    label(action: Action) -> &'static str {
+        Action::OrderClose => "Close order", "关闭订单";
+        Action::OrderExtend => "Extend deadline", "延长支付期限";
+        Action::OrderLook => "Check order", "检查订单";
+        Action::ClosingPause => "Pause closing", "暂停自动关单";
+        Action::ClosingResume => "Resume closing", "恢复自动关单";
+        Action::ParkedRequeue => "Requeue messages", "重新投递异常消息";
+        Action::ParkedDrop => "Drop messages", "丢弃异常消息";
+        Action::ParkedRestore => "Restore messages", "恢复异常消息";
+        Action::RefundResolve => "Mark as resolved", "标记为已处理";
+        Action::RefundRetry => "Retry refund", "重试退款";
+        Action::PaymentAccept => "Accept payment", "接受付款";
+        Action::PaymentReturn => "Refund payment", "退还付款";
+        Action::PaymentCheck => "Check payment", "核对付款";
+        Action::PaymentAssign => "Assign payment", "关联付款";
+        Action::PaymentDismiss => "Dismiss unknown payments", "忽略未知付款";
+        Action::CircuitProbe => "Probe connection", "探测连接";
+        Action::EndpointStop => "Stop endpoint", "停用端点";
+        Action::EndpointResume => "Resume endpoint", "恢复端点";
+        Action::ProcessForget => "Remove process", "移除进程";
+        Action::TimerFire => "Fire timer", "触发定时器";
+        Action::TimerCancel => "Cancel timer", "取消定时器";
+        Action::DoctorRun => "Run doctor", "运行诊断";
+        Action::AuditRun => "Run audit", "运行数据校验";
     }
 }

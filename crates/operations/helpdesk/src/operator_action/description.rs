@@ -8,6 +8,7 @@ use super::result::ActionResult;
 use crate::language::Language;
 use crate::locale::Locale;
 use crate::park_reason::park_reason_name;
+use crate::texts;
 
 /// Recorded action, in the language and time zone of a reader. The strings may contain untrusted text.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,6 +48,7 @@ impl ActionDescription {
     #[must_use]
     pub fn of(row: &ActionRow, locale: &Locale) -> Self {
         let language = locale.language;
+        let texts = Texts::of(language);
         let action = Action::of(row);
         let state = ActionState::of(row);
 
@@ -59,10 +61,7 @@ impl ActionDescription {
             Some(ActionResult::OrderChanged { status, .. })
                 if action == Some(Action::OrderClose) && status == "pending" =>
             {
-                let text = language.choose(
-                    "requested; the order closes unless it is paid",
-                    "已申请关单，订单未支付则会关闭",
-                );
+                let text = texts.close_requested();
                 (text.to_owned(), None)
             }
             Some(result) => (result.text(locale), None),
@@ -76,9 +75,7 @@ impl ActionDescription {
         };
 
         Self {
-            name: action.map_or(language.choose("Unknown action", "未知操作"), |action| {
-                action.label(language)
-            }),
+            name: action.map_or(texts.unknown_action(), |action| action.label(language)),
             subject: subject(action, &row.action.subject, language).to_owned(),
             state,
             result,
@@ -93,7 +90,7 @@ impl ActionDescription {
     pub fn summary(&self) -> String {
         let mut summary = self.name.to_owned();
 
-        for (separator, part) in [(" · ", &self.subject), (self.language.choose(": ", "："), &self.result)] {
+        for (separator, part) in [(" · ", &self.subject), (Texts::of(self.language).colon(), &self.result)] {
             if !part.is_empty() {
                 summary += separator;
                 summary += part;
@@ -120,13 +117,7 @@ impl ActionState {
     /// Returns the state as a word.
     #[must_use]
     pub fn label(self, language: Language) -> &'static str {
-        match self {
-            Self::Running => language.choose("running", "进行中"),
-            Self::Done => language.choose("done", "已完成"),
-            Self::Failed => language.choose("failed", "失败"),
-            Self::Refused => language.choose("refused", "已拒绝"),
-            Self::Unknown => language.choose("result unknown", "结果未知"),
-        }
+        Texts::of(language).state(self)
     }
 }
 
@@ -140,13 +131,25 @@ fn subject(action: Option<Action>, stored: &str, language: Language) -> &str {
         _ if stored == "-" => "",
         Some(Action::DoctorRun | Action::AuditRun) => "",
         // Message IDs and reasons have no spaces. Other selections are phrases, and the result has their size.
-        Some(Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore) => {
-            if stored.contains(' ') {
-                language.choose(stored, "")
-            } else {
-                park_reason_name(stored, language)
-            }
-        }
+        Some(Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore) => match stored.contains(' ') {
+            true if language == Language::English => stored,
+            true => "",
+            false => park_reason_name(stored, language),
+        },
         _ => stored,
+    }
+}
+
+texts! {
+    close_requested: "requested; the order closes unless it is paid", "已申请关单，订单未支付则会关闭";
+    unknown_action: "Unknown action", "未知操作";
+    colon: ": ", "：";
+
+    state(state: ActionState) -> &'static str {
+        ActionState::Running => "running", "进行中";
+        ActionState::Done => "done", "已完成";
+        ActionState::Failed => "failed", "失败";
+        ActionState::Refused => "refused", "已拒绝";
+        ActionState::Unknown => "result unknown", "结果未知";
     }
 }

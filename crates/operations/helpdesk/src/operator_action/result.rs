@@ -9,7 +9,7 @@ use super::error::{ActionError, status_name};
 use super::trade_warning::TradeWarning;
 use crate::language::Language;
 use crate::locale::Locale;
-use crate::localized;
+use crate::texts;
 
 /// Result of an action. The column `result` of `operator_actions` stores it, so the names of variants must not change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -110,111 +110,69 @@ impl ActionResult {
 
     /// Returns the result as a clause that follows the name of the action.
     pub(super) fn text(&self, locale: &Locale) -> String {
-        let language = locale.language;
-
-        match self {
-            Self::OrderChanged { status, deadline, .. } => changed_order(status, *deadline, locale),
-            Self::CheckRequested => localized!(language, "a worker checks the order in a moment", "已安排检查该订单"),
-            Self::CheckedPaid => localized!(language, "a payment was found", "已查到付款"),
-            Self::CheckedInProgress => localized!(
-                language,
-                "a payment has started, but is not complete",
-                "付款已发起，尚未完成"
-            ),
-            Self::CheckedUnpaid => localized!(language, "the gateway reports no payment", "支付网关显示未付款"),
-            Self::CheckedNoTrade => localized!(
-                language,
-                "the order has no trade that Overdue can query",
-                "该订单没有可供 Overdue 查询的交易"
-            ),
-            Self::Paused => localized!(language, "paused", "已暂停"),
-            Self::Resumed(Some(count)) => localized!(
-                language,
-                "resumed; orders that got their time back: {count}",
-                "已恢复，已为 {count} 笔订单补回支付时间"
-            ),
-            Self::Resumed(None) => localized!(
-                language,
-                "resumed; waiting orders get their time back",
-                "已恢复，待支付订单将补回支付时间"
-            ),
-            Self::ResumedWithoutTime => localized!(
-                language,
-                "resumed with unchanged deadlines",
-                "已恢复，支付截止时间保持不变"
-            ),
-            Self::Requeued(count) => localized!(language, "{count} requeued", "已重新投递 {count} 条"),
-            Self::Dropped(count) => localized!(language, "{count} dropped", "已丢弃 {count} 条"),
-            Self::Restored(count) => localized!(language, "{count} restored", "已恢复 {count} 条"),
-            Self::Resolved => localized!(language, "resolved", "已处理"),
-            Self::RefundRetried => localized!(language, "the refund is requested again", "已安排再次申请退款"),
-            Self::OrderPaid(id) => localized!(language, "order {id} is paid", "订单 {id} 已支付"),
-            Self::PaymentKept => localized!(
-                language,
-                "the payment is accepted; if its order is open, the entry stays until the shop records it",
-                "已接受付款；如果订单仍待支付，此事项会保留到商城记录这笔付款为止"
-            ),
-            Self::RefundOrdered => localized!(language, "the payment will be refunded", "已安排退还这笔付款"),
-            Self::DecisionPending => localized!(
-                language,
-                "pending until a worker has checked the payment; the problem stays listed if the facts have changed",
-                "等待 worker 核实付款后生效；如果情况已有变化，此事项会保留在列表中"
-            ),
-            Self::DecisionUnverified => localized!(
-                language,
-                "done on your decision alone, because the gateway cannot be queried about this payment",
-                "无法向支付网关核实这笔付款，已仅凭你的决定执行"
-            ),
-            Self::EntryEnded => localized!(language, "the payment needs no further attention", "这笔付款已无需处理"),
-            Self::EntryRevised => localized!(
-                language,
-                "the situation has changed; read the new advice",
-                "情况已有变化，请阅读新的处理建议"
-            ),
-            Self::EntryUnchanged => localized!(
-                language,
-                "no change has been seen yet; if you have changed the order in the shop, reload this page in a \
-                 moment",
-                "暂未发现变化；如果已在商城中修改订单，请稍后刷新本页"
-            ),
-            Self::PaymentAssigned => localized!(
-                language,
-                "the payment is assigned, and now needs a decision",
-                "付款已关联到订单，请继续决定如何处理"
-            ),
-            Self::PaymentsDismissed(count) => localized!(language, "{count} dismissed", "已忽略 {count} 笔"),
-            Self::ProbeRequested => localized!(
-                language,
-                "every process probes it with its next call",
-                "各进程将在下一次调用时探测"
-            ),
-            Self::EndpointStopped => localized!(
-                language,
-                "stopped; deliveries end within two seconds",
-                "已停用，投递在两秒内停止"
-            ),
-            Self::EndpointResumed => localized!(language, "deliveries resume", "已恢复投递"),
-            Self::ProcessRemoved => localized!(language, "removed", "已移除"),
-            Self::TimerDue => localized!(language, "the timer fires in a moment", "已安排立即触发"),
-            Self::TimerCancelled => localized!(language, "cancelled", "已取消"),
-            Self::ReportStored => localized!(language, "the report is ready", "报告已生成"),
-            Self::Unknown => localized!(
-                language,
-                "the process died, or could not record the result; check if the action took effect",
-                "进程已退出或未能记录结果，请核实操作是否已生效"
-            ),
-            Self::Failed(error) => error.text(language),
-        }
+        Texts::of(locale.language).result(self, locale)
     }
 }
 
-fn changed_order(status: &str, deadline: OffsetDateTime, locale: &Locale) -> String {
-    let status = status_name(status, locale.language);
-    let deadline = locale.time(deadline);
-
-    localized!(
-        locale.language,
-        "{status}, deadline {deadline}",
-        "订单{status}，支付截止时间为 {deadline}"
-    )
+texts! {
+    result(result: &ActionResult, locale: &Locale) {
+        ActionResult::OrderChanged { status, deadline, .. } =>
+            "{status}, deadline {deadline}",
+            "订单{status}，支付截止时间为 {deadline}",
+            status = status_name(status, locale.language),
+            deadline = locale.time(*deadline);
+        ActionResult::CheckRequested => "a worker checks the order in a moment", "已安排检查该订单";
+        ActionResult::CheckedPaid => "a payment was found", "已查到付款";
+        ActionResult::CheckedInProgress => "a payment has started, but is not complete", "付款已发起，尚未完成";
+        ActionResult::CheckedUnpaid => "the gateway reports no payment", "支付网关显示未付款";
+        ActionResult::CheckedNoTrade =>
+            "the order has no trade that Overdue can query",
+            "该订单没有可供 Overdue 查询的交易";
+        ActionResult::Paused => "paused", "已暂停";
+        ActionResult::Resumed(Some(count)) =>
+            "resumed; orders that got their time back: {count}",
+            "已恢复，已为 {count} 笔订单补回支付时间";
+        ActionResult::Resumed(None) =>
+            "resumed; waiting orders get their time back",
+            "已恢复，待支付订单将补回支付时间";
+        ActionResult::ResumedWithoutTime => "resumed with unchanged deadlines", "已恢复，支付截止时间保持不变";
+        ActionResult::Requeued(count) => "{count} requeued", "已重新投递 {count} 条";
+        ActionResult::Dropped(count) => "{count} dropped", "已丢弃 {count} 条";
+        ActionResult::Restored(count) => "{count} restored", "已恢复 {count} 条";
+        ActionResult::Resolved => "resolved", "已处理";
+        ActionResult::RefundRetried => "the refund is requested again", "已安排再次申请退款";
+        ActionResult::OrderPaid(id) => "order {id} is paid", "订单 {id} 已支付";
+        ActionResult::PaymentKept =>
+            "the payment is accepted; if its order is open, the entry stays until the shop records it",
+            "已接受付款；如果订单仍待支付，此事项会保留到商城记录这笔付款为止";
+        ActionResult::RefundOrdered => "the payment will be refunded", "已安排退还这笔付款";
+        ActionResult::DecisionPending =>
+            "pending until a worker has checked the payment; the problem stays listed if the facts have changed",
+            "等待 worker 核实付款后生效；如果情况已有变化，此事项会保留在列表中";
+        ActionResult::DecisionUnverified =>
+            "done on your decision alone, because the gateway cannot be queried about this payment",
+            "无法向支付网关核实这笔付款，已仅凭你的决定执行";
+        ActionResult::EntryEnded => "the payment needs no further attention", "这笔付款已无需处理";
+        ActionResult::EntryRevised =>
+            "the situation has changed; read the new advice",
+            "情况已有变化，请阅读新的处理建议";
+        ActionResult::EntryUnchanged =>
+            "no change has been seen yet; if you have changed the order in the shop, reload this page in a moment",
+            "暂未发现变化；如果已在商城中修改订单，请稍后刷新本页";
+        ActionResult::PaymentAssigned =>
+            "the payment is assigned, and now needs a decision",
+            "付款已关联到订单，请继续决定如何处理";
+        ActionResult::PaymentsDismissed(count) => "{count} dismissed", "已忽略 {count} 笔";
+        ActionResult::ProbeRequested => "every process probes it with its next call", "各进程将在下一次调用时探测";
+        ActionResult::EndpointStopped => "stopped; deliveries end within two seconds", "已停用，投递在两秒内停止";
+        ActionResult::EndpointResumed => "deliveries resume", "已恢复投递";
+        ActionResult::ProcessRemoved => "removed", "已移除";
+        ActionResult::TimerDue => "the timer fires in a moment", "已安排立即触发";
+        ActionResult::TimerCancelled => "cancelled", "已取消";
+        ActionResult::ReportStored => "the report is ready", "报告已生成";
+        ActionResult::Unknown =>
+            "the process died, or could not record the result; check if the action took effect",
+            "进程已退出或未能记录结果，请核实操作是否已生效";
+        ActionResult::Failed(error) => "{error}", "{error}", error = error.text(locale.language);
+    }
 }

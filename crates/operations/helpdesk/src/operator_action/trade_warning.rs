@@ -6,7 +6,7 @@ use time::serde::rfc3339;
 use time::{Duration, OffsetDateTime};
 
 use crate::locale::Locale;
-use crate::localized;
+use crate::texts;
 
 /// Warning about a trade. It is stored, and the HTTP API returns its code, so the names of variants must not change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -74,68 +74,43 @@ impl TradeWarning {
     /// Returns the warning as full sentences.
     #[must_use]
     pub fn text(&self, locale: &Locale) -> String {
-        let language = locale.language;
+        Texts::of(locale.language).warning(self, locale)
+    }
+}
 
-        match self {
-            Self::TradeClosed(gateway) => {
-                let gateway = locale.gateway(gateway);
-                localized!(
-                    language,
-                    "A trade at {gateway} is already closed, so the customer must use another one.",
-                    "有一笔交易已在支付网关（{gateway}）关闭，顾客需要通过另一笔交易付款。"
-                )
-            }
-            Self::TradeExpires(gateway, at) => {
-                let gateway = locale.gateway(gateway);
-                let at = locale.format(*at, "%Y-%m-%d %H:%M %:z");
-                localized!(
-                    language,
-                    "The trade at {gateway} expires at {at}, before the new deadline. After that, the customer must \
-                     start a new payment.",
-                    "交易在支付网关（{gateway}）的过期时间为 {at}，早于新的截止时间。过期后顾客需要重新发起支付。"
-                )
-            }
-            Self::GatewayLimit(gateway, hours) => {
-                let gateway = locale.gateway(gateway);
-                localized!(
-                    language,
-                    "A payment started at {gateway} expires within {hours} hours, so the customer may have to start a \
-                     new one before the new deadline.",
-                    "在支付网关（{gateway}）发起的支付最多 {hours} 小时内有效，顾客可能需要重新发起支付。"
-                )
-            }
-            Self::ExpiryUnknown => localized!(
-                language,
-                "The trade may expire earlier if the shop has set an expiry at the gateway, which Overdue cannot see.",
-                "如果商城在支付网关设置了过期时间，交易可能提前过期，Overdue 无法得知该时间。"
-            ),
-            Self::SharedTrade(orders) => {
-                let orders = orders.join(", ");
-                localized!(
-                    language,
-                    "Other orders share the trade ({orders}). They keep their deadlines, and the first order to close \
-                     closes the trade for all.",
-                    "其他订单（{orders}）共用这笔交易，其截止时间不变。任一订单关闭时，这笔交易即被关闭。"
-                )
-            }
-            Self::ExtendedTogether(orders) => {
-                let orders = orders.join(", ");
-                localized!(
-                    language,
-                    "Other orders share the trade ({orders}), so the extension also applies to them.",
-                    "其他订单（{orders}）共用这笔交易，因此一并延长。"
-                )
-            }
-            Self::ClosesTogether(orders) => {
-                let orders = orders.join(", ");
-                localized!(
-                    language,
-                    "Other orders share the trade ({orders}). All close together, once each is due or its close is \
-                     requested.",
-                    "其他订单（{orders}）共用这笔交易，须全部到期或全部申请关单后，才会一起关闭。"
-                )
-            }
-        }
+texts! {
+    warning(warning: &TradeWarning, locale: &Locale) {
+        TradeWarning::TradeClosed(gateway) =>
+            "A trade at {gateway} is already closed, so the customer must use another one.",
+            "有一笔交易已在支付网关（{gateway}）关闭，顾客需要通过另一笔交易付款。",
+            gateway = locale.gateway(gateway);
+        TradeWarning::TradeExpires(gateway, at) =>
+            "The trade at {gateway} expires at {at}, before the new deadline. After that, the customer must start a \
+             new payment.",
+            "交易在支付网关（{gateway}）的过期时间为 {at}，早于新的截止时间。过期后顾客需要重新发起支付。",
+            gateway = locale.gateway(gateway),
+            at = locale.format(*at, "%Y-%m-%d %H:%M %:z");
+        TradeWarning::GatewayLimit(gateway, hours) =>
+            "A payment started at {gateway} expires within {hours} hours, so the customer may have to start a new \
+             one before the new deadline.",
+            "在支付网关（{gateway}）发起的支付最多 {hours} 小时内有效，顾客可能需要重新发起支付。",
+            gateway = locale.gateway(gateway);
+        TradeWarning::ExpiryUnknown =>
+            "The trade may expire earlier if the shop has set an expiry at the gateway, which Overdue cannot see.",
+            "如果商城在支付网关设置了过期时间，交易可能提前过期，Overdue 无法得知该时间。";
+        TradeWarning::SharedTrade(orders) =>
+            "Other orders share the trade ({orders}). They keep their deadlines, and the first order to close closes \
+             the trade for all.",
+            "其他订单（{orders}）共用这笔交易，其截止时间不变。任一订单关闭时，这笔交易即被关闭。",
+            orders = orders.join(", ");
+        TradeWarning::ExtendedTogether(orders) =>
+            "Other orders share the trade ({orders}), so the extension also applies to them.",
+            "其他订单（{orders}）共用这笔交易，因此一并延长。",
+            orders = orders.join(", ");
+        TradeWarning::ClosesTogether(orders) =>
+            "Other orders share the trade ({orders}). All close together, once each is due or its close is requested.",
+            "其他订单（{orders}）共用这笔交易，须全部到期或全部申请关单后，才会一起关闭。",
+            orders = orders.join(", ");
     }
 }
 

@@ -7,7 +7,7 @@ use super::axis::{Axis, Unit};
 use super::period::Period;
 use super::point::Point;
 use crate::layout::Layout;
-use crate::text::{charts, fill};
+use crate::text::charts;
 
 /// Data for one line of a chart.
 pub(super) struct Series {
@@ -136,9 +136,9 @@ impl Labels {
             .filter_map(|point| Some((series.value_at(point)?, point.at)))
             .max_by(|(a, _), (b, _)| a.total_cmp(b))?;
 
-        let template = charts::Texts::of(self.locale.language).highest;
+        let texts = charts::Texts::of(self.locale.language);
         let time = self.period.short_time(at, &self.locale);
-        Some(fill(template, &[&series.name, &self.value(value), &time]))
+        Some(texts.highest(series.name, self.value(value), &time))
     }
 }
 

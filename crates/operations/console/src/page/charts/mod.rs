@@ -24,14 +24,14 @@ use crate::console::Console;
 use crate::format::{count, duration_in, money};
 use crate::layout::Layout;
 use crate::menu::MenuEntry;
-use crate::text::{charts, fill};
+use crate::text::charts;
 
 /// Section of the system page with the charts and their table.
 #[derive(Template)]
 #[template(path = "charts.html")]
 pub(super) struct Charts<'a> {
     layout: &'a Layout,
-    texts: &'static charts::Texts,
+    texts: charts::Texts,
     period: Period,
     charts: Vec<Chart>,
     /// Intervals of the period, the oldest first.
@@ -73,18 +73,18 @@ impl<'a> Charts<'a> {
         let texts = charts::Texts::of(layout.language());
         let points = point::points(period, totals, read_at);
 
-        let closed = Series::new(layout.texts.closed, |point| point.closed);
-        let paid = Series::new(texts.paid, |point| point.paid);
-        let p50 = Series::new(layout.texts.p50, |point| seconds(point.p50));
-        let p99 = Series::new(layout.texts.p99, |point| seconds(point.p99));
-        let parked = Series::new(texts.parked, |point| backlog_size(point.parked_messages));
-        let outbox = Series::new(texts.outbox, |point| backlog_size(point.outbox_rows));
+        let closed = Series::new(layout.texts.closed(), |point| point.closed);
+        let paid = Series::new(texts.paid(), |point| point.paid);
+        let p50 = Series::new(layout.texts.p50(), |point| seconds(point.p50));
+        let p99 = Series::new(layout.texts.p99(), |point| seconds(point.p99));
+        let parked = Series::new(texts.parked(), |point| backlog_size(point.parked_messages));
+        let outbox = Series::new(texts.outbox(), |point| backlog_size(point.outbox_rows));
 
         let charts = vec![
-            Chart::new(layout, period, &points, texts.orders, Unit::Number, &[closed, paid]),
-            Chart::new(layout, period, &points, texts.delay, Unit::Seconds, &[p50, p99]),
-            Chart::new(layout, period, &points, texts.parked, Unit::Number, &[parked]),
-            Chart::new(layout, period, &points, texts.outbox, Unit::Number, &[outbox]),
+            Chart::new(layout, period, &points, texts.orders(), Unit::Number, &[closed, paid]),
+            Chart::new(layout, period, &points, texts.delay(), Unit::Seconds, &[p50, p99]),
+            Chart::new(layout, period, &points, texts.parked(), Unit::Number, &[parked]),
+            Chart::new(layout, period, &points, texts.outbox(), Unit::Number, &[outbox]),
         ];
 
         let mut recovered = AmountTotals::default();
@@ -116,19 +116,15 @@ impl<'a> Charts<'a> {
     fn recoveries(&self) -> String {
         let amounts = self.recovered.amounts_minor.iter();
         let sums: Vec<String> = amounts.map(|(currency, minor)| money(*minor, currency)).collect();
-        fill(
-            self.texts.recovered,
-            &[&number(self.recovered.count), &sums.join(" + ")],
-        )
+        self.texts.recovered(number(self.recovered.count), sums.join(" + "))
     }
 
     fn help(&self) -> String {
         match self.period {
-            Period::Hour => self.texts.help_of_minutes.to_owned(),
-            period => fill(
-                self.texts.help_of_intervals,
-                &[&duration_in(period.interval(), self.layout.language())],
-            ),
+            Period::Hour => self.texts.help_of_minutes().to_owned(),
+            period => self
+                .texts
+                .help_of_intervals(duration_in(period.interval(), self.layout.language())),
         }
     }
 

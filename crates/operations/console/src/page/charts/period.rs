@@ -36,11 +36,11 @@ impl Period {
         }
     }
 
-    pub(super) fn title(self, texts: &Texts) -> &'static str {
+    pub(super) fn title(self, texts: Texts) -> &'static str {
         match self {
-            Self::Hour => texts.hour,
-            Self::Day => texts.day,
-            Self::Month => texts.month,
+            Self::Hour => texts.hour(),
+            Self::Day => texts.day(),
+            Self::Month => texts.month(),
         }
     }
 

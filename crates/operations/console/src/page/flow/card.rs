@@ -10,7 +10,7 @@ use crate::format::{count, duration_in, group_size, rate, short_number, sum};
 use crate::layout::Layout;
 use crate::page::lanes::ttl_by_name;
 use crate::page::problems::{DUE_QUEUES, Part, Problem, Severity};
-use crate::text::{fill, flow};
+use crate::text::flow;
 
 /// `Card` is the content of one part of the diagram.
 #[derive(Debug)]
@@ -77,34 +77,34 @@ pub(super) fn cards(layout: &Layout, problems: &[Problem], facts: &FlowFacts) ->
 
 struct CardBuilder<'a> {
     layout: &'a Layout,
-    texts: &'static flow::Texts,
+    texts: flow::Texts,
     problems: &'a [Problem],
     facts: &'a FlowFacts,
 }
 
 impl CardBuilder<'_> {
     fn outbox(&self) -> Card {
-        let card = self.card(Part::Outbox, self.texts.outbox, "/console/processes");
+        let card = self.card(Part::Outbox, self.texts.outbox(), "/console/processes");
         let Some(database) = self.layout.snapshot.database.value() else {
-            return card.without_figure(self.layout.texts.outage_database);
+            return card.without_figure(self.layout.texts.outage_database());
         };
 
         let timeouts = database.overview.timeouts;
         let events = database.overview.events;
         let rows = sum([timeouts.count, events.count]);
         let mut card = if self.facts.has_order_service {
-            card.without_figure(self.texts.in_shop)
-                .with_note(fill(self.texts.in_shop_rows, &[&count(rows, self.layout.texts)]))
+            card.without_figure(self.texts.in_shop())
+                .with_note(self.texts.in_shop_rows(count(rows, self.layout.texts)))
         } else {
             let kinds = [timeouts.count, events.count].map(|kind| count(kind, self.layout.texts));
             card.with_figure(self.capped_figure(rows))
-                .with_note(self.texts.outbox_unit.to_owned())
-                .with_note(fill(self.texts.outbox_kinds, &[&kinds[0], &kinds[1]]))
+                .with_note(self.texts.outbox_unit().to_owned())
+                .with_note(self.texts.outbox_kinds(&kinds[0], &kinds[1]))
         };
 
         if let Some(oldest) = timeouts.oldest.into_iter().chain(events.oldest).min() {
             let age = Duration::try_from(self.layout.now - oldest).unwrap_or_default();
-            card = card.with_note(fill(self.texts.oldest, &[&duration_in(age, self.layout.language())]));
+            card = card.with_note(self.texts.oldest(duration_in(age, self.layout.language())));
         }
 
         self.note_outage(card, self.layout.snapshot.database.outage.is_some())
@@ -113,12 +113,12 @@ impl CardBuilder<'_> {
     fn lanes(&self) -> Card {
         let texts = self.texts;
         let queues = &self.layout.snapshot.queues;
-        let card = self.card(Part::Lanes, texts.lanes, "/console/lanes");
+        let card = self.card(Part::Lanes, texts.lanes(), "/console/lanes");
         if !self.facts.has_broker {
-            return card.without_figure(texts.no_broker);
+            return card.without_figure(texts.no_broker());
         }
         let Some(states) = queues.value() else {
-            return card.without_figure(self.layout.texts.outage_broker);
+            return card.without_figure(self.layout.texts.outage_broker());
         };
 
         let lanes: Vec<(u64, Option<u64>)> = states
@@ -126,15 +126,15 @@ impl CardBuilder<'_> {
             .filter_map(|queue| Some((ttl_by_name(&queue.name)?, queue.messages)))
             .collect();
         if lanes.is_empty() {
-            return card.without_figure(texts.no_lanes);
+            return card.without_figure(texts.no_lanes());
         }
         let Some(total) = lanes.iter().map(|(_, messages)| *messages).sum::<Option<u64>>() else {
-            return card.without_figure(texts.no_count);
+            return card.without_figure(texts.no_count());
         };
 
         let mut card = card
             .with_figure(self.exact_figure(total))
-            .with_note(texts.lanes_unit.to_owned());
+            .with_note(texts.lanes_unit().to_owned());
         card.bars = self.lane_bars(&lanes);
         self.note_outage(card, queues.outage.is_some())
     }
@@ -143,12 +143,12 @@ impl CardBuilder<'_> {
     fn lane_bars(&self, lanes: &[(u64, Option<u64>)]) -> Vec<Bar> {
         const MINUTE_MS: u64 = 60_000;
         let ranges = [
-            (self.texts.within_minute, MINUTE_MS),
-            (self.texts.within_10_minutes, 10 * MINUTE_MS),
-            (self.texts.within_30_minutes, 30 * MINUTE_MS),
-            (self.texts.within_hour, 60 * MINUTE_MS),
-            (self.texts.within_day, 24 * 60 * MINUTE_MS),
-            (self.texts.longer, u64::MAX),
+            (self.texts.within_minute(), MINUTE_MS),
+            (self.texts.within_10_minutes(), 10 * MINUTE_MS),
+            (self.texts.within_30_minutes(), 30 * MINUTE_MS),
+            (self.texts.within_hour(), 60 * MINUTE_MS),
+            (self.texts.within_day(), 24 * 60 * MINUTE_MS),
+            (self.texts.longer(), u64::MAX),
         ];
 
         let mut bars = Vec::new();
@@ -170,9 +170,9 @@ impl CardBuilder<'_> {
     }
 
     fn memory(&self) -> Card {
-        let card = self.card(Part::Memory, self.texts.memory, "/console/processes");
+        let card = self.card(Part::Memory, self.texts.memory(), "/console/processes");
         let Some(database) = self.layout.snapshot.database.value() else {
-            return card.without_figure(self.layout.texts.outage_database);
+            return card.without_figure(self.layout.texts.outage_database());
         };
 
         let buffered_per_worker: Vec<i64> = database
@@ -182,11 +182,11 @@ impl CardBuilder<'_> {
             .map(|process| process.heartbeat.held_orders)
             .collect();
         let mut card = if buffered_per_worker.is_empty() {
-            card.without_figure(self.texts.no_worker)
+            card.without_figure(self.texts.no_worker())
         } else {
             let buffered = u64::try_from(buffered_per_worker.iter().sum::<i64>()).unwrap_or_default();
             card.with_figure(self.exact_figure(buffered))
-                .with_note(self.texts.memory_unit.to_owned())
+                .with_note(self.texts.memory_unit().to_owned())
         };
 
         if let Some(queues) = self.layout.snapshot.queues.value() {
@@ -194,45 +194,45 @@ impl CardBuilder<'_> {
                 .iter()
                 .filter(|queue| queue.name.starts_with(DUE_QUEUES))
                 .map(|queue| queue.messages_ready);
-            card = card.with_note(fill(self.texts.due, &[&self.short(due.sum())]));
+            card = card.with_note(self.texts.due(self.short(due.sum())));
         }
 
         self.note_outage(card, self.layout.snapshot.database.outage.is_some())
     }
 
     fn closed(&self) -> Card {
-        let card = self.card(Part::Closed, self.layout.texts.closed, "/console/orders?show=closed");
+        let card = self.card(Part::Closed, self.layout.texts.closed(), "/console/orders?show=closed");
         let Some(per_second) = self.facts.closed_per_second else {
-            return card.without_figure(self.layout.texts.outage_database);
+            return card.without_figure(self.layout.texts.outage_database());
         };
         self.with_rate(card, per_second)
     }
 
     fn paid(&self) -> Card {
-        let card = self.card(Part::Paid, self.texts.paid, "/console/gateways");
+        let card = self.card(Part::Paid, self.texts.paid(), "/console/gateways");
         let (Some(database), Some(per_second)) = (self.layout.snapshot.database.value(), self.facts.paid_per_second)
         else {
-            return card.without_figure(self.layout.texts.outage_database);
+            return card.without_figure(self.layout.texts.outage_database());
         };
 
         // Payments recorded by the shop's own SQL are not counted, so a rate of 0 would mislead if there are no others.
         if database.gateways.is_empty() && database.minutes.iter().all(|minute| minute.paid.unwrap_or(0) == 0) {
-            return card.without_figure(self.texts.no_gateway);
+            return card.without_figure(self.texts.no_gateway());
         }
 
         self.with_rate(card, per_second)
     }
 
     fn parked(&self) -> Card {
-        let card = self.card(Part::Parked, self.texts.parked, "/console/parked");
+        let card = self.card(Part::Parked, self.texts.parked(), "/console/parked");
         let Some(database) = self.layout.snapshot.database.value() else {
-            return card.without_figure(self.layout.texts.outage_database);
+            return card.without_figure(self.layout.texts.outage_database());
         };
 
         let messages = sum(database.groups.iter().map(|group| group_size(group.messages)));
         let card = card
             .with_figure(self.capped_figure(messages))
-            .with_note(self.texts.parked_unit.to_owned());
+            .with_note(self.texts.parked_unit().to_owned());
         self.note_outage(card, self.layout.snapshot.database.outage.is_some())
     }
 
@@ -242,7 +242,7 @@ impl CardBuilder<'_> {
             name,
             href: self.layout.link(page),
             figure: None,
-            unknown: self.texts.unknown,
+            unknown: self.texts.unknown(),
             notes: Vec::new(),
             bars: Vec::new(),
             marks: self.marks(part),
@@ -254,8 +254,8 @@ impl CardBuilder<'_> {
         let mut marks: Vec<(Severity, String)> = Vec::new();
 
         let required_role = match part {
-            Part::Outbox => Some(("relay", self.texts.mark_no_relay)),
-            Part::Memory => Some(("worker", self.texts.mark_no_worker)),
+            Part::Outbox => Some(("relay", self.texts.mark_no_relay())),
+            Part::Memory => Some(("worker", self.texts.mark_no_worker())),
             _ => None,
         };
         if let Some((role, text)) = required_role
@@ -278,7 +278,7 @@ impl CardBuilder<'_> {
     /// Adds a note that the figure is old, if the server that it comes from does not respond now.
     fn note_outage(&self, card: Card, has_outage: bool) -> Card {
         if has_outage {
-            card.with_note(self.texts.outdated.to_owned())
+            card.with_note(self.texts.outdated().to_owned())
         } else {
             card
         }
@@ -310,7 +310,7 @@ impl CardBuilder<'_> {
                 full: short.clone(),
                 short,
             })
-            .with_note(self.texts.per_second.to_owned());
+            .with_note(self.texts.per_second().to_owned());
         self.note_outage(card, self.layout.snapshot.database.outage.is_some())
     }
 }

@@ -28,7 +28,7 @@ impl FlowDiagram {
         let drawings = [drawing::wide(&cards), drawing::narrow(&cards)];
 
         Self {
-            title: flow::Texts::of(layout.language()).title,
+            title: flow::Texts::of(layout.language()).title(),
             drawings,
         }
     }

@@ -71,7 +71,7 @@ fn action_entry(row: &ActionRow, layout: &Layout) -> HistoryEntry {
 }
 
 /// Returns when a message was parked and, if an operator has handled it, when and how.
-fn parked_entries(row: &ParkedEntry, texts: &Texts) -> Vec<HistoryEntry> {
+fn parked_entries(row: &ParkedEntry, texts: Texts) -> Vec<HistoryEntry> {
     let detail = match &row.detail {
         Some(detail) => format!("#{} {}: {detail}", row.id, row.reason),
         None => format!("#{} {}", row.id, row.reason),
@@ -80,16 +80,16 @@ fn parked_entries(row: &ParkedEntry, texts: &Texts) -> Vec<HistoryEntry> {
     // `first_at` is the timestamp of the message, which has only whole seconds, and so may precede the steps that led
     // to it. `last_at` is exact, but moves if the message is parked again.
     let at = row.last_at.min(row.first_at.saturating_add(time::Duration::SECOND));
-    let mut entries = vec![HistoryEntry::new(at, texts.history_parked, &detail, "", "bad")];
+    let mut entries = vec![HistoryEntry::new(at, texts.history_parked(), &detail, "", "bad")];
 
     // A message in the state `held` is still waiting for an operator.
     if row.state != "held"
         && let Some(at) = row.changed_at
     {
         let title = if row.state == "dropped" {
-            texts.history_dropped
+            texts.history_dropped()
         } else {
-            texts.history_requeued
+            texts.history_requeued()
         };
         let note = row.note.as_deref().unwrap_or_default();
         let operator = operator_of(row.changed_by.as_deref().unwrap_or_default());
@@ -99,40 +99,40 @@ fn parked_entries(row: &ParkedEntry, texts: &Texts) -> Vec<HistoryEntry> {
 }
 
 /// Returns title and tone for an entry of the order's timeline.
-fn timeline_title<'a>(event: &'a str, texts: &Texts) -> (&'a str, &'static str) {
+fn timeline_title(event: &str, texts: Texts) -> (&str, &'static str) {
     match event {
-        "created" => (texts.history_created, "plain"),
-        "deadline moved" => (texts.history_deadline_moved, "plain"),
-        "paid" => (texts.history_paid, "good"),
-        "cancelled" => (texts.history_cancelled, "plain"),
-        "unclassified" => (texts.history_unclassified, "plain"),
-        "closed" => (texts.history_closed, "plain"),
-        "pending" => (texts.history_pending, "plain"),
-        "refund recorded" => (texts.history_refund_recorded, "warn"),
-        "entry opened" => (texts.history_entry_opened, "warn"),
-        "entry resolved" => (texts.history_resolved, "plain"),
-        "refund succeeded" => (texts.history_refund_succeeded, "good"),
-        "trade not found" => (texts.history_trade_not_found, "warn"),
-        "timer armed" => (texts.history_timer_armed, "plain"),
-        "timer fired" => (texts.history_timer_fired, "plain"),
-        "timer cancelled" => (texts.history_timer_cancelled, "plain"),
+        "created" => (texts.history_created(), "plain"),
+        "deadline moved" => (texts.history_deadline_moved(), "plain"),
+        "paid" => (texts.history_paid(), "good"),
+        "cancelled" => (texts.history_cancelled(), "plain"),
+        "unclassified" => (texts.history_unclassified(), "plain"),
+        "closed" => (texts.history_closed(), "plain"),
+        "pending" => (texts.history_pending(), "plain"),
+        "refund recorded" => (texts.history_refund_recorded(), "warn"),
+        "entry opened" => (texts.history_entry_opened(), "warn"),
+        "entry resolved" => (texts.history_resolved(), "plain"),
+        "refund succeeded" => (texts.history_refund_succeeded(), "good"),
+        "trade not found" => (texts.history_trade_not_found(), "warn"),
+        "timer armed" => (texts.history_timer_armed(), "plain"),
+        "timer fired" => (texts.history_timer_fired(), "plain"),
+        "timer cancelled" => (texts.history_timer_cancelled(), "plain"),
         other => (other, "plain"),
     }
 }
 
 /// Returns title and tone for a step of the trail.
-fn trail_title<'a>(step: &'a str, texts: &Texts) -> (&'a str, &'static str) {
+fn trail_title(step: &str, texts: Texts) -> (&str, &'static str) {
     match step {
-        "relayed" => (texts.history_relayed, "plain"),
-        "announced" => (texts.history_announced, "plain"),
-        "came" => (texts.history_received, "plain"),
-        "sent_on" => (texts.history_forwarded, "plain"),
-        "asked" => (texts.history_queried, "plain"),
-        "blocked" => (texts.history_blocked, "warn"),
-        "notified" => (texts.history_notified, "plain"),
-        "refund" => (texts.history_refund, "plain"),
-        "delivered" => (texts.history_delivered, "plain"),
-        "undelivered" => (texts.history_undelivered, "warn"),
+        "relayed" => (texts.history_relayed(), "plain"),
+        "announced" => (texts.history_announced(), "plain"),
+        "came" => (texts.history_received(), "plain"),
+        "sent_on" => (texts.history_forwarded(), "plain"),
+        "asked" => (texts.history_queried(), "plain"),
+        "blocked" => (texts.history_blocked(), "warn"),
+        "notified" => (texts.history_notified(), "plain"),
+        "refund" => (texts.history_refund(), "plain"),
+        "delivered" => (texts.history_delivered(), "plain"),
+        "undelivered" => (texts.history_undelivered(), "warn"),
         other => (other, "plain"),
     }
 }

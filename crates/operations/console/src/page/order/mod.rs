@@ -28,7 +28,7 @@ const REMOTE_REFRESH_S_MIN: u32 = 10;
 struct OrderPage {
     layout: Layout,
     locale: Locale,
-    texts: &'static Texts,
+    texts: Texts,
     id: String,
     /// `None` means that the text cannot be an ID.
     details: anyhow::Result<Option<OrderDetails>>,
@@ -60,7 +60,7 @@ pub(crate) async fn page(console: &Console, mut layout: Layout, id: &str) -> Res
     };
 
     let label = numbers.get(id).map_or(id, String::as_str);
-    layout.title = format!("{} {}", layout.texts.order, plain(label));
+    layout.title = format!("{} {}", layout.texts.order(), plain(label));
     if console.has_remote_orders() {
         layout.refresh_s_min = REMOTE_REFRESH_S_MIN;
     }
@@ -151,10 +151,10 @@ impl OrderPage {
         let layout = &self.layout;
 
         match state.step {
-            Step::Search => Some((self.search_link(), self.texts.search)),
-            Step::OpenParked => Some((layout.message(&state.parked_id?), self.texts.open_parked)),
-            Step::StartWorker => Some((layout.link("/console/processes"), layout.texts.processes)),
-            Step::AwaitGateway => Some((layout.link("/console/gateways"), layout.texts.gateways)),
+            Step::Search => Some((self.search_link(), self.texts.search())),
+            Step::OpenParked => Some((layout.message(&state.parked_id?), self.texts.open_parked())),
+            Step::StartWorker => Some((layout.link("/console/processes"), layout.texts.processes())),
+            Step::AwaitGateway => Some((layout.link("/console/gateways"), layout.texts.gateways())),
             _ => None,
         }
     }

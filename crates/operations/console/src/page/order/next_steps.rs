@@ -12,7 +12,6 @@ use time::OffsetDateTime;
 
 use super::records::OrderRecords;
 use crate::format::money;
-use crate::text::fill;
 use crate::text::order::Texts;
 
 /// An event that is expected to happen to an order.
@@ -62,7 +61,7 @@ pub(super) fn next_steps(records: &OrderRecords, roles: RunningRoles, lanes: &La
 
     steps.extend(refund_steps(&records.refunds, roles, locale));
     for timer in records.timers.iter().filter(|timer| timer.state == TimerState::Armed) {
-        steps.push(NextStep::new(Some(timer.due_at), fill(texts.next_timer, &[&timer.id])));
+        steps.push(NextStep::new(Some(timer.due_at), texts.next_timer(&timer.id)));
     }
 
     steps.sort_by_key(|step| step.at.unwrap_or(OffsetDateTime::UNIX_EPOCH));
@@ -70,18 +69,18 @@ pub(super) fn next_steps(records: &OrderRecords, roles: RunningRoles, lanes: &La
 }
 
 /// Returns the steps for the order's timeouts and events that wait in the outbox.
-fn outbox_steps(records: &OrderRecords, roles: RunningRoles, texts: &Texts) -> Vec<NextStep> {
+fn outbox_steps(records: &OrderRecords, roles: RunningRoles, texts: Texts) -> Vec<NextStep> {
     let mut steps = Vec::new();
     if records.outbox_timeouts > 0 {
-        steps.push(NextStep::new(None, texts.next_outbox));
+        steps.push(NextStep::new(None, texts.next_outbox()));
     }
     if records.outbox_events > 0 {
-        let text = fill(texts.next_outbox_events, &[&records.outbox_events]);
+        let text = texts.next_outbox_events(records.outbox_events);
         steps.push(NextStep::new(None, text));
     }
 
     if !steps.is_empty() && roles.relay == Some(false) {
-        steps.push(NextStep::new(None, texts.next_no_relay));
+        steps.push(NextStep::new(None, texts.next_no_relay()));
     }
     steps
 }
@@ -93,16 +92,16 @@ fn payment_steps(order: &OrderView, locale: &Locale) -> Vec<NextStep> {
 
     let mut steps = Vec::new();
     for payment in order.payments.iter().filter(|payment| payment.state == "open") {
-        let (at, template) = match order.status.as_str() {
+        let (trade, gateway) = (&payment.trade_no, locale.gateway(&payment.gateway));
+        let (at, text) = match order.status.as_str() {
             // The gateway was never called for this trade, so it is not queried.
             "pending" if payment.prepay == "none" => continue,
             "pending" => {
                 let early_or_due = future_deadline.map(|deadline| payment.ask_at.clamp(now, deadline));
-                (early_or_due, texts.next_query_at_deadline)
+                (early_or_due, texts.next_query_at_deadline(trade, gateway))
             }
-            _ => (Some(payment.ask_at.max(now)), texts.next_query),
+            _ => (Some(payment.ask_at.max(now)), texts.next_query(trade, gateway)),
         };
-        let text = fill(template, &[&payment.trade_no, &locale.gateway(&payment.gateway)]);
         steps.push(NextStep::new(at, text));
     }
     steps
@@ -117,21 +116,21 @@ fn refund_steps(refunds: &[RefundRecord], roles: RunningRoles, locale: &Locale) 
         .collect();
 
     if roles.worker == Some(false) && steps.iter().any(|step| step.at.is_some()) {
-        steps.push(NextStep::new(None, texts.next_no_refunder));
+        steps.push(NextStep::new(None, texts.next_no_refunder()));
     }
     steps
 }
 
 fn refund_step(refund: &RefundRecord, locale: &Locale) -> Option<NextStep> {
     let texts = Texts::of(locale.language);
-    let template = match refund.status {
-        RecordStatus::Refunded | RecordStatus::Resolved(_) | RecordStatus::NeedsOperator => return None,
-        RecordStatus::Requested => texts.next_refund_request,
-        RecordStatus::Processing => texts.next_refund_query,
-    };
-
     let amount = money(refund.amount_minor?, refund.currency.as_deref()?);
-    let text = fill(template, &[&refund.trade_no, &amount, &locale.gateway(&refund.gateway)]);
+    let gateway = locale.gateway(&refund.gateway);
+
+    let text = match refund.status {
+        RecordStatus::Refunded | RecordStatus::Resolved(_) | RecordStatus::NeedsOperator => return None,
+        RecordStatus::Requested => texts.next_refund_request(&refund.trade_no, amount, gateway),
+        RecordStatus::Processing => texts.next_refund_query(&refund.trade_no, amount, gateway),
+    };
     Some(NextStep::new(Some(refund.times.next_attempt_at), text))
 }
 
@@ -141,7 +140,7 @@ fn pending_steps(
     records: &OrderRecords,
     lanes: &Lanes,
     now: OffsetDateTime,
-    texts: &Texts,
+    texts: Texts,
 ) -> Vec<NextStep> {
     let due = order.payment_deadline;
     if due <= now {
@@ -154,15 +153,15 @@ fn pending_steps(
         let exits = lane_exits(published_at(order, records), due, lanes);
         for exit in exits.into_iter().filter(|exit| exit.at > now) {
             let text = match exit.next_lane {
-                Some(lane) => fill(texts.next_hop, &[&lane]),
-                None => texts.next_lane.to_owned(),
+                Some(lane) => texts.next_hop(&lane),
+                None => texts.next_lane().to_owned(),
             };
             steps.push(NextStep::new(Some(exit.at), text));
         }
     }
 
-    steps.push(NextStep::new(Some(due), texts.next_due));
-    steps.push(NextStep::new(due.checked_add(SWEPT_AFTER), texts.next_sweep));
+    steps.push(NextStep::new(Some(due), texts.next_due()));
+    steps.push(NextStep::new(due.checked_add(SWEPT_AFTER), texts.next_sweep()));
     steps
 }
 

@@ -22,7 +22,6 @@ use crate::menu::MenuEntry;
 use crate::page::ROWS;
 use crate::page::order::page as order_page;
 use crate::queries::PARKED_ORDERS_MAX;
-use crate::text::fill;
 
 #[derive(Template)]
 #[template(path = "orders.html")]
@@ -89,10 +88,10 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 fn coverage_note(console: &Console, layout: &Layout, filter: OrderFilter, list: &Result<LoadedList>) -> Option<String> {
     let is_from_service = list.as_ref().ok()?.is_from_service;
     match filter {
-        OrderFilter::Parked => Some(fill(layout.texts.list_of_parked, &[&number(PARKED_ORDERS_MAX)])),
-        _ if is_from_service => Some(layout.texts.list_from_service.to_owned()),
-        _ if console.context.service.is_some() => Some(layout.texts.list_of_loaded.to_owned()),
-        _ if console.has_remote_orders() => Some(layout.texts.list_of_found.to_owned()),
+        OrderFilter::Parked => Some(layout.texts.list_of_parked(number(PARKED_ORDERS_MAX))),
+        _ if is_from_service => Some(layout.texts.list_from_service().to_owned()),
+        _ if console.context.service.is_some() => Some(layout.texts.list_of_loaded().to_owned()),
+        _ if console.has_remote_orders() => Some(layout.texts.list_of_found().to_owned()),
         _ => None,
     }
 }
@@ -126,9 +125,9 @@ impl OrdersPage {
             MenuEntry {
                 href: self.layout.link(&selection.path()),
                 text: if is_latest_first {
-                    self.layout.texts.latest_first
+                    self.layout.texts.latest_first()
                 } else {
-                    self.layout.texts.earliest_first
+                    self.layout.texts.earliest_first()
                 },
                 is_current: is_latest_first == self.selection.is_latest_first,
             }

@@ -21,7 +21,7 @@ use crate::text::search::Texts;
 struct SearchPage {
     layout: Layout,
     locale: Locale,
-    texts: &'static Texts,
+    texts: Texts,
     /// Reason why the text was not searched.
     rejection: Option<&'static str>,
     /// Sentence for a search without an exact match.
@@ -56,7 +56,7 @@ impl SearchPage {
 
         Self {
             locale: layout.locale(),
-            layout: layout.with_title(texts.title.to_owned()).without_refresh(),
+            layout: layout.with_title(texts.title().to_owned()).without_refresh(),
             texts,
             rejection: None,
             absence: None,
@@ -86,7 +86,7 @@ impl SearchPage {
     }
 
     fn describe(&self, payment: &OrphanPayment) -> String {
-        self.layout.plain(&describe_orphan(payment, &self.locale))
+        self.layout.plain(describe_orphan(payment, &self.locale))
     }
 
     fn needs_attention(&self) -> bool {

@@ -24,65 +24,67 @@ struct NamedFilter {
     /// Value of the query parameter `show`.
     name: &'static str,
     filter: OrderFilter,
-    label: fn(&Texts) -> &'static str,
+    label: fn(Texts) -> &'static str,
 }
 
 const FILTERS: [NamedFilter; 10] = [
     NamedFilter {
         name: "all",
         filter: OrderFilter::All,
-        label: |texts| texts.filter_all,
+        label: |texts| texts.filter_all(),
     },
     NamedFilter {
         name: "pending",
         filter: OrderFilter::Status(OrderStatus::Pending),
-        label: |texts| texts.pending,
+        label: |texts| texts.pending(),
     },
     NamedFilter {
         name: "closed",
         filter: OrderFilter::Status(OrderStatus::Closed),
-        label: |texts| texts.order_closed,
+        label: |texts| texts.order_closed(),
     },
     NamedFilter {
         name: "paid",
         filter: OrderFilter::Status(OrderStatus::Paid),
-        label: |texts| texts.paid,
+        label: |texts| texts.paid(),
     },
     NamedFilter {
         name: "cancelled",
         filter: OrderFilter::Status(OrderStatus::Cancelled),
-        label: |texts| texts.cancelled,
+        label: |texts| texts.cancelled(),
     },
     NamedFilter {
         name: "parked",
         filter: OrderFilter::Parked,
-        label: |texts| texts.filter_parked,
+        label: |texts| texts.filter_parked(),
     },
     NamedFilter {
         name: "overdue",
         filter: OrderFilter::Overdue,
-        label: |texts| texts.filter_overdue,
+        label: |texts| texts.filter_overdue(),
     },
     NamedFilter {
         name: "due-5m",
         filter: OrderFilter::DueWithin(Duration::from_mins(5)),
-        label: |texts| texts.filter_due_in_minutes,
+        label: |texts| texts.filter_due_in_minutes(),
     },
     NamedFilter {
         name: "due-1h",
         filter: OrderFilter::DueWithin(Duration::from_hours(1)),
-        label: |texts| texts.filter_due_in_an_hour,
+        label: |texts| texts.filter_due_in_an_hour(),
     },
     NamedFilter {
         name: "due-1d",
         filter: OrderFilter::DueWithin(Duration::from_hours(24)),
-        label: |texts| texts.filter_due_in_a_day,
+        label: |texts| texts.filter_due_in_a_day(),
     },
 ];
 
 /// Returns each filter with the text of its link.
-pub(super) fn filters(texts: &'static Texts) -> impl Iterator<Item = (OrderFilter, &'static str)> {
-    FILTERS.into_iter().map(|named| (named.filter, (named.label)(texts)))
+pub(super) fn filters(texts: Texts) -> impl Iterator<Item = (OrderFilter, &'static str)> {
+    FILTERS
+        .into_iter()
+        .map(move |named| (named.filter, (named.label)(texts)))
 }
 
 impl Selection {

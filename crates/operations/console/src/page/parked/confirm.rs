@@ -10,7 +10,7 @@ use crate::console::ConsoleState;
 use crate::format::messages;
 use crate::layout::{Layout, render};
 use crate::snapshot::GROUP_MAX;
-use crate::text::{Texts, fill};
+use crate::text::Texts;
 
 #[derive(Template)]
 #[template(path = "parked_confirm.html")]
@@ -35,30 +35,30 @@ struct Prompt {
     slug: &'static str,
     /// State of the messages to which the action applies.
     state: ParkedState,
-    question: &'static str,
+    question: fn(Texts, String) -> String,
     button_label: &'static str,
 }
 
 impl Prompt {
-    fn for_action(action: &str, texts: &Texts) -> Self {
+    fn for_action(action: &str, texts: Texts) -> Self {
         match action {
             "drop" => Self {
                 slug: "parked-drop",
                 state: ParkedState::OnHold,
-                question: texts.confirm_drop,
-                button_label: texts.drop,
+                question: Texts::confirm_drop,
+                button_label: texts.drop(),
             },
             "restore" => Self {
                 slug: "parked-restore",
                 state: ParkedState::Dropped,
-                question: texts.confirm_restore,
-                button_label: texts.restore,
+                question: Texts::confirm_restore,
+                button_label: texts.restore(),
             },
             _ => Self {
                 slug: "parked-requeue",
                 state: ParkedState::OnHold,
-                question: texts.confirm_requeue,
-                button_label: texts.requeue,
+                question: Texts::confirm_requeue,
+                button_label: texts.requeue(),
             },
         }
     }
@@ -67,7 +67,7 @@ impl Prompt {
 /// Asks for confirmation before messages are changed. It is a page, not a dialog, because browsers may block scripts.
 pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let texts = layout.texts;
-    let layout = layout.with_title(texts.confirm_title.to_owned()).without_refresh();
+    let layout = layout.with_title(texts.confirm_title().to_owned()).without_refresh();
     let prompt = Prompt::for_action(layout.request.query.get("action"), texts);
 
     let table = ParkedTable::new(console.client());
@@ -82,13 +82,13 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     };
 
     let disabled_reason = match count {
-        Ok(0) => Some(texts.nothing_chosen),
-        Err(_) => Some(texts.load_failed),
-        _ if !layout.may_act() => Some(texts.why_disabled),
-        _ if prompt.slug == "parked-requeue" && console.context.broker.is_none() => Some(texts.why_no_broker),
+        Ok(0) => Some(texts.nothing_chosen()),
+        Err(_) => Some(texts.load_failed()),
+        _ if !layout.may_act() => Some(texts.why_disabled()),
+        _ if prompt.slug == "parked-requeue" && console.context.broker.is_none() => Some(texts.why_no_broker()),
         _ => None,
     };
-    let question = count.map(|count| (count > 0).then(|| fill(prompt.question, &[&messages(count, texts)])));
+    let question = count.map(|count| (count > 0).then(|| (prompt.question)(texts, messages(count, texts))));
 
     render(&ConfirmPage {
         target: layout.link(&format!("/console/act/{}", prompt.slug)),

@@ -14,7 +14,6 @@ use crate::console::ConsoleState;
 use crate::format::{hex_dump, plain};
 use crate::layout::{Layout, render};
 use crate::page::order_numbers::OrderNumbers;
-use crate::text::fill;
 
 #[derive(Template)]
 #[template(path = "parked_message.html")]
@@ -34,7 +33,7 @@ const BYTES_SHOWN_MAX: usize = 8 * 1024;
 const ORDERS_SHOWN_MAX: usize = 100;
 
 pub(crate) async fn show(console: ConsoleState, layout: Layout, Path(id): Path<String>) -> Response {
-    let title = format!("{} {}", layout.texts.message, plain(&id));
+    let title = format!("{} {}", layout.texts.message(), plain(&id));
     let layout = layout.with_title(title).without_refresh();
 
     let message = match id.parse() {
@@ -77,19 +76,18 @@ impl MessagePage {
     fn state(&self, row: &ParkedRow) -> String {
         let operator = operator_of(row.changed_by.as_deref().unwrap_or_default());
         match row.state.as_str() {
-            "requeued" => self.layout.fill_one(self.layout.texts.message_requeued, operator),
-            "dropped" => self.layout.fill_one(self.layout.texts.message_dropped, operator),
-            _ => self.layout.texts.message_parked.to_owned(),
+            "requeued" => plain(&self.layout.texts.message_requeued(operator)),
+            "dropped" => plain(&self.layout.texts.message_dropped(operator)),
+            _ => self.layout.texts.message_parked().to_owned(),
         }
     }
 
     fn body(&self, body: &[u8]) -> BodyPreview {
         let shown = &body[..body.len().min(BYTES_SHOWN_MAX)];
         let truncation_note = (shown.len() < body.len()).then(|| {
-            fill(
-                self.layout.texts.bytes_left_out,
-                &[&number(shown.len() as u64), &number(body.len() as u64)],
-            )
+            self.layout
+                .texts
+                .bytes_left_out(number(shown.len() as u64), number(body.len() as u64))
         });
 
         BodyPreview {

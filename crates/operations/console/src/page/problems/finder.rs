@@ -16,7 +16,7 @@ use crate::format::{count, group_size, plain, sum};
 use crate::layout::Layout;
 use crate::queries::Overview;
 use crate::snapshot::DatabaseState;
-use crate::text::{fill, flow, problems};
+use crate::text::{flow, problems};
 
 /// Age from which the oldest row of the outbox counts as delayed; the doctor uses the same.
 const OUTBOX_AGE_MAX: Duration = Duration::from_secs(60);
@@ -49,8 +49,8 @@ pub(super) fn find(layout: &Layout) -> Vec<Problem> {
 
 struct ProblemFinder<'a> {
     layout: &'a Layout,
-    texts: &'static problems::Texts,
-    marks: &'static flow::Texts,
+    texts: problems::Texts,
+    marks: flow::Texts,
 }
 
 impl ProblemFinder<'_> {
@@ -77,30 +77,30 @@ impl ProblemFinder<'_> {
         let overdue = overview.overdue;
         if overdue.count.number > 0 {
             let overdue_count = count(overdue.count, self.layout.texts);
-            let text = fill(texts.overdue, &[&overdue_count]);
+            let text = texts.overdue(&overdue_count);
             found.push(
                 self.problem(Severity::Critical, &text, overdue.oldest, "/console/orders")
-                    .with_mark(Part::Closed, &fill(self.marks.mark_overdue, &[&overdue_count]))
+                    .with_mark(Part::Closed, &self.marks.mark_overdue(&overdue_count))
                     .limited_if(overview.overdue_await_operator, Listing::SystemPage),
             );
         }
 
         if !overview.is_swept {
             found.push(
-                self.problem(Severity::Critical, texts.role_missing, None, "/console/processes")
+                self.problem(Severity::Critical, texts.role_missing(), None, "/console/processes")
                     .with_detail("role sweep: no process leads it -> start one: `overdue run --only sweep`")
-                    .with_mark(Part::Memory, self.marks.mark_no_sweep),
+                    .with_mark(Part::Memory, self.marks.mark_no_sweep()),
             );
         }
 
-        for (waiting, text) in [(overview.timeouts, texts.timeouts), (overview.events, texts.events)] {
+        for (waiting, text) in [(overview.timeouts, texts.timeouts()), (overview.events, texts.events())] {
             if waiting
                 .oldest
                 .is_some_and(|oldest| self.layout.now - oldest > OUTBOX_AGE_MAX)
             {
                 found.push(
                     self.problem(Severity::Critical, text, waiting.oldest, "/console/processes")
-                        .with_mark(Part::Outbox, self.marks.mark_outbox)
+                        .with_mark(Part::Outbox, self.marks.mark_outbox())
                         .limited_if(self.lacks("relay"), Listing::DiagramOnly),
                 );
             }
@@ -108,7 +108,7 @@ impl ProblemFinder<'_> {
 
         let timers = overview.timers_overdue;
         if timers.count.number > 0 {
-            let text = fill(texts.timers, &[&count(timers.count, self.layout.texts)]);
+            let text = texts.timers(count(timers.count, self.layout.texts));
             found.push(self.problem(Severity::Critical, &text, timers.oldest, "/console/timers"));
         }
 
@@ -117,35 +117,32 @@ impl ProblemFinder<'_> {
 
     fn pause_problem(&self) -> Option<Problem> {
         let since = self.layout.paused_since?;
-        let problem = self.problem(Severity::Warning, self.texts.paused, Some(since), "/console/pause");
+        let problem = self.problem(Severity::Warning, self.texts.paused(), Some(since), "/console/pause");
 
-        Some(problem.with_mark(Part::Closed, self.marks.mark_paused))
+        Some(problem.with_mark(Part::Closed, self.marks.mark_paused()))
     }
 
     fn parked_problem(&self, database: &DatabaseState) -> Option<Problem> {
         let since = database.groups.iter().map(|group| group.first_at).min()?;
         let messages = sum(database.groups.iter().map(|group| group_size(group.messages)));
-        let text = fill(self.texts.parked, &[&count(messages, self.layout.texts)]);
+        let text = self.texts.parked(count(messages, self.layout.texts));
 
         let mut problem = self.problem(Severity::Warning, &text, Some(since), "/console/parked");
         problem.listing = Listing::SystemPage;
-        Some(problem.with_mark(Part::Parked, self.marks.mark_parked))
+        Some(problem.with_mark(Part::Parked, self.marks.mark_parked()))
     }
 
     /// Returns stopped endpoints, and actions whose result was never recorded.
     fn operator_problems(&self, database: &DatabaseState) -> Vec<Problem> {
         let stopped = database.stopped.iter().map(|endpoint| {
-            let text = fill(self.texts.stopped, &[&endpoint.name]);
+            let text = self.texts.stopped(&endpoint.name);
             self.problem(Severity::Warning, &text, Some(endpoint.stopped_at), "/console/gateways")
                 .with_detail(&format!("{}: {}", endpoint.stopped_by, endpoint.reason))
         });
 
         let abandoned = database.under_way.iter().filter(|row| row.is_abandoned()).map(|row| {
             let action = ActionDescription::of(row, &self.layout.locale);
-            let text = fill(
-                self.texts.abandoned,
-                &[&row.action.operator, &action.name, &action.subject],
-            );
+            let text = self.texts.abandoned(&row.action.operator, action.name, &action.subject);
             self.problem(Severity::Warning, &text, Some(row.at), "/console/actions")
         });
 
@@ -158,13 +155,13 @@ impl ProblemFinder<'_> {
             let name = &circuit.name;
             let problem = match circuit.target {
                 CircuitTarget::Gateway => {
-                    let text = fill(self.texts.gateway, &[&self.layout.locale.gateway(name)]);
+                    let text = self.texts.gateway(self.layout.locale.gateway(name));
                     self.problem(Severity::Critical, &text, Some(since), "/console/gateways")
-                        .with_mark(Part::Paid, &fill(self.marks.mark_gateway, &[name]))
+                        .with_mark(Part::Paid, &self.marks.mark_gateway(name))
                 }
                 CircuitTarget::Endpoint if database.stopped.iter().any(|endpoint| endpoint.name == *name) => continue,
                 CircuitTarget::Endpoint => {
-                    let text = fill(self.texts.endpoint, &[name]);
+                    let text = self.texts.endpoint(name);
                     self.problem(Severity::Warning, &text, Some(since), "/console/gateways")
                 }
             };
@@ -182,12 +179,12 @@ impl ProblemFinder<'_> {
         let mut found = Vec::new();
         for finding in process_findings(&database.processes, webhooks) {
             let (severity, text) = match finding.code {
-                Code::NoProcess | Code::RoleMissing => (Severity::Critical, self.texts.role_missing),
-                Code::LoopStopped => (Severity::Warning, self.texts.loop_stopped),
-                Code::VersionsMixed => (Severity::Minor, self.texts.versions_mixed),
-                Code::LogLinesDropped => (Severity::Minor, self.texts.log_incomplete),
-                Code::HeartbeatMissing => (Severity::Minor, self.texts.silent_process),
-                _ => (Severity::Minor, self.texts.other_process),
+                Code::NoProcess | Code::RoleMissing => (Severity::Critical, self.texts.role_missing()),
+                Code::LoopStopped => (Severity::Warning, self.texts.loop_stopped()),
+                Code::VersionsMixed => (Severity::Minor, self.texts.versions_mixed()),
+                Code::LogLinesDropped => (Severity::Minor, self.texts.log_incomplete()),
+                Code::HeartbeatMissing => (Severity::Minor, self.texts.silent_process()),
+                _ => (Severity::Minor, self.texts.other_process()),
             };
 
             let detail = format!("{}: {} -> {}", finding.object, finding.problem, finding.advice);
@@ -211,15 +208,15 @@ impl ProblemFinder<'_> {
         // busy lane has some at any moment, so they count as stuck only if no other message waits in the lane.
         let expired = queue.awaiting_dead_lettering();
         if expired > 0 && queue.ttl_ms().is_some() && queue.messages_ready == 0 {
-            found.push(problem(self.texts.stuck, expired).with_mark(Part::Lanes, self.marks.mark_stuck));
+            found.push(problem(self.texts.stuck(), expired).with_mark(Part::Lanes, self.marks.mark_stuck()));
         }
 
         if queue.consumers == 0 && queue.messages > Some(0) && needs_consumer(&queue.name, attended) {
-            let problem = problem(self.texts.no_consumer, queue.messages_ready);
+            let problem = problem(self.texts.no_consumer(), queue.messages_ready);
             found.push(match queue.name.as_str() {
-                "overdue.v1.parked" => problem.with_mark(Part::Parked, self.marks.mark_no_consumer),
+                "overdue.v1.parked" => problem.with_mark(Part::Parked, self.marks.mark_no_consumer()),
                 name if name.starts_with(DUE_QUEUES) => problem
-                    .with_mark(Part::Lanes, self.marks.mark_no_due_consumer)
+                    .with_mark(Part::Lanes, self.marks.mark_no_due_consumer())
                     .limited_if(self.lacks("worker"), Listing::DiagramOnly),
                 _ => problem,
             });

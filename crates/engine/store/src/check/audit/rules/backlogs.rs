@@ -1,13 +1,13 @@
 //! Audit rules for waiting work: parked messages, timers and the outbox. Each query returns the violations of its rule.
 //! [`Rule::query`] explains `$1` and `$2`.
 
-use super::rule::Rule;
+use super::rule::{Rule, RuleName};
 
 pub(super) const RULES: &[Rule] = &[
     // Finds messages that `parked/drop_settled.sql` should have dropped. The subquery, which that file explains,
     // searches each message for an order or timer that is still unsettled.
     Rule {
-        name: "parked_for_a_reason",
+        name: RuleName::ParkedForAReason,
         description: "no message stays parked after its orders have been settled",
         query: r#"
             select k.id::text as key from parked k
@@ -29,7 +29,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // `changed_at` gives the full grace period to a timer that was armed for a time in the past.
     Rule {
-        name: "overdue_timers",
+        name: RuleName::OverdueTimers,
         description: "no timer is armed past its time by more than the grace period",
         query: "
             select kind || ':' || subject as key from timers
@@ -37,13 +37,13 @@ pub(super) const RULES: &[Rule] = &[
               and greatest(due_at, changed_at) < transaction_timestamp() - $1 * interval '1 second'",
     },
     Rule {
-        name: "timers_on_time",
+        name: RuleName::TimersOnTime,
         description: "no timer fired before its time",
         query: "select kind || ':' || subject as key from timers where fired_at < due_at",
     },
     // The relay deletes a row once it is published.
     Rule {
-        name: "outbox_sent",
+        name: RuleName::OutboxSent,
         description: "no timeout and no event has waited in the outbox for longer than the grace period",
         query: "
             select order_id as key from outbox where created_at < transaction_timestamp() - $1 * interval '1 second'",

@@ -9,6 +9,7 @@ mod payments;
 mod rule;
 
 pub(super) use self::rule::Rule;
+pub use self::rule::RuleName;
 
 /// Returns all rules, in the order of the report.
 pub(super) fn all() -> impl Iterator<Item = &'static Rule> {

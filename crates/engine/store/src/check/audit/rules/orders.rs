@@ -4,12 +4,12 @@
 //! `order_log` has a row for each change of an order's status. The row of a close has the idempotency key
 //! `payment-timeout:ORDER:DEADLINE`.
 
-use super::rule::Rule;
+use super::rule::{Rule, RuleName};
 use crate::sql::with_overdue_orders;
 
 pub(super) const RULES: &[Rule] = &[
     Rule {
-        name: "overdue_pending",
+        name: RuleName::OverduePending,
         description: "no order is pending past its deadline by more than the grace period",
         query: with_overdue_orders!(
             "select id as key from late_orders
@@ -19,7 +19,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // `unreserved_orders` lists the orders that have no reserved stock, such as imported ones.
     Rule {
-        name: "reserved_stock",
+        name: RuleName::ReservedStock,
         description: "the reserved stock of each SKU equals the items of pending orders",
         query: r#"
             select i.sku_id as key from inventory i
@@ -32,7 +32,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // In the log of a closed order, closes minus reopenings must be 1. Closes by the shop may have no log row.
     Rule {
-        name: "closed_once",
+        name: RuleName::ClosedOnce,
         description: "every closed order has exactly one closing row in its log, and one more for each time that it \
                       was opened again",
         query: r#"
@@ -51,7 +51,7 @@ pub(super) const RULES: &[Rule] = &[
                     or max(coalesce(o.closed_at, o.created_at)) >= (select at from switched))"#,
     },
     Rule {
-        name: "closed_in_fact",
+        name: RuleName::ClosedInFact,
         description: "every order with a closing row in its log is closed, or was opened again",
         query: r#"
             select o.id as key from orders o
@@ -63,7 +63,7 @@ pub(super) const RULES: &[Rule] = &[
     // The deadline may have changed since the close, so it is parsed from the idempotency key of the last close.
     // Without such a key, the current deadline applies, but only to orders that were closed after the first start.
     Rule {
-        name: "closed_on_time",
+        name: RuleName::ClosedOnTime,
         description: "no order was closed before the deadline that it had then",
         query: r#"
             select o.id as key from orders o
@@ -79,7 +79,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // An order that is not closed despite such a key must have a later reopening in its log.
     Rule {
-        name: "keys_kept",
+        name: RuleName::KeysKept,
         description: "every order with an idempotency key of a close is closed, or was opened again",
         query: r#"
             select distinct o.id as key from idempotency_keys k join orders o on o.id collate "C" = k.order_id

@@ -7,14 +7,14 @@
 //! - `gateways.trade_nos` is the pattern of the trade numbers that a gateway accepts.
 //! - `overdue_transaction_named` resolves the payment ID that a shop has stored to the gateway's transaction ID.
 
-use super::rule::Rule;
+use super::rule::{Rule, RuleName};
 
 pub(super) const RULES: &[Rule] = &[
     // A payment has paid its order if the order names its transaction. If a paid order names none, any payment up to
     // five minutes after the order's `paid_at` counts. Every other payment needs a row in `refunds`, with the three
     // exceptions at the end of the query.
     Rule {
-        name: "paid_once",
+        name: RuleName::PaidOnce,
         description: "every payment that was made at a gateway has paid its order or is refunded",
         query: r#"
             select p.order_id as key from payments p join orders o on o.id collate "C" = p.order_id
@@ -43,7 +43,7 @@ pub(super) const RULES: &[Rule] = &[
     // Finds paid orders that have several transactions left after those that are refunded, disputed or resolved,
     // or whose entry was reopened.
     Rule {
-        name: "one_payment_kept",
+        name: RuleName::OnePaymentKept,
         description: "an order keeps one payment: every other payment at a gateway is refunded or needs an operator",
         query: r#"
             select p.order_id as key from payments p join orders o on o.id collate "C" = p.order_id
@@ -67,7 +67,7 @@ pub(super) const RULES: &[Rule] = &[
     // A revival is a log row from `closed` to `paid` with the key `payment:ORDER:TRANSACTION`. That payment must exist,
     // and the last close before it must be a timeout that no operator requested.
     Rule {
-        name: "revived_by_payment",
+        name: RuleName::RevivedByPayment,
         description: "every order that a late payment has revived was closed by its timeout, and has that payment on \
                       record",
         query: "
@@ -82,7 +82,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // Transaction IDs are not unique across trades, so a refund is valid if another trade has paid with the same ID.
     Rule {
-        name: "no_refund_of_paid",
+        name: RuleName::NoRefundOfPaid,
         description: "the payment of a paid order is not refunded",
         query: r#"
             select r.order_id as key from refunds r join orders o on o.id collate "C" = r.order_id
@@ -98,7 +98,7 @@ pub(super) const RULES: &[Rule] = &[
     // If a default gateway accepts an order's ID as a trade number, it must be queried before the order closes. The
     // query leaves a row in `payments`, so a closed order without one was not queried.
     Rule {
-        name: "asked_before_close",
+        name: RuleName::AskedBeforeClose,
         description: "no order was closed without a query while orders without a recorded payment are paid at a \
                       gateway",
         query: r#"
@@ -110,7 +110,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // `ask_at` is the time of the next query. The sweep gets the grace period and another minute to make it.
     Rule {
-        name: "payments_followed",
+        name: RuleName::PaymentsFollowed,
         description: "every open payment is queried, even if its order has ended or was deleted",
         query: r#"
             select p.order_id as key from payments p left join orders o on o.id collate "C" = p.order_id
@@ -120,7 +120,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // A trade that the gateway has not found (`not_found_at`) can still be created until `payable_until`.
     Rule {
-        name: "not_given_up_early",
+        name: RuleName::NotGivenUpEarly,
         description: "no trade that was not found at its gateway is closed while it could still appear",
         query: "
             select p.order_id as key from payments p
@@ -129,7 +129,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     // An order without a row in `payments` is paid at the default gateway, with its ID as the trade number.
     Rule {
-        name: "payable",
+        name: RuleName::Payable,
         description: "every pending order with a payment at a gateway can be paid: its amount is positive, and the \
                       gateway accepts its trade number",
         query: r#"
@@ -142,12 +142,12 @@ pub(super) const RULES: &[Rule] = &[
               and (o.amount_minor <= 0 or coalesce(p.trade_no, o.id collate "C") !~ g.trade_nos)"#,
     },
     Rule {
-        name: "refunds_arrive",
+        name: RuleName::RefundsArrive,
         description: "no payment or refund needs an operator",
         query: "select refund_no as key from refunds where state = 'needs_person'",
     },
     Rule {
-        name: "refunds_move",
+        name: RuleName::RefundsMove,
         description: "no refund waits longer than an hour for its gateway to accept it",
         query: "
             select refund_no as key from refunds

@@ -1,7 +1,6 @@
 /// Invariant that the audit checks.
 pub(crate) struct Rule {
-    /// Short, stable name.
-    pub(crate) name: &'static str,
+    pub(crate) name: RuleName,
     pub(crate) description: &'static str,
     /// Query that returns a column `key` for each row that violates the rule. It can use:
     ///
@@ -11,4 +10,33 @@ pub(crate) struct Rule {
     /// - `first_start.at`: the time since which Overdue closes orders.
     /// - `pruned.at`: the time before which orders may have been deleted.
     pub(crate) query: &'static str,
+}
+
+/// Name of a check of the audit. Reports have it in snake case, so a released variant is never renamed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::EnumString, strum::IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
+#[expect(missing_docs, reason = "each check has a description")]
+pub enum RuleName {
+    OverduePending,
+    ReservedStock,
+    ClosedOnce,
+    ClosedInFact,
+    ClosedOnTime,
+    KeysKept,
+    PaidOnce,
+    OnePaymentKept,
+    GroupsBalance,
+    RevivedByPayment,
+    NoRefundOfPaid,
+    AskedBeforeClose,
+    PaymentsFollowed,
+    NotGivenUpEarly,
+    Payable,
+    RefundsArrive,
+    RefundsMove,
+    ParkedForAReason,
+    OverdueTimers,
+    TimersOnTime,
+    OutboxSent,
+    PaymentsBalance,
 }

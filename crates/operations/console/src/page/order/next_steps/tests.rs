@@ -8,7 +8,9 @@ use shop::{OrderView, PaymentView};
 use time::OffsetDateTime;
 
 use super::{NextStep, OrderRecords, RunningRoles, next_steps};
-use crate::text::order::EN;
+use crate::text::order::Texts;
+
+const EN: Texts = Texts::of(Language::English);
 
 const RUNNING: RunningRoles = RunningRoles {
     relay: Some(true),
@@ -58,7 +60,7 @@ fn a_pending_order_passes_its_lanes_and_is_then_due() {
 
     let labels: Vec<&str> = steps.iter().map(|step| step.text.as_str()).collect();
     assert!(
-        labels.ends_with(&[EN.next_lane, EN.next_due, EN.next_sweep]),
+        labels.ends_with(&[EN.next_lane(), EN.next_due(), EN.next_sweep()]),
         "{steps:?}"
     );
 
@@ -66,7 +68,7 @@ fn a_pending_order_passes_its_lanes_and_is_then_due() {
     assert!(times.is_sorted(), "{steps:?}");
     assert!(times.iter().all(|time| *time >= at(2)), "{steps:?}");
 
-    let received = steps.iter().find(|step| step.text == EN.next_lane).unwrap();
+    let received = steps.iter().find(|step| step.text == EN.next_lane()).unwrap();
     assert!(
         (at(1_780)..at(1_800)).contains(&received.at.unwrap()),
         "a worker receives it some seconds early: {received:?}"
@@ -94,9 +96,9 @@ fn steps_that_wait_for_a_relay_come_first() {
 
     let steps = predict(&records, roles, at(1));
 
-    assert_eq!(steps[0].text, EN.next_outbox);
+    assert_eq!(steps[0].text, EN.next_outbox());
     assert!(steps[1].text.contains(": 2"), "{steps:?}");
-    assert_eq!(steps[2].text, EN.next_no_relay);
+    assert_eq!(steps[2].text, EN.next_no_relay());
 }
 
 #[test]
