@@ -3,7 +3,7 @@
 use database::Purpose;
 use dry_run::comparison::{Comparison, OrderGroup};
 use serde_json::json;
-use store::watch::WatchRecords;
+use store::mode::WatchRecords;
 use tests::World;
 
 use crate::rows::arrange;

@@ -5,8 +5,7 @@ use std::time::Duration;
 use dry_run::{Report, ReportRequest};
 use futures_util::FutureExt as _;
 use settings::failure::Failure;
-use store::mode::Mode;
-use store::watch::WatchRecords;
+use store::mode::{Mode, WatchRecords};
 use support::boxed;
 use support::finding::{Code, Evidence, Finding};
 

@@ -5,13 +5,10 @@
 //! | --- | --- |
 //! | `log` | orders as they were read, decisions, and responses of gateways |
 //! | `schedule`, `early_queries` | orders that are read or queried next |
-//! | `history` | records of earlier watches |
 
 mod early_queries;
-mod history;
 mod log;
 mod schedule;
 
 pub use self::early_queries::WatchedAttempt;
-pub use self::history::WatchRecords;
 pub use self::log::{MissedPayments, OrderReading, ReadingCause, WatchLog, WatchedState, WatchedTrade};

@@ -12,7 +12,7 @@ use order::OrderId;
 use postgres_from_row::FromRow;
 use serde::Serialize;
 use store::StoreError;
-use store::watch::WatchRecords;
+use store::mode::WatchRecords;
 use time::OffsetDateTime;
 
 pub use self::delays::Delays;

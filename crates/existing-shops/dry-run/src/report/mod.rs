@@ -13,8 +13,7 @@ use std::time::Duration;
 
 use connector::Connector;
 use store::StoreError;
-use store::mode::{Mode, WatchPeriod};
-use store::watch::WatchRecords;
+use store::mode::{Mode, WatchPeriod, WatchRecords};
 use support::finding::{Code, Finding};
 use time::OffsetDateTime;
 

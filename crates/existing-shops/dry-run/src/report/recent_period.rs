@@ -6,7 +6,7 @@ use std::time::Duration;
 use connector::Connector;
 use database::Client;
 use store::StoreError;
-use store::watch::WatchRecords;
+use store::mode::WatchRecords;
 use time::OffsetDateTime;
 
 use super::blockers::has_blocking_orders;

@@ -90,7 +90,7 @@ impl DemoShop for ShopWithJob {
         }
 
         let comparison =
-            dry_run::comparison::compare(&self.client, store::watch::WatchRecords::Latest, None, u32::MAX).await?;
+            dry_run::comparison::compare(&self.client, store::mode::WatchRecords::Latest, None, u32::MAX).await?;
         Ok(self.facts(comparison).await?.problems().is_empty())
     }
 }

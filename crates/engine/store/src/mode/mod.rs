@@ -2,6 +2,8 @@
 //! the switch to closing, orders that have been overdue for over an hour are put on hold until
 //! `overdue order close-old`.
 
+mod watch_records;
+
 use std::time::Duration;
 
 use database::Client;
@@ -10,9 +12,9 @@ use serde::Serialize;
 use time::OffsetDateTime;
 use tokio_postgres::types::ToSql;
 
+pub use self::watch_records::WatchRecords;
 use crate::StoreError;
 use crate::sql::DatabaseClock;
-use crate::watch::WatchRecords;
 
 /// Mode of a deployment, on which all its processes agree.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
