@@ -9,7 +9,7 @@
 
 -- Returns true if workers make the next query of a trade, and false or null if the sweep does. PostgreSQL inlines this
 -- function, so that it matches the condition of the index `payments_to_ask_early`.
-create or replace function overdue_workers_query(ask_at timestamptz, early_at timestamptz)
+create or replace function overdue_is_for_workers(ask_at timestamptz, early_at timestamptz)
 returns boolean language sql immutable as $$
     select ask_at = early_at
 $$;
@@ -86,5 +86,5 @@ returns timestamptz language sql stable as $$
 $$;
 
 -- These functions have only the privileges of their caller.
-grant execute on function overdue_workers_query, overdue_query_by_workers, overdue_query_by_sweep, overdue_next_early_query,
+grant execute on function overdue_is_for_workers, overdue_query_by_workers, overdue_query_by_sweep, overdue_next_early_query,
     overdue_recordable_at to public;

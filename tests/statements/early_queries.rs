@@ -346,7 +346,7 @@ async fn a_handover_decides_who_claims_the_trade() {
     world.close().await;
 }
 
-/// The index matches only while PostgreSQL can inline `overdue_workers_query`.
+/// The index matches only while PostgreSQL can inline `overdue_is_for_workers`.
 #[tokio::test]
 async fn workers_find_their_trades_through_the_index() {
     let world = World::without_broker().await;

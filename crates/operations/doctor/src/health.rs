@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use database::Client;
 use store::StoreError;
-use store::sql::OVERDUE_ORDERS;
+use store::sql::WITH_OVERDUE_ORDERS;
 use support::finding::{Code, Finding};
 
 /// Indexes that frequent statements need, with the consequence if one is missing. A shop's own tables need indexes on
@@ -67,7 +67,7 @@ pub struct OverdueCounts {
 /// Counts the orders that are overdue by more than `grace`, except those of a backlog that makes progress.
 pub async fn overdue_counts(client: &Client, grace: Duration) -> Result<OverdueCounts, StoreError> {
     let count = format!(
-        "{OVERDUE_ORDERS}
+        "{WITH_OVERDUE_ORDERS}
          select count(*) as total, count(*) filter (where has_trade) as at_gateway from late_orders
          where payment_deadline < statement_timestamp() - $1 * interval '1 second'
            and due_at < statement_timestamp() - $1 * interval '1 second'"

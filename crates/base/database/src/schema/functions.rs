@@ -108,7 +108,7 @@ mod tests {
         "c0766570bbeffc79",
         "e3818d4b736f764e",
         "d09f080de2dbbea6",
-        "73ea657ca8fef55e",
+        "43c9a27427de24e3",
     ];
 
     #[test]

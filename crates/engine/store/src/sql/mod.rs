@@ -11,7 +11,7 @@ pub use self::database_clock::{DatabaseClock, accepted_clock_range};
 pub(crate) use self::error::Failure;
 pub use self::error::{StoreError, WATCHING};
 pub(crate) use self::overdue_orders::with_overdue_orders;
-pub use self::overdue_orders::{OVERDUE_ORDERS, REPORTING_GRACE};
+pub use self::overdue_orders::{REPORTING_GRACE, WITH_OVERDUE_ORDERS};
 pub(crate) use self::snapshot::begin_snapshot;
 pub(crate) use self::values::{Columns, arguments, order_ids};
 pub use self::values::{array_of, bigint, excerpt, seconds, unsigned};

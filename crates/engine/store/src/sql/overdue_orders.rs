@@ -6,9 +6,9 @@ use std::time::Duration;
 pub const REPORTING_GRACE: Duration = Duration::from_mins(1);
 
 /// Start of a query, whose rest can then read from `overdue_orders` and `late_orders`.
-pub const OVERDUE_ORDERS: &str = include_str!("overdue_orders.sql");
+pub const WITH_OVERDUE_ORDERS: &str = include_str!("overdue_orders.sql");
 
-/// Prepends [`OVERDUE_ORDERS`] to a query at compile time.
+/// Prepends [`WITH_OVERDUE_ORDERS`] to a query at compile time.
 macro_rules! with_overdue_orders {
     ($query:expr) => {
         concat!(

@@ -5,7 +5,7 @@ use database::driver::Row;
 use store::StoreError;
 use store::monitoring::Count;
 use store::orders::sweep_lock::has_sweep_leader;
-use store::sql::{OVERDUE_ORDERS, REPORTING_GRACE, bigint};
+use store::sql::{REPORTING_GRACE, WITH_OVERDUE_ORDERS, bigint};
 use time::OffsetDateTime;
 
 /// Count of waiting items, with the time of the oldest.
@@ -48,7 +48,7 @@ pub const COUNT_MAX: u64 = 10_000;
 /// Returns the current state.
 pub async fn overview(client: &Client) -> Result<Overview, StoreError> {
     let bound = bigint(COUNT_MAX + 1);
-    let query = [OVERDUE_ORDERS, include_str!("overview.sql")].concat();
+    let query = [WITH_OVERDUE_ORDERS, include_str!("overview.sql")].concat();
     let row = client
         .query_one(&query, &[&bound, &REPORTING_GRACE.as_secs_f64()])
         .await?;

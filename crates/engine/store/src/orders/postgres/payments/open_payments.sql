@@ -17,11 +17,11 @@
 with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
     select order_id collate "default" as order_id, gateway, trade_no, prepay, under_way_at, attempt_at, early_at,
-           overdue_workers_query(ask_at, early_at) is true as is_early
+           overdue_is_for_workers(ask_at, early_at) is true as is_early
     from payments
     where state = 'open' and ask_at <= statement_timestamp()
       -- Workers make the early queries. The sweep only looks at those that have waited for a minute.
-      and (overdue_workers_query(ask_at, early_at) and ask_at > statement_timestamp() - interval '1 minute') is not true
+      and (overdue_is_for_workers(ask_at, early_at) and ask_at > statement_timestamp() - interval '1 minute') is not true
     order by ask_at
     limit $1
     for update skip locked
