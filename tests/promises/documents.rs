@@ -349,7 +349,7 @@ fn every_invariant_names_tests_that_exist() {
 
 #[test]
 fn the_source_files_that_the_architecture_names_exist() {
-    let sources = captures(r"`([a-z_-]+/src/[a-z_/]+(?:\.(?:rs|sql))?)`", &read("ARCHITECTURE.md"));
+    let sources = captures(r"`([a-z/-]+/(?:src|templates)[a-z_/.]*)`", &read("ARCHITECTURE.md"));
     assert!(sources.len() > 10, "{sources:?}");
     for path in sources {
         assert!(
@@ -357,6 +357,30 @@ fn the_source_files_that_the_architecture_names_exist() {
             "ARCHITECTURE.md names {path}"
         );
     }
+}
+
+#[test]
+fn the_architecture_lists_each_crate_in_its_folder() {
+    let architecture = read("ARCHITECTURE.md");
+    let tree = architecture.split("```").nth(1).unwrap();
+
+    let mut listed = BTreeSet::new();
+    let mut folder = String::new();
+    for line in tree.lines() {
+        let names = captures(r"^ +([a-z/-]+(?:, [a-z-]+)*)", line)
+            .pop_first()
+            .unwrap_or_default();
+        if !line.starts_with("    ") {
+            folder.clear();
+        }
+        if names.ends_with('/') {
+            folder = names;
+        } else if !names.is_empty() {
+            listed.extend(names.split(", ").map(|name| format!("crates/{folder}{name}")));
+        }
+    }
+
+    assert_eq!(listed, captures(r#""(crates/[a-z/-]+)""#, &read("Cargo.toml")));
 }
 
 /// An assignment to one of the two columns would hand a trade to the sweep or to the workers without saying so.

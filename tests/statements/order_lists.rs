@@ -1,4 +1,4 @@
-//! `orders/list`: the orders that the console lists.
+//! `console/src/queries/orders`: the orders that the console lists.
 
 use console::queries::{ListRequest, PARKED_ORDERS_MAX, list_orders};
 use database::{Client, Purpose};

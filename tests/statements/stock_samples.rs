@@ -1,4 +1,4 @@
-//! `stock_sample.sql` and `trial_order.sql`: the orders with which checks show what a close does to the stock.
+//! `stock_changes.sql` and `trial_order.sql`: the orders with which checks show what a close does to the stock.
 
 use database::Purpose;
 use dry_run::stock_changes::SampledItem;

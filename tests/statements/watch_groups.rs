@@ -1,4 +1,5 @@
-//! `watch/groups.sql`: how the dry run report groups orders, by comparing Overdue's decisions with the shop's own job.
+//! `dry-run/src/comparison/groups.sql`: how the dry run report groups orders, by comparing Overdue's decisions with the
+//! shop's own job.
 
 use database::Purpose;
 use dry_run::comparison::{Comparison, OrderGroup};

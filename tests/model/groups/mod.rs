@@ -1,8 +1,8 @@
 //! The money of a group, in every sequence up to a fixed length of payments, changes by staff in the shop, refunds in
 //! the gateway's dashboard, decisions of an operator, and steps of the workers.
 //!
-//! The gate and the review are the product's own (`store::money::group`). The model supplies the shop, the gateway, and a
-//! simplified decision table ([`records`]). The [`oracle`] judges by the ledger and the shop's rows.
+//! The gate and the review are the product's own (`store::money::group`). The model supplies the shop, the gateway, and
+//! a simplified decision table ([`records`]). The [`oracle`] judges by the ledger and the shop's rows.
 
 mod oracle;
 mod records;

@@ -1,4 +1,4 @@
-//! The number of times that the row of a due order is read, as ARCHITECTURE.md states it.
+//! The number of times that the row of a due order is read, as `shop-orders/src/remote_store.rs` states it.
 
 use std::sync::Arc;
 

@@ -11,6 +11,15 @@
 //! 4. `connection`: URL, TLS, and the guard that protects the AMQP library from unreadable messages.
 //! 5. `check`: creation of the topology, comparison with a live broker, readiness, and the broker's part of
 //!    `overdue doctor`.
+//!
+//! Reasons for the design:
+//!
+//! - A process has three connections: for consumers, for publishers, and for events. A broker that is low on memory
+//!   blocks publishers, which must not stop acknowledgements, and many events must not delay timeouts.
+//! - lapin does not reconnect by itself, because an old delivery tag could acknowledge a new message.
+//! - Lanes are used instead of the delays of RabbitMQ 4.4, because older nodes deliver such messages immediately, and
+//!   because many orders share one message in a lane.
+//! - Roles create no queues, so that they need no permission for that.
 
 mod check;
 mod connection;

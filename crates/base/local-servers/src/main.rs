@@ -1,5 +1,5 @@
-//! `overdue-local-servers DIRECTORY COMMAND`: manages the servers for tests. `scripts/local` calls it, and describes the
-//! commands. It is a separate program so that `make up` need not wait for the build of Overdue.
+//! `overdue-local-servers DIRECTORY COMMAND`: manages the servers for tests. `scripts/local` calls it, and describes
+//! the commands. It is a separate program so that `make up` need not wait for the build of Overdue.
 
 #![expect(clippy::print_stdout, reason = "scripts read the output")]
 

@@ -3,6 +3,21 @@
 //! half-way, so a message is acknowledged only after its effect is committed.
 //!
 //! Start with [`Worker`] in `receive/worker.rs` and follow a message through the folders below.
+//!
+//! Reactions to faults:
+//!
+//! - PostgreSQL or a gateway is down: messages are deferred and retried, without using attempts. After 15 minutes, they
+//!   return to the queue.
+//! - RabbitMQ is down: new timeouts wait in the outbox, and the sweep settles due orders.
+//! - The clocks of a process and of the database differ by more than five minutes: the process settles nothing, because
+//!   one of them is wrong. Another process takes over the sweep.
+//! - The database rejects one order of a batch: `call` splits the batch until the order stands alone (for a shop file,
+//!   `connector-sql/src/settle/close.rs` does). It is parked only if other orders succeed at the same time.
+//! - Rows are locked: other orders continue. The locked ones are retried with growing delays, and parked after 32
+//!   attempts.
+//! - A gateway rejects credentials or stops responding: a circuit breaker opens, and single probes are sent. One faulty
+//!   order does not open it.
+//! - A worker dies: RabbitMQ delivers its messages again. A message that keeps stopping workers is parked.
 
 // Consumes the due queues, buffers orders until they are due, publishes follow-up messages and acknowledges.
 mod receive;

@@ -4,6 +4,9 @@
 //!
 //! In the SQL that this crate builds, a line break follows each expression of the shop file, because the expression
 //! may end with a `--` comment.
+//!
+//! A further database needs a crate like `connector-mysql`, its grammar and quoting in `shop-file/src/syntax`, and its
+//! URL in `settings/src/shop_database.rs`.
 
 mod check;
 mod compare;

@@ -70,7 +70,7 @@ fn sampled_item(row: &Row) -> Result<SampledItem, StoreError> {
     })
 }
 
-/// Converts the array `stock` of `stock_sample.sql`.
+/// Converts the array `stock` of `stock_changes.sql`.
 fn stock_change(numbers: Vec<String>) -> Option<StockChange> {
     let [available_before, available_after, reserved_before, reserved_after] = numbers.try_into().ok()?;
 

@@ -1,4 +1,8 @@
 //! The order store that workers use during a dry run.
+//!
+//! It reads the real orders, and writes into `watched_orders`. Workers close no trade
+//! (`worker/src/gateway/close_protocol.rs`). As a last safeguard, the trigger function `overdue_watch_guard` rejects
+//! changes by Overdue's sessions. That also stops changes at the shop, because each begins with a row in PostgreSQL.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;

@@ -1,5 +1,21 @@
 //! The order store for a shop's orders. `sync` reads them, `closes` and `payments` change them, and `records` has the
 //! calls about Overdue's own records.
+//!
+//! An order of a shop file takes these steps:
+//!
+//! 1. The search finds it (`OrderFeed::poll`), and stores its copy, timeout and trades.
+//! 2. The timeout arrives. If the copy has an open trade, the order moves to the gateway queue.
+//! 3. The worker syncs (`Connector::load`), because the deadline may have been extended.
+//! 4. It closes the trade.
+//! 5. It syncs again, because the shop may have ended the order in response.
+//! 6. It closes the order under the shop's lock, if its `Revision` is unchanged, or records its payment.
+//!
+//! So an unpaid order is read three times after its deadline, or twice without a trade. Step 2 reads it too if the
+//! search has not seen the trade, and further reads follow a failed close or a status that contradicts the copy.
+//! Overdue notes that it begins a close only after step 5. Otherwise, after a crash, it could mistake the shop's
+//! earlier cancellation for its own close.
+//!
+//! A sync also checks for a reused ID (`identity`), and for a wrong time zone of a shop's table (`tables/deadlines`).
 
 mod closes;
 mod payments;

@@ -107,7 +107,8 @@ pub async fn refunds_waiting(client: &Client) -> Result<i64, StoreError> {
 }
 
 /// Returns the number of parked messages that wait for an operator. The metrics need it every ten seconds, so this
-/// query uses an index. [`ParkedTable::count`](store::parked::ParkedTable::count) cannot use it, because of its filters.
+/// query uses an index. [`ParkedTable::count`](store::parked::ParkedTable::count) cannot use it, because of its
+/// filters.
 pub async fn parked_messages(client: &Client) -> Result<i64, StoreError> {
     let query = "select count(*) from parked where state = 'held'";
     Ok(client.query_value(query, &[]).await?)

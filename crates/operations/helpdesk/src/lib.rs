@@ -1,6 +1,8 @@
 //! Answers the questions of a shop's support staff, for the console and the commands alike. A [`Helpdesk`] only reads,
 //! and returns typed facts. A [`Locale`] turns them into sentences in the reader's language and time zone. Each
 //! file ends with the [`texts!`] that it needs.
+//!
+//! Sentences derive from stored codes, never from stored text, so that each reader gets their own language.
 
 mod attention;
 mod error;

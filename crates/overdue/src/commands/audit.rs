@@ -1,5 +1,5 @@
-//! `overdue audit`: prints each consistency rule of `store::check::audit` with the number of its violations, and the balance
-//! of the payments.
+//! `overdue audit`: prints each consistency rule of `store::check::audit` with the number of its violations, and the
+//! balance of the payments.
 
 use order::Money;
 use runtime::servers;

@@ -1,4 +1,8 @@
 //! Location of the orders: Overdue's database, or a service or a database of the shop.
+//!
+//! A further location needs an `OrderBackend` in `shop-orders` or an `OrderStore`, a variant here and in
+//! `store/src/orders/order_location.rs`, and a migration, because the table `order_book` can represent only these
+//! three.
 
 use std::sync::Arc;
 

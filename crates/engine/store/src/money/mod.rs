@@ -2,6 +2,11 @@
 //! (`trades`), the rule for late payments (`late_payment_rule`), refunds (`refunds`), the outcomes of payments
 //! (`outcomes`, `traced_payments`), payments that need a follow-up (`follow_ups`) or an operator (`entries`), and the
 //! rules for all the money of connected orders (`group`).
+//!
+//! [`Refunds`] and [`Entries`] share the table `refunds`. The two statements that apply the decision table write it,
+//! `record_refund.sql` stores a gateway's response, and `open_entry.sql` creates the entries of a reconciliation. All
+//! other code calls `migrations/functions/payment_refunds.sql` or `payment_entries.sql`, except to prune or rename an
+//! order.
 
 mod early_schedule;
 mod entries;

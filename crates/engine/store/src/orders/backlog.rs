@@ -1,5 +1,8 @@
 //! The backlog: overdue orders that `overdue go-live` or `overdue order close-old` has released to the sweep. Closing
 //! them can take hours, so they are not reported as late while their number keeps changing.
+//!
+//! A backlog has no messages, unless it is small. The sweep takes the most recent orders first, and other processes
+//! assist its leader. At a gateway, they give way to punctual orders (`worker/src/gateway/urgency.rs`).
 
 use database::Client;
 use postgres_from_row::FromRow;

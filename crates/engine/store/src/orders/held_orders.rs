@@ -21,8 +21,8 @@ pub async fn close_held_orders(client: &Client, stock: OrderStock) -> Result<i64
     Ok(client.query_value(query, &[&with_stock]).await?)
 }
 
-/// Releases the orders on hold in the shop's own tables, so that the search for orders (crate `shop-orders`) copies them.
-/// Returns their number, or `None` if the search has not read the tables yet; nothing is changed then.
+/// Releases the orders on hold in the shop's own tables, so that the search for orders (crate `shop-orders`) copies
+/// them. Returns their number, or `None` if the search has not read the tables yet; nothing is changed then.
 ///
 /// The search skips orders that were due before `order_book.old_before`, and stores their number in `old_orders`.
 /// Clearing `old_before` therefore releases them. Orders on hold that already have a row in `orders` are released too.

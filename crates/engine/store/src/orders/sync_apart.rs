@@ -8,8 +8,8 @@ use crate::orders::{ItemReply, LoadedOrder, Orders};
 /// Maximum number of orders that are synced at a time.
 const ORDERS_MAX: usize = 256;
 
-/// Syncs orders so that a broken one does not block the others: a failed batch is split in half and retried,
-/// and a single order that fails is left out. Reminders and the crate `shop-orders` use this function, because unlike the
+/// Syncs orders so that a broken one does not block the others: a failed batch is split in half and retried, and a
+/// single order that fails is left out. Reminders and the crate `shop-orders` use this function, because unlike the
 /// worker they have no message that they could park.
 pub async fn sync_apart(
     store: &dyn Orders,

@@ -1,5 +1,5 @@
-//! Records of the dry run, during which Overdue notes what it would do with orders and changes none. The crate `dry-run`
-//! writes them. Triggers in `migrations/functions/watch.sql` reject all other changes.
+//! Records of the dry run, during which Overdue notes what it would do with orders and changes none. The crate
+//! `dry-run` writes them. Triggers in `migrations/functions/watch.sql` reject all other changes.
 //!
 //! | file | topic |
 //! | --- | --- |

@@ -1,6 +1,10 @@
 //! Queries payment gateways about open payments and closes their trades. `gateway_queries` runs the `close_protocol`
 //! for many orders side by side, `gateway_client` makes the calls, and a `circuit_breaker` stops them while a gateway
 //! fails.
+//!
+//! No row is locked during a call, so a response counts only if the trade and the deadline are still the same. Gateways
+//! differ by their `Capabilities`, and by methods of `PaymentGateway` such as `min_close_age`. An order whose payment
+//! is authorized or takes days has no message; the sweep queries it.
 
 pub(crate) mod account_reader;
 mod backlog;

@@ -1,4 +1,5 @@
-//! Gathers the current facts about a group of orders and payments, and applies the rules of `store::money::group` to them.
+//! Gathers the current facts about a group of orders and payments, and applies the rules of `store::money::group` to
+//! them.
 
 use std::collections::HashMap;
 

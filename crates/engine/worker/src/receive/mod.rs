@@ -1,6 +1,9 @@
 //! Consumes the due queues. [`worker`] starts the pipelines, a [`pipeline`] opens sessions with the broker, a
 //! [`session_loop`] receives and acknowledges messages, and the [`batch_processor`] settles their orders and
 //! publishes the follow-up messages. Orders that arrive shortly before their deadline wait in the [`due_buffer`].
+//!
+//! Orders that are due within 10 ms are settled together. In a steady flow, a small batch waits up to 50 ms longer for
+//! more orders.
 
 pub(crate) mod batch_processor;
 pub(crate) mod due_buffer;

@@ -1,5 +1,5 @@
-//! Reminders before the deadline: `search` adds those that are due soon to their `table`, and `sender` publishes them if
-//! the customer has not paid. Any number of processes can do both at the same time.
+//! Reminders before the deadline: `search` adds those that are due soon to their `table`, and `sender` publishes them
+//! if the customer has not paid. Any number of processes can do both at the same time.
 
 mod search;
 mod sender;

@@ -1,6 +1,9 @@
 //! Settles orders and fires timers. The `resolver` loads a batch of orders, makes a `plan` for them, queries gateways
 //! where payments are open, and writes the results to the order store. `fire_timers` does the same for timers, and
 //! `passive_close` for a single order that a request reads.
+//!
+//! If most orders of the last batch needed no decision, those that are due and have no payment are closed without being
+//! loaded.
 
 pub(crate) mod batch_progress;
 pub(crate) mod fire_timers;

@@ -1,5 +1,8 @@
 //! Writes the shop file that `overdue shop init` prints: the ready file of a known shop, or else a draft that is
 //! guessed from the tables of the database.
+//!
+//! A known shop has a file in `examples/shops`, and its tables in `tests/shops` or the shop itself in
+//! `tests/applications`.
 
 mod guess;
 mod samples;

@@ -1,5 +1,5 @@
-//! Polls the shop's table for new orders, for the search in the crate `shop-orders`: by ID if the server generates ascending
-//! IDs, otherwise by time of creation.
+//! Polls the shop's table for new orders, for the search in the crate `shop-orders`: by ID if the server generates
+//! ascending IDs, otherwise by time of creation.
 
 use std::ops::Range;
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
-//! Finds unpaid orders, which meet the shop file's condition `waiting`, for the search in the crate `shop-orders`: in the
-//! whole table, which is read in parts by ID, or among given IDs.
+//! Finds unpaid orders, which meet the shop file's condition `waiting`, for the search in the crate `shop-orders`: in
+//! the whole table, which is read in parts by ID, or among given IDs.
 
 use std::collections::HashSet;
 

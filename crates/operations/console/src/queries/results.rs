@@ -28,7 +28,8 @@ pub struct PeriodResult {
     pub incomplete_before: Option<OffsetDateTime>,
 }
 
-/// Returns the results since `start`, which is a full quarter of an hour within [`store::monitoring::TOTALS_RETENTION`].
+/// Returns the results since `start`, which is a full quarter of an hour within
+/// [`store::monitoring::TOTALS_RETENTION`].
 pub async fn results_since(client: &Client, start: OffsetDateTime) -> Result<Results, StoreError> {
     let rows = client.transaction(async |transaction| {
         // Refunds may be kept for years, so they are read by index whatever the planner estimates.

@@ -1,4 +1,5 @@
-//! Last reconciled day of each gateway. Unlike `statement_coverage`, this reads no differences, so a page can load it often.
+//! Last reconciled day of each gateway. Unlike `statement_coverage`, this reads no differences, so a page can load it
+//! often.
 
 use database::Client;
 use store::StoreError;

@@ -18,7 +18,8 @@ pub enum WebhooksRole {
 
 /// Returns a finding for each needed role without a running process, for each silent process (one whose heartbeats have
 /// stopped) that was not replaced, for each process that drops log lines, for each stopped loop, and for different
-/// versions. The sweep is not among the roles, because [`store::orders::sweep_lock::has_sweep_leader()`] checks it by its lock.
+/// versions. The sweep is not among the roles, because [`store::orders::sweep_lock::has_sweep_leader()`] checks it by
+/// its lock.
 #[must_use]
 pub fn process_findings(processes: &[ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> {
     let alive: Vec<&ProcessRow> = processes.iter().filter(|process| !process.is_silent()).collect();

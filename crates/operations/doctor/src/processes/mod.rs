@@ -1,5 +1,6 @@
 //! Findings about the running processes, from their heartbeats: missing roles and delayed loops (`heartbeats`),
-//! gateways and endpoints that fail (`circuits`), and shop files that differ (`shop_files`). The console shows them, too.
+//! gateways and endpoints that fail (`circuits`), and shop files that differ (`shop_files`). The console shows them,
+//! too.
 
 mod circuits;
 mod heartbeats;

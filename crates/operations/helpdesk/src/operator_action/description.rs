@@ -131,10 +131,10 @@ fn subject(action: Option<Action>, stored: &str, language: Language) -> &str {
         _ if stored == "-" => "",
         Some(Action::DoctorRun | Action::AuditRun) => "",
         // Message IDs and reasons have no spaces. Other selections are phrases, and the result has their size.
-        Some(Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore) => match stored.contains(' ') {
-            true if language == Language::English => stored,
-            true => "",
-            false => park_reason_name(stored, language),
+        Some(Action::ParkedRequeue | Action::ParkedDrop | Action::ParkedRestore) => match language {
+            _ if !stored.contains(' ') => park_reason_name(stored, language),
+            Language::English => stored,
+            Language::Chinese => "",
         },
         _ => stored,
     }

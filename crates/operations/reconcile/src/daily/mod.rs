@@ -1,5 +1,7 @@
 //! The loop that reconciles each day once. `calendar` chooses the days, `recording` stores a report's items with the
 //! entries of `entry`, and `results` decides whether a day is verified.
+//!
+//! Confirmed differences become entries. They bypass the decision table, so that a statement cannot cause a refund.
 
 mod calendar;
 mod days;

@@ -48,7 +48,8 @@ pub struct RegisteredGateway {
     pub replaced_at: Option<OffsetDateTime>,
     /// True if the account cannot be queried, so that an operator decides about its trades.
     pub is_gone: bool,
-    /// Database that registered the account, as the text of a [`crate::deployment_identity::SchemaId`]. `None` if it is unknown.
+    /// Database that registered the account, as the text of a [`crate::deployment_identity::SchemaId`]. `None` if it is
+    /// unknown.
     pub owner: Option<String>,
 }
 

@@ -6,6 +6,14 @@
 //!
 //! [`Groups`] loads a group from Overdue's records. Workers then replace the states of its orders and the funds of its
 //! payments with those that the shop and the gateways report.
+//!
+//! `worker/src/money/gate.rs` does that before each request for a refund, and before an operator's decision, which
+//! waits in `payment_decisions` until a process can query the gateway. The transaction of each change adds a row to
+//! `group_reviews`, from which `worker/src/money/entry_review.rs` derives the entries. The audit and an order's page
+//! check the balance from Overdue's records alone.
+//!
+//! Marking an order as paid needs no further query, so it is guarded under the lock instead: by the decision table, and
+//! for a remote order also by `withheld_payments.sql`, before the shop is told.
 
 mod balance;
 mod gate;

@@ -1,6 +1,10 @@
 //! Closes and pays orders through the shop's hooks. A `Job` is the work for orders that share their trades. `starter`
 //! claims and reads the orders and sends the requests, while `verifier` reads them again and takes each result from the
 //! rows. `breaker` pauses a failing hook, and `requests` translates for the table backend.
+//!
+//! No lock is held at the shop. A claim in `hook_calls` expires by time, because the shop's code outlives a caller that
+//! dies. If the row changes after the batch has ended, a sync records the close from its note, as after a crash.
+//! `search/hook_review.rs` reports orders that end up both cancelled and paid.
 
 mod breaker;
 mod job;

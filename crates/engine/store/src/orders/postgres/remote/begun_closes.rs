@@ -1,6 +1,6 @@
 //! Closes of remote orders that are under way (`shop_closes`). The shop's change and Overdue's record of it are
-//! separate transactions, so the crate `shop-orders` notes each attempt first. After a crash, that shows whether Overdue may
-//! have closed an order.
+//! separate transactions, so the crate `shop-orders` notes each attempt first. After a crash, that shows whether
+//! Overdue may have closed an order.
 //!
 //! The life of a row:
 //!

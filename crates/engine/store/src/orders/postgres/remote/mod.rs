@@ -1,6 +1,9 @@
 //! Overdue's copy of remote orders, which are rows in its own table `orders`. Payments, log, events and refunds refer
 //! to such a row as they do for any other order. The shop decides the status of a remote order. The row may lag behind:
 //! it has the last status for which Overdue has written log and events.
+//!
+//! The copy of an unclassified order has the status `cancelled`, and only its last log row tells the two apart, so read
+//! a copy's status with `overdue_shop_status`.
 
 mod begun_closes;
 mod hook_calls;
@@ -88,7 +91,8 @@ impl RemoteOrderTable {
         &self.store
     }
 
-    /// Returns the position after the [backlog](crate::orders::backlog::Backlog), if the sweep has reduced that in the last two minutes.
+    /// Returns the position after the [backlog](crate::orders::backlog::Backlog), if the sweep has reduced that in the
+    /// last two minutes.
     pub async fn after_backlog(&self) -> Result<Option<PageCursor>, StoreError> {
         let find = "select (select backlog_before::text from order_book
                             where backlog_progress_at > statement_timestamp() - interval '2 minutes')";

@@ -1,5 +1,5 @@
-//! Queries for IDs that a shop gives to a new order after it has deleted the old one. `shop-orders/src/identity.rs` decides
-//! whether that has happened.
+//! Queries for IDs that a shop gives to a new order after it has deleted the old one. `shop-orders/src/identity.rs`
+//! decides whether that has happened.
 
 use std::collections::HashMap;
 

@@ -1,5 +1,5 @@
-//! Stored state of the search (`shop-orders/src/search`), by which the leader of the sweep finds new orders in the shop's
-//! own tables. It is kept in the only row of `order_book`, so that the next leader continues from there.
+//! Stored state of the search (`shop-orders/src/search`), by which the leader of the sweep finds new orders in the
+//! shop's own tables. It is kept in the only row of `order_book`, so that the next leader continues from there.
 
 use std::collections::HashMap;
 

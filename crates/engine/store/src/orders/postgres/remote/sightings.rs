@@ -1,5 +1,5 @@
-//! Stores when Overdue first saw each waiting row of the shop's table. `shop-orders/src/tables/deadlines` uses this evidence
-//! to check the times that the rows claim.
+//! Stores when Overdue first saw each waiting row of the shop's table. `shop-orders/src/tables/deadlines` uses this
+//! evidence to check the times that the rows claim.
 
 use std::collections::HashMap;
 

@@ -1,6 +1,9 @@
 //! Statements that settle orders: `close_orders.sql` closes them, and `record_payments.sql` records their payments.
 //! Each also writes stock, log and events. `close.rs` and `pay.rs` make their arguments and read their rows.
 //! CONTRIBUTING.md shows how to run `explain` on them in psql.
+//!
+//! The statements that close, cancel and pay orders share `order/src/release_stock.sql`.
+//! `migrations/functions/deleted_stock.sql` has its own release for deleted orders.
 
 pub(super) mod close;
 pub(super) mod pay;
