@@ -9,7 +9,7 @@
 //! A foreign publisher is a program other than Overdue, such as the shop's service, that publishes timeouts itself. A
 //! shard is one of several queues over which a lane or due queue is spread.
 
-pub(crate) mod definitions;
+pub(crate) mod export;
 pub(crate) mod role;
 pub(crate) mod routing;
 

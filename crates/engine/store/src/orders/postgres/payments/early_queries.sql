@@ -7,7 +7,8 @@ with due as materialized (
     -- The default collation lets PostgreSQL use whatever index the shop's own table of orders has.
     select order_id collate "default" as order_id, trade_no, attempt_at
     from payments
-    where state = 'open' and ask_at <= statement_timestamp() and overdue_is_for_workers(ask_at, early_at) and gateway = $1
+    where state = 'open' and ask_at <= statement_timestamp()
+      and overdue_is_for_workers(ask_at, early_at) and gateway = $1
     order by ask_at
     limit $2
     for update skip locked
