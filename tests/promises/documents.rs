@@ -367,7 +367,7 @@ fn the_architecture_lists_each_crate_in_its_folder() {
     let mut listed = BTreeSet::new();
     let mut folder = String::new();
     for line in tree.lines() {
-        let names = captures(r"^ +([a-z/-]+(?:, [a-z-]+)*)", line)
+        let names = captures(r"^ {2,4}([a-z/-]+(?:, [a-z-]+)*)", line)
             .pop_first()
             .unwrap_or_default();
         if !line.starts_with("    ") {

@@ -15,12 +15,13 @@ const HOUR: Duration = Duration::from_hours(1);
 const SETTLE_REVIVED: &str = "select overdue_settle_revived(200)";
 
 /// Functions that have no search path, because they name no table or must stay inlinable.
-const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 20] = [
+const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 23] = [
     "overdue_caller",
     "overdue_deadline",
     "overdue_decide_payment",
     "overdue_entry_reason",
     "overdue_find_tables",
+    "overdue_is_for_workers",
     "overdue_is_id",
     "overdue_items",
     "overdue_joint_amount",
@@ -29,6 +30,8 @@ const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 20] = [
     "overdue_payment_facts",
     "overdue_payment_past",
     "overdue_payment_rules",
+    "overdue_query_by_sweep",
+    "overdue_query_by_workers",
     "overdue_refuse_copy",
     "overdue_restores",
     "overdue_timer_changed",

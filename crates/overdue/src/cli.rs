@@ -1,8 +1,5 @@
 //! The command line: all subcommands with their help texts, and the function that runs each.
 
-#[cfg(test)]
-mod variable_tests;
-
 use std::path::{Path, PathBuf};
 
 use clap::builder::styling::{AnsiColor, Styles};
@@ -207,6 +204,9 @@ impl Command {
         }
     }
 }
+
+#[cfg(test)]
+mod variable_tests;
 
 #[cfg(test)]
 mod tests {

@@ -39,8 +39,7 @@ pub(crate) async fn accept_payment(request: ChangeRequest) -> Result<Response, P
 
 /// Refunds a payment that needs an operator's decision.
 ///
-/// If the order is past its deadline, it is closed afterwards. The request is rejected if a paid order needs the
-/// payment.
+/// If the order is past its deadline, it is closed afterwards. The request is rejected if a paid order needs the payment.
 #[cfg_attr(test, utoipa::path(post, path = "/orders/{id}/return-payment", request_body = DecidePayment,
     tag = "orders", security(("bearer" = [])),
     params(PathOrder, crate::parameters::KeyHeader<false>),

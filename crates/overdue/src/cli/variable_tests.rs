@@ -32,7 +32,7 @@ fn command_with_variable(name: &str, value: &str) -> Command {
 
 #[test]
 fn quoted_variable_satisfies_a_required_argument() {
-    let command = command_with_variable("OVERDUE_LISTEN", "\"127.0.0.1:8080\"\n");
+    let command = command_with_variable(env::OVERDUE_LISTEN.name, "\"127.0.0.1:8080\"\n");
 
     command.try_get_matches_from(["overdue", "healthcheck"]).unwrap();
     assert!(Cli::command().try_get_matches_from(["overdue", "healthcheck"]).is_err());
@@ -40,7 +40,7 @@ fn quoted_variable_satisfies_a_required_argument() {
 
 #[test]
 fn list_entries_may_have_spaces_around_them() {
-    let command = command_with_variable("OVERDUE_ONLY", "relay, worker");
+    let command = command_with_variable(env::OVERDUE_ONLY.name, "relay, worker");
 
     let matches = command.try_get_matches_from(["overdue", "run"]).unwrap();
 

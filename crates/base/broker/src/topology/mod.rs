@@ -1,6 +1,6 @@
 //! The topology: all exchanges, queues and bindings, with their names, types and arguments. They are defined in this
 //! file, except for the ownership marker (`check/owner.rs`). `routing` builds the names of queues and the routing
-//! keys, `role` lists the objects that each role uses, and `definitions` exports the topology as JSON.
+//! keys, `role` lists the objects that each role uses, and `export` writes the topology as JSON.
 //! `rabbitmq/README.md` draws it and explains each argument.
 //!
 //! The names of the queues contain a version, so that a release can change arguments through new queues, without a
