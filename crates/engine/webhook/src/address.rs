@@ -28,7 +28,7 @@ impl AddressRule {
     }
 }
 
-/// Checks the parts of a URL other than its scheme. [`CheckedResolver`] checks the addresses of a host name.
+/// Checks the parts of a URL other than its scheme. The client's resolver checks the addresses of a host name.
 pub fn check_target(url: &Url, rule: AddressRule) -> Result<(), String> {
     if !url.username().is_empty() || url.password().is_some() {
         return Err("it contains a user name or password; receivers verify the signature instead".to_owned());

@@ -164,7 +164,7 @@ impl OrderLocation {
         Ok(())
     }
 
-    /// Checks the location for a command that settles an order. Fails like [`Self::register`], and also before the
+    /// Checks the location for a command that settles an order. Fails like [`Self::check`], and also before the
     /// first process has started, because the default gateway and the orders on hold are unknown until then.
     pub async fn verify(&self, client: &Client) -> Result<(), Failure> {
         if store::orders::order_location::registered_order_location(client)

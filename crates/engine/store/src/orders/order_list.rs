@@ -19,7 +19,7 @@ pub enum OrderFilter {
     Overdue,
     /// Pending orders whose deadline passes within this time.
     DueWithin(Duration),
-    /// Orders of the parked messages that wait for an operator, up to [`PARKED_ORDERS_MAX`] per reason.
+    /// Orders of the parked messages that wait for an operator, up to a limit per reason.
     Parked,
 }
 

@@ -25,7 +25,7 @@ pub struct PauseGate {
 type Reading = (Instant, Result<bool, StoreError>);
 
 impl PauseGate {
-    /// Time for which a gate may miss a new pause. [`pause`](crate::pause()) waits this long.
+    /// Time for which a gate may miss a new pause. [`pause`](super::pause()) waits this long.
     pub(super) const CACHED_FOR: Duration = Duration::from_millis(250);
 
     pub(crate) fn new(client: Client) -> Self {

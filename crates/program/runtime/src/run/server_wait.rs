@@ -30,7 +30,8 @@ pub(super) async fn retry_during_outage<T, F: Future<Output = Result<T, Failure>
         .unwrap_or_else(|| Err(Failure::stopped()))
 }
 
-/// Like [`retry_during_outage`], but returns the last error after a minute, because a user is waiting at a terminal.
+/// Calls `connect` until it succeeds, or fails for another reason than an outage. Returns the last error after a
+/// minute, because a user is waiting at a terminal.
 pub async fn retry_during_short_outage<T, F: Future<Output = Result<T, Failure>>>(
     connect: impl Fn() -> F,
 ) -> Result<T, Failure> {
