@@ -85,12 +85,13 @@ begin
     end if;
     update overdue_migrations set oldest_program = 18 where version = 46;
 
-    -- Workers have dropped the timeouts that arrived during the pause, perhaps by a shop's clock that is ahead. Orders
-    -- that were long overdue are left to the sweep, and old ones to `overdue order close-old`.
-    first_deadline := (select greatest(nullif(held_before, 'infinity'), registered_at) from order_book);
+    -- Workers have dropped the timeouts that arrived during the pause. An order may have been extended since, so later
+    -- deadlines get a timeout too. Orders that were long overdue are left to the sweep, as is a backlog from before the
+    -- pause, and old ones to `overdue order close-old`.
+    first_deadline := (select greatest(nullif(held_before, 'infinity'), least(registered_at, begun_at)) from order_book);
     without_timeout := array(
         select o.id::text from orders o, overdue_deadline(o.id, o.payment_deadline) d
-        where o.status = 'pending' and o.payment_deadline < ended_at + interval '5 minutes'
+        where o.status = 'pending' and o.payment_deadline < '9000-01-01Z'
           and d.deadline >= greatest(begun_at - interval '1 hour', first_deadline)
           and not exists (select from parked k where k.state = 'held' and k.orders @> array[o.id::text] offset 0));
 

@@ -26,9 +26,10 @@ async fn insert_sold_out_items(world: &World) {
 }
 
 #[tokio::test]
-async fn moving_a_deadline_reschedules_reminders_and_arms_the_order_only_if_earlier() {
+async fn moving_a_deadline_reschedules_reminders_and_arms_the_order_unless_its_timeout_can_follow() {
     let world = world_in_use().await;
     insert_orders(&world, "earlier later", "pending", "1 day").await;
+    insert_orders(&world, "was-due", "pending", "-1 minute").await;
     let rows = "
         insert into order_options (order_id, remind_before, next_look_at) values
             ('earlier', '{}', null),
@@ -39,7 +40,7 @@ async fn moving_a_deadline_reschedules_reminders_and_arms_the_order_only_if_earl
         "update orders set payment_deadline = now() + case id when 'earlier' then interval '1 hour' else '2 days' end";
     world.execute(update).await;
 
-    assert_rows(&world, ARMED, &["earlier"]).await;
+    assert_rows(&world, ARMED, &["earlier", "was-due"]).await;
 
     let query = "select order_id from order_options where next_look_at is not null";
     assert_rows(&world, query, &["later"]).await;

@@ -122,8 +122,25 @@ async fn each_order_gets_back_the_time_that_it_lost() {
     )
     .await;
     let armed = "select order_id from outbox join orders o on o.id = order_id and due_at = payment_deadline";
-    assert_rows(&world, armed, &["before", "during", "new", "requested"]).await;
+    assert_rows(&world, armed, &["after", "before", "during", "new", "requested"]).await;
     world.close().await;
+}
+
+#[tokio::test]
+async fn an_order_that_came_due_in_a_dry_run_within_the_pause_gets_a_timeout() {
+    for returns_time in [true, false] {
+        let world = paused_world().await;
+        let went_live = "
+            update orders set created_at = now() - interval '1 day';
+            insert into order_book (is_elsewhere, registered_at, held_before)
+            values (false, now() - interval '20 min', now() - interval '80 min')";
+        arrange(&world, went_live).await;
+
+        resume(&world, returns_time).await;
+
+        assert_rows(&world, "select order_id from outbox", &["during"]).await;
+        world.close().await;
+    }
 }
 
 #[tokio::test]
@@ -148,7 +165,7 @@ async fn an_extension_during_a_pause_adds_to_the_time_left_of_each_order_of_the_
     arrange(&world, rows).await;
 
     let mut transaction = world.pool.begin().await.unwrap();
-    let to = order::Deadline::at(time::OffsetDateTime::now_utc() + time::Duration::minutes(5));
+    let to = order::Deadline::at(time::OffsetDateTime::now_utc() + time::Duration::minutes(25));
     shop::extend_in(&mut transaction, &id("during"), to, "called", None)
         .await
         .unwrap();
@@ -160,8 +177,14 @@ async fn an_extension_during_a_pause_adds_to_the_time_left_of_each_order_of_the_
     assert_rows(&world, "select order_id from deadline_changes", &["during", "joint"]).await;
 
     resume(&world, true).await;
-    let expected = [["during", "15"], ["joint", "15"]];
+    let expected = [["during", "35"], ["joint", "35"]];
     assert_table(&world, &format!("{MINUTES_LEFT} where id <> 'before'"), &expected).await;
+    assert_rows(
+        &world,
+        "select order_id from outbox where due_at > now()",
+        &["during", "joint"],
+    )
+    .await;
     world.close().await;
 }
 

@@ -8,7 +8,7 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 17;
+const REVISION: i64 = 18;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
@@ -109,6 +109,7 @@ mod tests {
         "e3818d4b736f764e",
         "d09f080de2dbbea6",
         "43c9a27427de24e3",
+        "64c094eaf8c2b377",
     ];
 
     #[test]
