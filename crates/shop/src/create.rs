@@ -66,16 +66,32 @@ pub async fn create_with_in(
     new: &NewOrder,
     options: &OrderOptions,
 ) -> Result<Order, OrderError> {
-    let order = create_in(transaction, new).await?;
-    if *options != OrderOptions::default() {
-        set_options(transaction, &new.id, options).await?;
-    }
+    let order = insert(transaction, new, options).await?;
+    arm(transaction, &order.id, order.deadline).await?;
+
+    Ok(order)
+}
+
+/// As [`create_with`], but without the timeout, for a caller that publishes the order's ID itself.
+pub async fn create_unscheduled(
+    connection: &mut PgConnection,
+    new: &NewOrder,
+    options: &OrderOptions,
+) -> Result<Order, OrderError> {
+    let mut transaction = connection.begin().await?;
+    let order = insert(&mut transaction, new, options).await?;
+    transaction.commit().await?;
 
     Ok(order)
 }
 
 /// Creates an order in the caller's transaction.
 pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result<Order, OrderError> {
+    create_with_in(transaction, new, &OrderOptions::default()).await
+}
+
+/// Writes all that belongs to a new order, except its timeout.
+async fn insert(transaction: &mut PgConnection, new: &NewOrder, options: &OrderOptions) -> Result<Order, OrderError> {
     let quantities = quantities(&new.items)?;
     if new.amount_minor < 0 || !is_currency(&new.currency) {
         return Err(OrderError::BadAmount);
@@ -106,7 +122,9 @@ pub async fn create_in(transaction: &mut PgConnection, new: &NewOrder) -> Result
         None => check_currency(transaction, new).await?,
     }
 
-    arm(transaction, &new.id, deadline).await?;
+    if *options != OrderOptions::default() {
+        set_options(transaction, &new.id, options).await?;
+    }
 
     Ok(Order {
         id: new.id.clone(),

@@ -28,7 +28,7 @@ mod view_locks;
 mod waiting_payment;
 
 pub use cancel::{cancel, cancel_in};
-pub use create::{NewOrder, Order, create, create_in, create_with, create_with_in};
+pub use create::{NewOrder, Order, create, create_in, create_unscheduled, create_with, create_with_in};
 pub use deadline::{extend, extend_in, make_due, make_due_in};
 pub use error::OrderError;
 pub use options::{OrderOptions, set_options};

@@ -36,6 +36,9 @@ pub(crate) struct CreateArgs {
     /// Treatment of a payment that arrives after this order has closed; default: that of the processes
     #[arg(long, value_name = "refund|accept")]
     late_payments: Option<LatePayments>,
+    /// Schedule no timeout, so that you can publish the ID yourself; if you do not, the sweep closes the order late
+    #[arg(long)]
+    unscheduled: bool,
 }
 
 pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
@@ -70,7 +73,13 @@ pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
         late_payments: args.late_payments,
     };
 
-    let order = shop::create_with(&mut *orders.connect().await?, &new_order, &options).await?;
+    let mut connection = orders.connect().await?;
+    let order = if args.unscheduled {
+        shop::create_unscheduled(&mut connection, &new_order, &options).await?
+    } else {
+        shop::create_with(&mut connection, &new_order, &options).await?
+    };
+
     print(format_args!(
         "order {} must be paid by {} (in {payment_timeout})",
         order.id, order.deadline
