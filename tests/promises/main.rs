@@ -80,6 +80,7 @@ mod sharding;
 mod shop;
 mod stripe;
 mod sweep;
+mod takeover;
 mod tiers;
 mod timer_service;
 mod timers;

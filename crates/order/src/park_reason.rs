@@ -63,8 +63,8 @@ park_reasons! {
     IllegalCommand: "illegal_command", KEPT, CORRECT_PUBLISHER;
     /// The routing key names a kind of timeout that this version does not support.
     UnknownKind: "unknown_kind", KEPT,
-        "Deploy a version that supports this kind, then requeue. If the kind is a typing error, correct the \
-         publisher, have it publish again, then drop the message.";
+        "Send payment timeouts with your own routing key to the exchange `overdue.timeouts`, or correct the key. Then \
+         publish the order again, and drop the message. If a later version supports the kind, deploy it and requeue.";
     /// No lane or due queue is bound for the routing key.
     Unroutable: "unroutable", KEPT,
         "Run `overdue topology declare`, or correct the lane in the publisher's routing key, then requeue.";

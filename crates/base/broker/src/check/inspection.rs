@@ -9,6 +9,7 @@ use lapin::{BasicProperties, Channel, Connection, ExchangeKind};
 
 use crate::connection::{REPLY_SUCCESS, close};
 use crate::topology::routing::group_of_queue;
+use crate::topology::{TIMEOUTS_EXCHANGE, TIMEOUTS_QUEUE};
 use crate::{Broker, BrokerError, QueueState, Topology};
 
 /// A connection that declares or queries objects. The broker closes a channel when it rejects a request, so a check
@@ -93,6 +94,8 @@ impl Inspection<'_> {
     }
 
     /// Checks that all objects exist, and returns the queues. Objects on which the user has no permission are skipped.
+    /// So are the exchange for a shop's dead letters and its queue, which no process needs and an upgraded deployment
+    /// may lack.
     pub(super) async fn find_all(
         &self,
         topology: &Topology,
@@ -101,7 +104,7 @@ impl Inspection<'_> {
         let mut channel = self.channel().await?;
 
         for exchange in &topology.exchanges {
-            if denied.names.contains(exchange.name) {
+            if denied.names.contains(exchange.name) || exchange.name == TIMEOUTS_EXCHANGE {
                 continue;
             }
 
@@ -114,7 +117,7 @@ impl Inspection<'_> {
         let mut queues = Vec::new();
         for queue in &topology.queues {
             let group = group_of_queue(&queue.name);
-            if denied.names.contains(group) {
+            if denied.names.contains(group) || queue.name == TIMEOUTS_QUEUE {
                 continue;
             }
 

@@ -46,8 +46,8 @@ pub fn users() -> [BrokerUser; 6] {
 
     [
         // Services that publish order IDs themselves may not publish events, because subscribers trust every event to
-        // come from Overdue.
-        user("overdue-publisher", "^overdue[.]delay$", NOTHING),
+        // come from Overdue. Binding an exchange to `overdue.timeouts` needs the permission to write to it.
+        user("overdue-publisher", "^overdue[.](delay|timeouts)$", NOTHING),
         // Services that only arm and cancel timers need no other permission.
         user("overdue-timers", "^overdue[.]commands$", NOTHING),
         user("overdue-relay", "^overdue[.](lanes|events)$", NOTHING),

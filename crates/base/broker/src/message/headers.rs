@@ -8,6 +8,9 @@ use order::Attempts;
 use time::OffsetDateTime;
 use trace::TraceParent;
 
+/// `app_id` of all messages that Overdue publishes.
+pub(crate) const APP_ID: &str = "overdue";
+
 /// Number of attempts that did not settle the orders of a message.
 pub(crate) const ATTEMPT_HEADER: &str = "x-overdue-attempt";
 
@@ -33,6 +36,9 @@ pub(crate) const ENDPOINT_HEADER: &str = "x-overdue-endpoint";
 /// Type of an event.
 pub(crate) const EVENT_HEADER: &str = "x-overdue-event";
 
+/// Marks a message whose body names orders as a foreign publisher did, which may be by their numbers.
+pub(crate) const FOREIGN_NAMES_HEADER: &str = "x-overdue-foreign-names";
+
 /// Marks a message whose largest headers were removed, so that the rest fits into an AMQP frame.
 pub(crate) const LEFT_OUT_HEADER: &str = "x-overdue-headers-left-out";
 
@@ -45,6 +51,9 @@ pub(crate) const COMPRESSION_HEADER: &str = "compression";
 
 /// Header with a time before which RabbitMQ 4.4 and later do not deliver the message. Foreign publishers may set it.
 pub(crate) const DELIVERY_TIME_HEADER: &str = "x-opt-delivery-time";
+
+/// Header with the delay for RabbitMQ's delayed-message plugin.
+pub(crate) const PLUGIN_DELAY_HEADER: &str = "x-delay";
 
 /// Maximum number of characters that are read of one line of a history.
 const LINE_CHARACTERS_MAX: usize = 300;

@@ -10,7 +10,10 @@ use time::OffsetDateTime;
 
 use super::amqp_json::{headers_to_json, json_to_headers, properties_to_json, without_nul};
 use super::compression::compression_of;
-use super::headers::{ATTEMPTS_MADE_HEADER, DETAIL_HEADER, REASON_HEADER, attempts, last_dead_lettering, text};
+use super::headers::{
+    APP_ID, ATTEMPTS_MADE_HEADER, DETAIL_HEADER, FOREIGN_NAMES_HEADER, REASON_HEADER, attempts, insert_text,
+    last_dead_lettering, text,
+};
 use super::republish::{is_dead_letter_header, republished_headers, without_headers};
 use super::wire::read_body;
 use crate::topology::routing::{
@@ -133,11 +136,16 @@ impl OutgoingMessage {
 
         let parking_headers = [REASON_HEADER, DETAIL_HEADER, ATTEMPTS_MADE_HEADER];
         let original_headers = republished_headers(Some(&json_to_headers(headers)));
-        let headers = without_headers(&original_headers, |name| {
+        let mut headers = without_headers(&original_headers, |name| {
             is_dead_letter_header(name) || name == "x-delivery-count" || parking_headers.contains(&name)
         });
 
         let text = |name: &str| properties.get(name).and_then(Value::as_str);
+        // A message that the broker has parked still has the properties of its publisher.
+        if kind_and_shard(key).is_ok() && text("app-id") != Some(APP_ID) {
+            insert_text(&mut headers, FOREIGN_NAMES_HEADER, "true");
+        }
+
         let mut requeued = BasicProperties::default().with_headers(headers);
         if let Some(value) = text("content-type") {
             requeued = requeued.with_content_type(value.into());

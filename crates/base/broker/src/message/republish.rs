@@ -6,8 +6,8 @@ use lapin::types::{AMQPValue, FieldTable, ShortString};
 use order::ParkReason;
 
 use super::headers::{
-    ATTEMPT_HEADER, ATTEMPTS_MADE_HEADER, COMPRESSION_HEADER, DELIVERY_TIME_HEADER, DETAIL_HEADER, HISTORY_HEADER,
-    LEFT_OUT_HEADER, ORIGINAL_ID_HEADER, REASON_HEADER, UNTIL_HEADER, insert_text,
+    APP_ID, ATTEMPT_HEADER, ATTEMPTS_MADE_HEADER, COMPRESSION_HEADER, DELIVERY_TIME_HEADER, DETAIL_HEADER,
+    HISTORY_HEADER, LEFT_OUT_HEADER, ORIGINAL_ID_HEADER, REASON_HEADER, UNTIL_HEADER, insert_text,
 };
 use crate::OutgoingMessage;
 
@@ -26,8 +26,8 @@ fn republished_properties(original: &BasicProperties, mut headers: FieldTable) -
     let number = |number: Option<u64>| number.map(|number| number.to_string());
     let text = |text: &Option<ShortString>| text.as_ref().map(|text| text.as_str().to_owned());
 
-    // `queues/confirms.rs` sets this `app_id` on each message of Overdue, whose properties need not be preserved.
-    let is_foreign = original.app_id().as_ref().is_none_or(|app| app.as_str() != "overdue");
+    // The properties of Overdue's own messages need not be preserved.
+    let is_foreign = original.app_id().as_ref().is_none_or(|app| app.as_str() != APP_ID);
     let mut preserved = vec![(ORIGINAL_ID_HEADER, text(original.message_id()))];
     if is_foreign {
         preserved.extend([

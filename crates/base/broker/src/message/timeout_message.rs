@@ -11,8 +11,9 @@ use trace::TraceParent;
 
 use super::compression::compression_of;
 use super::headers::{
-    ATTEMPT_HEADER, ATTEMPTS_MADE_HEADER, DELIVERY_TIME_HEADER, UNTIL_HEADER, attempts, count, insert_attempts,
-    insert_time, last_dead_lettering, text, time, traceparent, with_headers,
+    APP_ID, ATTEMPT_HEADER, ATTEMPTS_MADE_HEADER, DELIVERY_TIME_HEADER, FOREIGN_NAMES_HEADER, PLUGIN_DELAY_HEADER,
+    UNTIL_HEADER, attempts, count, insert_attempts, insert_text, insert_time, last_dead_lettering, text, time,
+    traceparent, with_headers,
 };
 use super::republish::{parked_headers, republished, retry_headers};
 use super::wire::{self, DecodeError, Decoded, read_body};
@@ -206,6 +207,22 @@ impl TimeoutMessage {
         time(self.trusted_headers()?, UNTIL_HEADER)
     }
 
+    /// Returns true if a foreign publisher has named the orders, also in an earlier message that this one repeats.
+    /// Only then may the names be order numbers.
+    #[must_use]
+    pub fn has_foreign_names(&self) -> bool {
+        let headers = self.properties.headers().as_ref();
+        let is_marked = headers.is_some_and(|headers| headers.contains_key(FOREIGN_NAMES_HEADER));
+        is_marked || !self.is_from_overdue || self.app_id() != APP_ID
+    }
+
+    /// Adds the header by which `has_foreign_names` recognizes a message that replaces this one.
+    fn mark_foreign_names(&self, headers: &mut FieldTable) {
+        if self.has_foreign_names() {
+            insert_text(headers, FOREIGN_NAMES_HEADER, "true");
+        }
+    }
+
     fn trusted_headers(&self) -> Option<&FieldTable> {
         self.properties.headers().as_ref().filter(|_| self.is_from_overdue)
     }
@@ -225,6 +242,13 @@ impl TimeoutMessage {
         let headers = self.properties.headers().as_ref()?;
         let is_delayed = headers.contains_key(DELIVERY_TIME_HEADER) && last_delay_queue(&self.properties).is_some();
         is_delayed.then(|| self.app_id())
+    }
+
+    /// Returns the `app_id` of the publisher if the message has the header `x-delay`, which Overdue ignores.
+    #[must_use]
+    pub fn app_id_with_ignored_delay(&self) -> Option<&str> {
+        let has_delay = self.properties.headers().as_ref()?.contains_key(PLUGIN_DELAY_HEADER);
+        (has_delay && !self.is_from_overdue).then(|| self.app_id())
     }
 
     fn app_id(&self) -> &str {
@@ -255,6 +279,7 @@ impl TimeoutMessage {
 
         let mut headers = retry_headers(self.properties.headers().as_ref());
         insert_attempts(&mut headers, ATTEMPT_HEADER, attempts);
+        self.mark_foreign_names(&mut headers);
 
         let (kind, shard) = self.route;
         republished(
@@ -306,6 +331,7 @@ impl TimeoutMessage {
     fn parked_with(&self, body: Option<Vec<u8>>, reason: ParkReason, detail: &str) -> OutgoingMessage {
         let mut headers = parked_headers(self.properties.headers().as_ref(), reason, detail);
         insert_attempts(&mut headers, ATTEMPTS_MADE_HEADER, &self.attempts());
+        self.mark_foreign_names(&mut headers);
 
         republished(
             PARKED_EXCHANGE,
@@ -338,7 +364,6 @@ mod tests {
     use lapin::types::AMQPValue;
 
     use super::*;
-    use crate::message::headers::insert_text;
 
     const QUEUE: &str = "overdue.v1.due.gateway.1";
 

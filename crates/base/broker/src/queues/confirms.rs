@@ -9,6 +9,7 @@ use lapin::options::{BasicPublishOptions, ConfirmSelectOptions};
 use lapin::{Channel, Confirmation, PublisherConfirm};
 use uuid::Uuid;
 
+use crate::message::headers::APP_ID;
 use crate::message::republish::fit_into_frame;
 use crate::{Broker, BrokerError, OutgoingMessage};
 
@@ -97,7 +98,7 @@ async fn publish_one(
     let properties = fit_into_frame(message.properties.clone(), frame_bytes_max)
         .with_delivery_mode(PERSISTENT)
         .with_timestamp(unix_seconds())
-        .with_app_id("overdue".into())
+        .with_app_id(APP_ID.into())
         .with_message_id(message_id.as_str().into());
     let options = BasicPublishOptions {
         mandatory: message.mandatory,

@@ -28,6 +28,8 @@ use self::routing::{
 /// queues ignore priorities by default, but cannot serve as lanes, because they may lose messages when they dead-letter
 /// them.
 pub const DELAY_EXCHANGE: &str = "overdue.delay";
+/// Accepts payment timeouts with any routing key, so that a shop can bind its existing dead-letter exchange to it.
+pub const TIMEOUTS_EXCHANGE: &str = "overdue.timeouts";
 /// Routes Overdue's own messages into their lanes, by the same keys. A message that fits no lane is returned to its
 /// publisher, which then keeps the order in the outbox. The exchange has no alternate exchange, because a message that
 /// went to the parked queue would count as published.
@@ -47,6 +49,10 @@ pub const EVENTS_EXCHANGE: &str = "overdue.events";
 pub const UNREADABLE_EXCHANGE: &str = "overdue.unreadable";
 /// Routes commands about timers, with any key, into their queue.
 pub const COMMANDS_EXCHANGE: &str = "overdue.commands";
+/// Queue behind `TIMEOUTS_EXCHANGE`. Nothing consumes it: `timeouts_arguments` explains its purpose.
+pub(crate) const TIMEOUTS_QUEUE: &str = "overdue.v1.timeouts";
+/// Takes the place of the lane in the routing key of a message that has left `TIMEOUTS_QUEUE`.
+pub const TIMEOUTS_LANE: &str = "timeouts";
 /// Queue of commands about timers. Workers consume it.
 pub const COMMANDS_QUEUE: &str = "overdue.v1.commands";
 /// Queue of parked messages. Workers consume it and store the messages in the table `parked`.
@@ -125,6 +131,9 @@ impl Topology {
             topology.add_lanes(lanes, shard);
             topology.add_due_queues(shard);
         }
+
+        topology.add_queue(TIMEOUTS_QUEUE, timeouts_arguments());
+        topology.bind(TIMEOUTS_EXCHANGE, TIMEOUTS_QUEUE, String::new());
 
         topology.add_queue(COMMANDS_QUEUE, due_arguments());
         topology.bind(COMMANDS_EXCHANGE, COMMANDS_QUEUE, String::new());
@@ -242,6 +251,7 @@ fn exchanges() -> Vec<Exchange> {
         exchange(PARKED_EXCHANGE, "fanout", json!({})),
         exchange(UNREADABLE_EXCHANGE, "fanout", json!({})),
         exchange(COMMANDS_EXCHANGE, "fanout", parks_unroutable()),
+        exchange(TIMEOUTS_EXCHANGE, "fanout", parks_unroutable()),
         exchange(DELAY_EXCHANGE, "topic", parks_unroutable()),
         exchange(LANES_EXCHANGE, "topic", json!({})),
         exchange(DUE_EXCHANGE, "topic", parks_unroutable()),
@@ -288,6 +298,20 @@ fn lane_arguments(lane: Lane, due: &'static str) -> Arguments {
         "x-queue-type": "quorum",
         "x-message-ttl": lane.ttl_ms(),
         "x-dead-letter-exchange": due,
+        "x-dead-letter-strategy": "at-least-once",
+        "x-overflow": "reject-publish",
+    })
+}
+
+/// Returns the arguments of the queue that replaces a shop's routing key by that of a payment timeout, and passes the
+/// message on without delay. Only dead-lettering can change a key. Workers, also those of earlier versions, therefore
+/// need no further queue or permission, and a parked message can be requeued.
+fn timeouts_arguments() -> Arguments {
+    json!({
+        "x-queue-type": "quorum",
+        "x-message-ttl": 0,
+        "x-dead-letter-exchange": FOREIGN_DUE_EXCHANGE,
+        "x-dead-letter-routing-key": routing_key(TIMEOUTS_LANE, TimeoutKind::Payment, Shard::FIRST),
         "x-dead-letter-strategy": "at-least-once",
         "x-overflow": "reject-publish",
     })

@@ -1,6 +1,7 @@
 use std::time::Instant;
 
 use broker::TimeoutMessage;
+use broker::topology::{TIMEOUTS_EXCHANGE, TIMEOUTS_LANE};
 use order::TimeoutId;
 use store::monitoring::{OrderStep, StepLog};
 use support::plural::counted;
@@ -17,6 +18,8 @@ const SETS_PRIORITY: &str = "a publisher sets a priority: on RabbitMQ 4 its mess
     publishers, which arrive late";
 const SETS_DELIVERY_TIME: &str = "a publisher sets the header x-opt-delivery-time: RabbitMQ 4.4 and later also wait \
     for that time, and its orders may close late";
+const SETS_PLUGIN_DELAY: &str = "a publisher sets the header x-delay, which Overdue ignores: each order closes at the \
+    deadline that is stored for it";
 
 impl ReceiptLog {
     pub(crate) fn new(step_log: StepLog) -> Self {
@@ -32,6 +35,9 @@ impl ReceiptLog {
         }
         if let Some(app_id) = messages.iter().find_map(TimeoutMessage::delaying_app_id) {
             self.warn(&format!("delayed {app_id}"), app_id, SETS_DELIVERY_TIME);
+        }
+        if let Some(app_id) = messages.iter().find_map(TimeoutMessage::app_id_with_ignored_delay) {
+            self.warn(&format!("x-delay {app_id}"), app_id, SETS_PLUGIN_DELAY);
         }
 
         for message in messages {
@@ -52,7 +58,9 @@ impl ReceiptLog {
         // A message has passed no lane if its routing key starts with `now`, or is the name of a due queue.
         let is_lane = lane != "now" && !lane.starts_with("overdue");
 
-        let mut detail = if is_lane {
+        let mut detail = if lane == TIMEOUTS_LANE {
+            format!("from the exchange {TIMEOUTS_EXCHANGE}")
+        } else if is_lane {
             format!("from lane {lane}")
         } else {
             "sent directly to the due queue".to_owned()
