@@ -4,6 +4,7 @@ use connector::{Connector, OrderKey, SkipReason};
 use tests::World;
 
 use crate::shop::Shop;
+use crate::support::orders::id;
 
 /// Returns the IDs of the orders that match, after asserting that all keys were searched.
 async fn found(connector: &dyn Connector, text: &str) -> String {
@@ -19,7 +20,10 @@ async fn numbers_of_any_type_match_exactly_and_need_an_index_in_a_large_table() 
     let world = World::without_broker().await;
     let shop = Shop::open_small(&world).await;
     shop.set_steps("");
-    shop.write_file(&shop.file_text(), &[("[close]", "number = 'sn'\n[close]")]);
+    shop.write_file(
+        &shop.file_text(),
+        &[("[close]", "number = 'sn'\npublished_as = 'number'\n[close]")],
+    );
 
     // The numbers of the orders 10 and 11 are the same floating-point value.
     let numbers = "alter table orders add sn bigint; update orders set sn = if(id = 9, 0, 2026123100000000000 + id)";
@@ -38,6 +42,10 @@ async fn numbers_of_any_type_match_exactly_and_need_an_index_in_a_large_table() 
         for text in ["abc", "9abc", "2026123100000000011x", "0.0", "订单😀"] {
             assert_eq!(found(&*connector, text).await, "", "{column}: {text}");
         }
+
+        let published = ["2026123100000000011", "9", "9abc", "订单😀"].map(id);
+        let orders = connector.orders_numbered(&published).await.unwrap();
+        assert_eq!(published.map(|number| orders[&number].len()), [1, 0, 0, 0], "{column}");
     }
 
     for bit in 4..17 {

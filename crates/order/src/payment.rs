@@ -20,7 +20,25 @@ impl fmt::Display for Money {
     }
 }
 
+/// ISO 4217 code for "no currency".
+const NO_CURRENCY: &str = "XXX";
+
 impl Money {
+    /// Returns the placeholder for the amount of an order that has none: 0 `XXX`.
+    #[must_use]
+    pub fn unknown() -> Self {
+        Self {
+            minor: 0,
+            currency: NO_CURRENCY.to_owned(),
+        }
+    }
+
+    /// Returns false for [`Money::unknown`].
+    #[must_use]
+    pub fn is_known(&self) -> bool {
+        self.minor != 0 || self.currency != NO_CURRENCY
+    }
+
     /// Returns the amount for people to read, such as `19.99 CNY`.
     #[must_use]
     pub fn readable(&self) -> String {

@@ -111,7 +111,7 @@ pub struct OrderTimes {
     pub created_at: OffsetDateTime,
     /// Second occurrence of the same local time, if clocks were put back after `created_at`.
     pub repeated_at: Option<OffsetDateTime>,
-    /// Payment deadline, counted from `created_at`.
+    /// Payment deadline: counted from `created_at`, or the value of a column.
     pub deadline: Deadline,
 }
 
@@ -124,6 +124,12 @@ impl OrderTimes {
             repeated_at: None,
             deadline: Deadline::NEVER,
         }
+    }
+
+    /// Returns true if the deadline is not after the creation, which only a column for deadlines can claim.
+    #[must_use]
+    pub fn is_due_at_creation(self) -> bool {
+        self.deadline.is_past(self.created_at)
     }
 
     /// Returns the time of creation, unless the row is undated.

@@ -119,7 +119,9 @@ impl Dialect for PostgresDialect {
 }
 
 fn milliseconds(time: &str) -> String {
-    format!("ceil(extract(epoch from ({time})::timestamptz) * 1000)::bigint")
+    // The cast to an integer would fail for an infinite time.
+    let finite = format!("nullif(nullif(({time})::timestamptz, 'infinity'), '-infinity')");
+    format!("ceil(extract(epoch from {finite}) * 1000)::bigint")
 }
 
 fn quoted(name: &str) -> String {

@@ -9,7 +9,7 @@ use connector::{
     HookTestRequest, KeyMatches, Lookup, OrderFeed, Profile, Report, Sample, SampleDetail, TablePart,
 };
 use order::OrderId;
-use shop_file::{PaymentRecord, ShopFile, TimeZone};
+use shop_file::{Due, PaymentRecord, ShopFile, TimeZone};
 use shop_types::{CreationRange, Listing, MissedPayment, Recording, Revision, Trade};
 use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
@@ -55,6 +55,8 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
         defines_cancelled: orders.cancelled.is_some(),
         shop_returns_stock: file.shop_returns_stock,
         has_numbers: orders.number.is_some(),
+        has_deadline_column: matches!(orders.due, Due::Deadline(_)),
+        has_amounts: orders.amount.is_some(),
         has_trades: orders.trades.is_some(),
         names_payments: orders.paid_with.is_some(),
         unqueried_gateways: orders.unqueried_gateways.clone(),
@@ -130,6 +132,10 @@ impl Connector for SqlConnector {
 
     async fn find(&self, values: &[String], orders_max: usize) -> Result<KeyMatches, ConnectorError> {
         Ok(self.database.find(values, orders_max).await?)
+    }
+
+    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, ConnectorError> {
+        Ok(self.database.orders_numbered(names).await?)
     }
 
     fn group(&self, revision: &Revision) -> Vec<OrderId> {

@@ -41,6 +41,10 @@ pub trait Connector: Send + Sync + 'static {
     /// Finds the orders that have one of these values as a key, up to `orders_max` per key and value.
     async fn find(&self, values: &[String], orders_max: usize) -> Result<KeyMatches, ConnectorError>;
 
+    /// Returns the names from the shop's messages that are order numbers, each with the orders that have it. A name is
+    /// a number if the shop file has `published_as = "number"`, or if the type of `id` rules it out.
+    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, ConnectorError>;
+
     /// Returns the orders that must close together with an order of this revision, including itself.
     fn group(&self, revision: &Revision) -> Vec<OrderId>;
 
@@ -135,6 +139,10 @@ pub struct Profile {
     pub shop_returns_stock: bool,
     /// True if the shop file has `number`.
     pub has_numbers: bool,
+    /// True if the shop file has `deadline` instead of `minutes`.
+    pub has_deadline_column: bool,
+    /// True if the shop file has `amount_minor` and `currency`.
+    pub has_amounts: bool,
     /// True if orders can have trades at gateways.
     pub has_trades: bool,
     /// True if the file has `paid_with`.

@@ -13,7 +13,7 @@ use shop_types::{PaymentAttempt, ShopOrder, Trade};
 use store::StoreError;
 use store::orders::order_checks::{OrderChecks, OrderPreview};
 use store::orders::remote::{PendingOrder, ShopSearch};
-use store::orders::{CurrentOrder, ItemReply, LoadedOrder, PostgresStore, Reply, StoreResult};
+use store::orders::{CurrentOrder, ItemReply, LoadedOrder, OrderNumbers, PostgresStore, Reply, StoreResult};
 use store::watch::WatchLog;
 use time::OffsetDateTime;
 
@@ -64,6 +64,14 @@ impl OrderReader {
         match &self.location {
             Location::Postgres(_) => None,
             Location::Shop(shop) => Some(Arc::clone(shop)),
+        }
+    }
+
+    /// Returns the lookup of order numbers, if the shop's messages may carry them.
+    pub(crate) fn numbers(&self) -> Option<&dyn OrderNumbers> {
+        match &self.location {
+            Location::Postgres(_) => None,
+            Location::Shop(shop) => shop.numbers(),
         }
     }
 

@@ -81,6 +81,7 @@ impl WatchingStore {
 impl Orders for WatchingStore {
     fn capabilities(&self) -> StoreCapabilities<'_> {
         StoreCapabilities {
+            numbers: self.reader.numbers(),
             blocker_log: Some(self),
             ..StoreCapabilities::default()
         }

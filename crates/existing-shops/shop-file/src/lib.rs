@@ -12,8 +12,8 @@ mod value;
 
 pub use catalog::{Catalog, Column, Index, KeyType, Table, TableName, Triggers};
 pub use file::{
-    BLANK, BadShopFile, Change, CloseMethod, GUESS, Orders, PAYMENT_PARAMETERS, PaymentRecord, Settlement, ShopFile,
-    Step,
+    Amount, BLANK, BadShopFile, Change, CloseMethod, Due, GUESS, Orders, PAYMENT_PARAMETERS, PaymentRecord, Settlement,
+    ShopFile, Step,
 };
 pub use plan::{Operation, Plan, Reason, Stage};
 pub use statement::{Action, KeyedUpdate, ORDER_ID, Parameters, Query, Statement, TableUse};

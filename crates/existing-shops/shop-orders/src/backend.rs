@@ -8,7 +8,9 @@ use connector::{CloseResult, Lookup, PayResult};
 use order::OrderId;
 use store::StoreError;
 use store::orders::remote::PendingOrder;
-use store::orders::{Actor, CloseRequest, OverduePage, PageRequest, PaidWith, Payment, TradeCloseLog, TradeNote};
+use store::orders::{
+    Actor, CloseRequest, OrderNumbers, OverduePage, PageRequest, PaidWith, Payment, TradeCloseLog, TradeNote,
+};
 use time::OffsetDateTime;
 
 use crate::capabilities::Capabilities;
@@ -44,6 +46,11 @@ pub trait OrderBackend: Send + Sync + 'static {
 
     /// Returns the payment that a paid order names.
     async fn paid_with(&self, id: &OrderId) -> Result<PaidWith, StoreError>;
+
+    /// Returns the lookup of order numbers, if the shop's messages may carry them.
+    fn numbers(&self) -> Option<&dyn OrderNumbers> {
+        None
+    }
 
     /// Returns the log of attempts to close trades, if the shop may lose stock by ending an order during one.
     fn trade_close_log(&self) -> Option<&dyn TradeCloseLog>;

@@ -91,6 +91,7 @@ impl Orders for RemoteStore {
     fn capabilities(&self) -> StoreCapabilities<'_> {
         StoreCapabilities {
             copies: self.capabilities.has_searched_trades.then_some(self),
+            numbers: self.shop.numbers(),
             trade_close_log: self.shop.trade_close_log(),
             pause_gate: Some(self.table.pause_gate()),
             isolates_failed_closes: self.capabilities.isolates_failed_closes,

@@ -8,7 +8,7 @@ use dry_run::StrayOrders;
 use order::LatePayments;
 use shop_orders::{Feature, ServiceError, ShopService};
 use store::StoreError;
-use store::orders::remote::TradeCloses;
+use store::orders::remote::{ShopSearch, TradeCloses};
 use support::finding::{Code, Finding};
 
 use crate::escape::escaped;
@@ -64,12 +64,15 @@ pub(crate) async fn examine_search(tables: &dyn Connector) -> Option<Finding> {
     )))
 }
 
-/// Finds orders in the shop's tables that Overdue could not close: new ones with an unknown status, and those that the
-/// shop ended first.
+/// Finds orders in the shop's tables that Overdue could not close: new ones with an unknown status, those without a
+/// deadline, and those that the shop ended first.
 pub(crate) async fn examine_orders(client: &Client, tables: &dyn Connector) -> Result<Vec<Finding>, StoreError> {
     let mut findings = Vec::new();
 
     findings.extend(StrayOrders::find(client, tables).await?.map(|orders| orders.finding()));
+    if tables.profile().has_deadline_column {
+        findings.extend(ShopSearch::new(client.clone()).missing_deadlines().await?);
+    }
     if !tables.profile().shop_returns_stock {
         findings.extend(TradeCloses::new(client.clone()).finding().await?);
     }

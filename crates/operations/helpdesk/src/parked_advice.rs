@@ -102,7 +102,13 @@ texts! {
             "修正订单服务返回的商户单号，将 Overdue 的 `payments` 表中错误的行设为 `state = 'closed'`，然后重新投递。";
 
         // Only the shop can change such an order.
-        ParkReason::UnknownOrder if has_shop_file || has_service =>
+        ParkReason::UnknownOrder if has_shop_file =>
+            "Look the order up in the shop. If the message has its number instead of its ID, set `number` and \
+             `published_as = \"number\"` in the shop file, and restart Overdue. If the order exists, requeue; \
+             otherwise drop the message.",
+            "在商城中查找该订单。如果消息中是订单编号而不是订单 ID，请在商城配置文件中设置 `number` 和 \
+             `published_as = \"number\"`，并重启 Overdue。订单存在则重新投递，否则丢弃此异常消息。";
+        ParkReason::UnknownOrder if has_service =>
             "Look the order up in the shop. If it exists, requeue; otherwise drop the message.",
             "在商城中查找该订单：存在则重新投递，否则丢弃此异常消息。";
         ParkReason::RefundedAtGateway if has_shop_file || has_service =>
@@ -139,7 +145,8 @@ texts! {
              然后丢弃此异常消息。";
         ParkReason::UnknownKind =>
             reason.advice(),
-            "部署支持该类型的版本，然后重新投递；如果类型拼写错误，修复发布方并由其重新发布，再丢弃此异常消息。";
+            "使用自有路由键的支付超时消息请发往交换机 `overdue.timeouts`，或修正路由键；然后重新发布该订单，\
+             并丢弃此异常消息。如果更高版本支持该类型，请部署该版本后重新投递。";
         ParkReason::Unroutable =>
             reason.advice(),
             "运行 `overdue topology declare`，或修正发布方路由键中的延迟队列，然后重新投递。";

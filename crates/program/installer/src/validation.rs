@@ -1,7 +1,7 @@
 //! Validates the settings before setup changes anything. Settings are rejected if a role would not start with them.
 
 use runtime::gateways::gateways;
-use runtime::order_location::{OrderLocation, check_late_payments};
+use runtime::order_location::{OrderLocation, check_amounts, check_late_payments};
 use runtime::{run, servers};
 use secrecy::ExposeSecret as _;
 use settings::failure::Failure;
@@ -26,10 +26,11 @@ pub(crate) async fn check(variables: &Variables, managed: &[Server]) -> Result<R
     roles.webhooks.endpoints()?;
     http.token()?;
     http.console.access()?;
-    gateways(&roles.gateways)?;
+    let gateways = gateways(&roles.gateways)?;
 
     let orders = OrderLocation::of(&roles.shop)?;
     check_late_payments(&orders.registered(), roles.late_payments.rule().treatment)?;
+    check_amounts(orders.tables(), &gateways)?;
     if let Some(shop) = orders.tables() {
         let advice = "Test the file with `overdue shop check`.";
         shop.ready()

@@ -20,6 +20,7 @@ use signed_http::Environment;
 use store::orders::remote::RemoteOrderTable;
 use store::orders::{OrderStore, PostgresStore};
 use store::registered_services::ServiceKind;
+use worker::Gateways;
 
 use crate::servers;
 
@@ -269,6 +270,18 @@ pub fn check_late_payments(
         )),
         _ => Ok(()),
     }
+}
+
+/// Fails if a gateway is configured although the shop file has no amounts, with which payments must be compared.
+pub fn check_amounts(tables: Option<&dyn Connector>, gateways: &Gateways) -> Result<(), Failure> {
+    if gateways.is_empty() || tables.is_none_or(|tables| tables.profile().has_amounts) {
+        return Ok(());
+    }
+
+    Err(Failure::settings(
+        "a payment gateway is configured, but the shop file has no amounts: add `amount_minor`, `currency` and \
+         `trades` under [orders] (docs/shop-file.md#payments)",
+    ))
 }
 
 /// Returns true if processes have registered that the shop has the orders.

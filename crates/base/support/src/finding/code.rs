@@ -318,6 +318,8 @@ pub enum Code {
     OrdersLookOpen,
     /// Orders have the amount 0.
     AmountZero,
+    /// Waiting orders have no usable deadline, so they stay open.
+    DeadlineMissing,
     /// None of the newest orders is waiting or paid.
     NewOrdersStray,
     /// `trades` returns nothing for paid orders.

@@ -21,10 +21,10 @@ mod sync_apart;
 pub use self::column_types::unfit_columns;
 pub use self::order_store::{
     Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, Creation, CurrentOrder, DirectClose,
-    EarlyQuery, EarlyTimeout, Hold, ItemReply, LoadedOrder, Mismatch, OrderCopies, OrderStore, Orders, OverduePage,
-    PageCursor, PageRequest, PaidWith, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment, RecordedTrade, Reply,
-    StoreCapabilities, StoreResult, TimeoutRecords, TradeClose, TradeCloseLog, TradeFinding, TradeNote,
-    UnmatchedPayment,
+    EarlyQuery, EarlyTimeout, Hold, ItemReply, LoadedOrder, Mismatch, OrderCopies, OrderNumbers, OrderStore, Orders,
+    OverduePage, PageCursor, PageRequest, PaidWith, Payment, PaymentOutcome, PaymentRecords, ReceivedPayment,
+    RecordedTrade, Reply, StoreCapabilities, StoreResult, TimeoutRecords, TradeClose, TradeCloseLog, TradeFinding,
+    TradeNote, UnmatchedPayment,
 };
 pub use self::postgres::{PostgresStore, order_statements, remote};
 pub use self::sync_apart::sync_apart;

@@ -56,7 +56,9 @@ impl ListedOrder {
             id: row.try_get("id")?,
             status: row.try_get("status")?,
             deadline: row.try_get("deadline")?,
-            amount: amount.map(|(minor, currency)| Money { minor, currency }),
+            amount: amount
+                .map(|(minor, currency)| Money { minor, currency })
+                .filter(Money::is_known),
         })
     }
 }

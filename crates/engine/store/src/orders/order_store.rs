@@ -17,7 +17,7 @@ mod reply;
 mod trade_close;
 
 pub use self::blocker::{Blocker, BlockerKind, BlockerLog};
-pub use self::capabilities::{DirectClose, OrderCopies, StoreCapabilities};
+pub use self::capabilities::{DirectClose, OrderCopies, OrderNumbers, StoreCapabilities};
 pub use self::closing::{Actor, CloseRequest, ClosedOrder, Hold, LoadedOrder, RecordedTrade};
 pub use self::creation::Creation;
 pub use self::current_order::{CurrentOrder, PaidWith};

@@ -159,7 +159,8 @@ impl Gateways {
     }
 
     /// Returns true if no gateway is configured in this process.
-    pub(crate) fn is_empty(&self) -> bool {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
         self.accounts.is_empty()
     }
 

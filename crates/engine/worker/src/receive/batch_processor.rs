@@ -17,10 +17,12 @@ use super::due_buffer::{BufferedOrder, DueBuffer, SessionBuffer, messages_of};
 use super::follow_up_publisher::FollowUpPublisher;
 use super::follow_ups::{FollowUp, follow_ups};
 use super::forward_batch::ForwardBatch;
+use super::number_lookup::{NumberLookup, NumberedMessages};
 use super::outbox_writer::OutboxWriter;
-use super::sorted_messages::{BufferLimit, SortedMessages};
+use super::sorted_messages::{BufferLimit, SortedMessages, due_orders};
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::metrics::WorkerMetrics;
+use crate::outcome::BatchOutcome;
 use crate::resolve::handler::{Context, Handler};
 
 /// Processes the batches of a pipeline: sorts messages, passes due orders to the `handler`, and publishes the follow-up
@@ -30,6 +32,7 @@ pub(crate) struct BatchProcessor {
     pub(crate) handler: Arc<dyn Handler>,
     pub(crate) publisher: FollowUpPublisher,
     pub(crate) outbox: OutboxWriter,
+    pub(crate) numbers: NumberLookup,
     /// Buffer that all pipelines of the queue share.
     pub(crate) buffer: DueBuffer,
     pub(crate) limits: Limits,
@@ -113,6 +116,8 @@ impl BatchProcessor {
             }
         }
 
+        done.extend(self.replace_numbers(&mut sorted.due, &retry_until).await?);
+
         let due = self.buffer.take_due(now, self.limits.orders_max);
         let batch = Batch::new(&sorted, &due);
         if !batch.messages.is_empty() || !batch.forward.is_empty() {
@@ -126,6 +131,41 @@ impl BatchProcessor {
         done.extend(sorted.due.iter().chain(&sorted.forward).map(TimeoutMessage::tag));
         done.extend(buffer.take_settled());
         Ok(done)
+    }
+
+    /// Takes the messages with order numbers out of `messages`, and publishes their follow-ups. Returns their tags.
+    async fn replace_numbers(
+        &mut self,
+        messages: &mut Vec<TimeoutMessage>,
+        retry_until: &RetryUntil,
+    ) -> Result<Vec<DeliveryTag>, Interrupted> {
+        let time = self
+            .clock
+            .unwrap_or_else(|| ServerTime::from(OffsetDateTime::now_utc()));
+        let NumberedMessages {
+            messages,
+            found,
+            outcomes,
+        } = self.numbers.take_numbered(messages, time.now(), retry_until).await?;
+        if messages.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let messages: Vec<&TimeoutMessage> = messages.iter().collect();
+        let parents: Vec<_> = messages.iter().map(|message| message.traceparent()).collect();
+        let context = Context {
+            trace: trace::onward(&tracing::Span::none(), &parents),
+            retry_until: retry_until.clone(),
+            ..self.context.clone()
+        };
+        let unresolved = BatchOutcome {
+            outcomes,
+            ..BatchOutcome::new(0, time)
+        };
+
+        let follow_ups = follow_ups(&messages, &unresolved, found, self.limits.window, time.now());
+        self.publish(&follow_ups, time, self.limits.margin, &context).await?;
+        Ok(messages.into_iter().map(TimeoutMessage::tag).collect())
     }
 
     /// Passes the due orders to the handler, and publishes the follow-up messages for its outcomes and for the orders
@@ -168,13 +208,7 @@ impl BatchProcessor {
             BufferLimit::DueWithin(margin) => margin,
             BufferLimit::Nothing => self.limits.margin,
         };
-        self.publisher.publish(&follow_ups, time, margin, &context).await?;
-
-        let parked = follow_ups
-            .iter()
-            .filter(|follow_up| matches!(follow_up, FollowUp::Park { .. }))
-            .count();
-        self.metrics.parked.inc_by(parked as u64);
+        self.publish(&follow_ups, time, margin, &context).await?;
         self.metrics.sent_on.inc_by(forwarded as u64);
 
         tracing::debug!(
@@ -184,6 +218,23 @@ impl BatchProcessor {
             took_ms = started.elapsed().as_millis(),
             "settled a batch"
         );
+        Ok(())
+    }
+
+    async fn publish(
+        &mut self,
+        follow_ups: &[FollowUp<'_>],
+        time: ServerTime,
+        margin: Duration,
+        context: &Context,
+    ) -> Result<(), Interrupted> {
+        self.publisher.publish(follow_ups, time, margin, context).await?;
+
+        let parked = follow_ups
+            .iter()
+            .filter(|follow_up| matches!(follow_up, FollowUp::Park { .. }))
+            .count();
+        self.metrics.parked.inc_by(parked as u64);
         Ok(())
     }
 
@@ -197,12 +248,6 @@ impl BatchProcessor {
 
 impl<'a> Batch<'a> {
     fn new(sorted: &'a SortedMessages, buffered: &'a [BufferedOrder]) -> Self {
-        let received = sorted.due.iter().flat_map(|message| {
-            let orders = message.content.iter().flat_map(|content| &content.ids);
-            orders.map(move |id| (id, message))
-        });
-        let due = due_orders(received.chain(buffered.iter().filter_map(BufferedOrder::id_and_message)));
-
         let messages: Vec<&TimeoutMessage> = sorted.due.iter().chain(messages_of(buffered)).collect();
         let parents = messages
             .iter()
@@ -213,28 +258,11 @@ impl<'a> Batch<'a> {
 
         Self {
             messages,
-            due,
+            due: due_orders(&sorted.due, buffered),
             forward: sorted.orders_to_forward(),
             parents,
         }
     }
-}
-
-/// Returns each order once, with the fewest attempts that any of its messages counts. A forged message can therefore
-/// not use up the attempts of an order.
-fn due_orders<'a>(orders: impl Iterator<Item = (&'a TimeoutId, &'a TimeoutMessage)>) -> BTreeMap<TimeoutId, Attempts> {
-    let mut due: BTreeMap<TimeoutId, Attempts> = BTreeMap::new();
-    for (id, message) in orders {
-        let attempts = message.attempts();
-        match due.get_mut(id) {
-            Some(fewest) if fewest.made <= attempts.made => {}
-            Some(fewest) => *fewest = attempts,
-            None => {
-                due.insert(id.clone(), attempts);
-            }
-        }
-    }
-    due
 }
 
 #[cfg(test)]

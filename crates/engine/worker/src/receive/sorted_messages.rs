@@ -1,10 +1,11 @@
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker::TimeoutMessage;
-use order::{Deadline, TimeoutId};
+use order::{Attempts, Deadline, TimeoutId};
 use time::OffsetDateTime;
 
-use super::due_buffer::SessionBuffer;
+use super::due_buffer::{BufferedOrder, SessionBuffer};
 use super::outbox_writer::is_early;
 
 /// Received messages that were not buffered, sorted by their next step. Sorting reads only the messages themselves, so
@@ -64,6 +65,28 @@ impl SortedMessages {
         let orders = self.forward.iter().filter_map(TimeoutMessage::deadlines).flatten();
         orders.map(|(id, due)| (id.clone(), due)).collect()
     }
+}
+
+/// Returns each order once, with the fewest attempts that any of its messages counts. A forged message can therefore
+/// not use up the attempts of an order.
+pub(super) fn due_orders(messages: &[TimeoutMessage], buffered: &[BufferedOrder]) -> BTreeMap<TimeoutId, Attempts> {
+    let received = messages.iter().flat_map(|message| {
+        let orders = message.content.iter().flat_map(|content| &content.ids);
+        orders.map(move |id| (id, message))
+    });
+
+    let mut due: BTreeMap<TimeoutId, Attempts> = BTreeMap::new();
+    for (id, message) in received.chain(buffered.iter().filter_map(BufferedOrder::id_and_message)) {
+        let attempts = message.attempts();
+        match due.get_mut(id) {
+            Some(fewest) if fewest.made <= attempts.made => {}
+            Some(fewest) => *fewest = attempts,
+            None => {
+                due.insert(id.clone(), attempts);
+            }
+        }
+    }
+    due
 }
 
 /// Returns the earliest deadline of the message's orders, or `None` if the message is to be handled on arrival: its

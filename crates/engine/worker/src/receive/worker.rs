@@ -11,6 +11,7 @@ use super::batch_processor::{BatchProcessor, Limits};
 use super::due_buffer::DueBuffer;
 use super::follow_up_publisher::FollowUpPublisher;
 use super::follow_ups::GATEWAY_ORDERS_MAX;
+use super::number_lookup::NumberLookup;
 use super::outbox_writer::OutboxWriter;
 use super::pipeline::Pipeline;
 use super::pipeline_settings::PipelineSettings;
@@ -171,6 +172,10 @@ impl Worker {
             handler,
             publisher: FollowUpPublisher::new(publisher, self.lanes.clone(), shard, self.gateways.step_log()),
             outbox: OutboxWriter::new(self.store.clone(), self.gateways.metrics.clone()),
+            numbers: NumberLookup {
+                store: self.store.clone(),
+                unknown: self.settings.unknown,
+            },
             buffer,
             limits: self.limits(kind),
             context: Context {

@@ -20,6 +20,8 @@ pub struct UnknownOrders {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Missing {
     Order,
+    /// Order that a message names by its number.
+    Number,
     Timer,
 }
 
@@ -40,7 +42,7 @@ impl UnknownOrders {
     /// Counts an attempt and returns `ReloadLater`, or `Parked` after the last attempt.
     pub(crate) fn outcome(&self, attempts: &Attempts, now: OffsetDateTime, missing: Missing) -> OrderOutcome {
         let retry_reason = match missing {
-            Missing::Order => RetryReason::UnknownOrder,
+            Missing::Order | Missing::Number => RetryReason::UnknownOrder,
             Missing::Timer => RetryReason::UnknownTimer,
         };
         let attempts = attempts.clone().plus(now, &retry_reason);
@@ -48,6 +50,7 @@ impl UnknownOrders {
         if attempts.made >= self.attempts_max {
             let (reason, detail) = match missing {
                 Missing::Order => (ParkReason::UnknownOrder, "there is no such order"),
+                Missing::Number => (ParkReason::UnknownOrder, "no order has this number"),
                 Missing::Timer => (ParkReason::UnknownTimer, "the database has no such timer"),
             };
             return OrderOutcome::Parked {

@@ -83,9 +83,9 @@ impl Check<'_> {
         };
 
         // Text and numeric columns accept the first value, and UUIDs the second.
-        let mut query = number.matching(self.connection, "1").await?;
+        let mut query = number.matching(self.connection, &["1"]).await?;
         if query.is_none() {
-            query = number.matching(self.connection, &Uuid::nil().to_string()).await?;
+            query = number.matching(self.connection, &[&Uuid::nil().to_string()]).await?;
         }
         let Some(query) = query else { return Ok(()) };
 

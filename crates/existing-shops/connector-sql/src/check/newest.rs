@@ -1,11 +1,12 @@
 //! Part of `overdue shop check` that reads the newest orders. They reveal a wrong `time_zone`, a non-numeric
-//! `minutes`, and gateways that are not configured.
+//! `minutes`, an unusable `deadline`, and gateways that are not configured.
 
 use std::collections::BTreeSet;
 
-use shop_file::{Orders, Query};
+use shop_file::{Due, Query, Statement};
 use shop_types::GatewayName;
 use support::finding::{Code, Finding};
+use support::plural::counted;
 use time::Duration;
 
 use super::examination::Check;
@@ -29,15 +30,18 @@ impl Check<'_> {
         let snapshot = read(self.connection, schema, &newest).await?;
         self.report.now = Some(snapshot.now);
 
-        self.examine_minutes().await?;
+        match &self.file.orders.due {
+            Due::Minutes(minutes) => self.examine_minutes(minutes).await?,
+            Due::Deadline(deadline) => self.examine_deadlines(deadline, columns, &snapshot),
+        }
         self.examine_gateways(&snapshot, gateways);
         self.examine_times(columns, &snapshot).await
     }
 
     /// Evaluates `minutes` for some orders, and reports the server's warnings as errors. The server only warns if it
     /// has to convert a non-numeric string, such as a number in quotes from a JSON column.
-    async fn examine_minutes(&mut self) -> Result<(), SqlError> {
-        let Orders { minutes, table, .. } = &self.file.orders;
+    async fn examine_minutes(&mut self, minutes: &Statement) -> Result<(), SqlError> {
+        let table = &self.file.orders.table;
         Query::new(&format!("select ({}\n) from {}\n limit 20", minutes.text, table.text))
             .rows(self.connection)
             .await?;
@@ -52,6 +56,41 @@ impl Check<'_> {
         }
 
         Ok(())
+    }
+
+    /// Reports waiting orders that would stay open for lack of a deadline, and a zone that no order can confirm.
+    fn examine_deadlines(&mut self, deadline: &Statement, columns: Columns, snapshot: &Snapshot) {
+        let is_backdated = self.file.orders.is_backdated;
+        let (usable, unusable): (Vec<_>, Vec<_>) = snapshot
+            .rows
+            .iter()
+            .filter_map(|(id, row)| Some((id, row.as_ref().ok().filter(|row| row.is_waiting())?.times)))
+            .partition(|(_, times)| !times.deadline.is_never() && (is_backdated || !times.is_due_at_creation()));
+
+        if let Some((example, _)) = unusable.first() {
+            let problem = format!(
+                "`deadline` is not a time after `created` in {}, such as {example}; such orders stay open",
+                counted(unusable.len(), "waiting order")
+            );
+            let advice = "check the column and `time_zone`; exclude orders without a deadline from `waiting`";
+
+            if usable.is_empty() {
+                self.report
+                    .error(Code::DeadlineMissing, Some(deadline.line), problem, advice);
+            } else {
+                self.report
+                    .note(Code::DeadlineMissing, Some(deadline.line), problem, advice);
+            }
+        }
+
+        if columns.has_only_local_deadlines() {
+            self.report.not_verified.push(Finding::new(
+                Code::TimeZoneUnverified,
+                "`deadline`",
+                "depends on `time_zone`, which no order can confirm, because `created` does not",
+                "compare the deadline of an order above with the one that the shop shows",
+            ));
+        }
     }
 
     /// Reports gateways of the newest orders that this process cannot query, because orders with a payment at such a
@@ -131,7 +170,7 @@ impl Check<'_> {
             self.report
                 .not_verified
                 .push(Finding::new(Code::TimeZoneUnverified, "`time_zone`", problem, advice));
-        } else {
+        } else if !columns.has_only_local_deadlines() {
             self.report
                 .verified
                 .push("`created` and `time_zone` fit an order of the last ten minutes".to_owned());

@@ -51,21 +51,23 @@ impl Check<'_> {
     async fn examine_orders_section(&mut self) -> Result<(), SqlError> {
         let file = self.file;
         let orders = &file.orders;
+        let amount = orders.amount.as_ref();
 
-        let expressions = [
-            ("id", &orders.id),
-            ("waiting", &orders.waiting),
-            ("paid", &orders.paid),
-            ("created", &orders.created),
-            ("minutes", &orders.minutes),
-            ("amount_minor", &orders.amount_minor),
-            ("currency", &orders.currency),
-        ];
-        let cancelled = orders.cancelled.iter().map(|expression| ("cancelled", expression));
-        let paid_with = orders.paid_with.iter().map(|expression| ("paid_with", expression));
-        let number = orders.number.iter().map(|expression| ("number", expression));
-        for (key, expression) in expressions.into_iter().chain(number).chain(cancelled).chain(paid_with) {
-            self.examine_expression(key, expression).await?;
+        for (key, expression) in [
+            ("id", Some(&orders.id)),
+            ("waiting", Some(&orders.waiting)),
+            ("paid", Some(&orders.paid)),
+            ("created", Some(&orders.created)),
+            (orders.due.key(), Some(orders.due.expression())),
+            ("amount_minor", amount.map(|amount| &amount.minor)),
+            ("currency", amount.map(|amount| &amount.currency)),
+            ("number", orders.number.as_ref()),
+            ("cancelled", orders.cancelled.as_ref()),
+            ("paid_with", orders.paid_with.as_ref()),
+        ] {
+            if let Some(expression) = expression {
+                self.examine_expression(key, expression).await?;
+            }
         }
 
         self.prepare("id", &file.lock).await?;

@@ -299,7 +299,7 @@ impl Observation {
             let problem = format!("the shop closed {distance} {side} the file's deadline");
             limits.push(Finding::new(
                 Code::DeadlineUnverified,
-                "`minutes`",
+                format!("`{}`", file.orders.due.key()),
                 problem,
                 "compare it with real orders: overdue watch start",
             ));

@@ -29,6 +29,9 @@ pub(super) const DELETED: &str = "deleted is_deleted is_del delete_flag delete_s
 pub(super) const CREATED: &str = "\
     order_placed_at date_placed create_time created_at add_time checkout_completed_at createtime created created_time \
     gmt_create date_add placed_at ordered_at order_time order_date date_added inserted_at";
+pub(super) const DEADLINE: &str = "\
+    payment_deadline pay_deadline payment_expires_at payment_expire_time pay_expire_time pay_expire_at payment_due_at \
+    pay_end_time expire_time expires_at expire_at expiry_time expiration_time expiretime deadline";
 pub(super) const PAID_AT: &str = "pay_time payment_time paid_at paid_time pay_date paytime payment_date";
 pub(super) const IS_PAID: &str = "paid is_paid is_payed";
 pub(super) const TRANSACTION_ID: &str = "transaction_id transaction_no pay_transaction_id channel_order_no";

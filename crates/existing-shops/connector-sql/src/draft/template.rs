@@ -5,8 +5,8 @@
 use shop_file::{BLANK, GUESS, Syntax, TableName};
 
 use super::guess::{
-    CREATED, DELETED, Guess, IS_PAID, ORDER_ID, ORDER_NUMBER, PAID_AT, QUANTITY, SKU, STATUS, STOCK, TRANSACTION_ID,
-    Table,
+    CREATED, DEADLINE, DELETED, Guess, IS_PAID, ORDER_ID, ORDER_NUMBER, PAID_AT, QUANTITY, SKU, STATUS, STOCK,
+    TRANSACTION_ID, Table,
 };
 use super::samples::{comment, frequencies, values};
 use super::tables::{Column, Tables};
@@ -47,6 +47,7 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
     let states = frequencies(connection, orders, &state_columns).await?;
     let paid = values(connection, orders, &paid_columns).await?;
     let created = values(connection, orders, &orders.all(CREATED)).await?;
+    let due = due_entry(connection, orders).await?;
     let amounts = values(connection, orders, &amount_columns).await?;
     let numbers = values(connection, orders, &trade_columns).await?;
     let items = values(connection, lines, &item_columns).await?;
@@ -55,6 +56,12 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
     for table in &guess.stock {
         stock += &values(connection, *table, &table.all(STOCK)).await?;
     }
+
+    // A table without an amount is taken for that of a shop without a gateway.
+    let gateway_entry = |key, sql: &str| match &amount_columns[..] {
+        [] => format!("# {}", entry(key, sql)),
+        _ => entry(key, sql),
+    };
 
     Ok(format!(
         include_str!("draft.toml"),
@@ -65,9 +72,10 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
         paid = paid + &entry("paid", &paid_condition(orders, syntax)),
         cancelled = entry("cancelled", &format!("{status} in ({BLANK})")),
         created = created + &entry("created", &name(orders.find(CREATED))),
-        amount = amounts + &entry("amount_minor", BLANK),
-        currency = entry("currency", &name(orders.find("currency_code currency"))),
-        trades = numbers + &entry("trades", &trades),
+        due = due,
+        amount = amounts + &gateway_entry("amount_minor", BLANK),
+        currency = gateway_entry("currency", &name(orders.find("currency_code currency"))),
+        trades = numbers + &gateway_entry("trades", &trades),
         set = entry("set", &format!("{status} = {BLANK}")),
         rows = other_tables(&guess.lines) + &items + &entry("rows", &select_lines(orders, lines, syntax)),
         stock = stock,
@@ -82,6 +90,24 @@ fn entry(key: &str, sql: &str) -> String {
     if sql == BLANK { line } else { format!("{line}  {GUESS}") }
 }
 
+/// Returns the lines of `deadline` if a column has a typical name, and otherwise those of `minutes`.
+async fn due_entry(connection: &mut Connection, orders: Table<'_>) -> Result<String, SqlError> {
+    let candidates = orders.all(DEADLINE);
+    let Some(column) = candidates.first() else {
+        return Ok(format!(
+            "# The shop's time to pay: a number, or SQL such as \"(select value from settings where name = \
+             'timeout')\".\n# If a column has each order's deadline, write deadline = \"COLUMN\" instead.\n{}",
+            entry("minutes", BLANK)
+        ));
+    };
+
+    Ok(format!(
+        "# End of the time to pay. If this column has another meaning, write minutes = 30 instead.\n{}{}",
+        values(connection, orders, &candidates).await?,
+        entry("deadline", &column_sql(Some(column), connection.dialect().syntax()))
+    ))
+}
+
 /// Returns the lines of `number`, if exactly one column has a typical name.
 fn number_entry(orders: Table<'_>, syntax: Syntax) -> String {
     let Some(column) = unambiguous_column(orders, ORDER_NUMBER).filter(|column| !column.is_key) else {
@@ -89,7 +115,10 @@ fn number_entry(orders: Table<'_>, syntax: Syntax) -> String {
     };
 
     let line = entry("number", &column_sql(Some(column), syntax));
-    format!("\n# Order number that customers see, which the console shows and searches. Optional.\n{line}\n")
+    format!(
+        "\n# Order number that customers see, which the console shows and searches. Optional.\n\
+         # If the shop publishes it to RabbitMQ instead of the ID, add published_as = \"number\".\n{line}\n"
+    )
 }
 
 /// Returns a TOML string in quotes that let the owner add SQL strings, and that keep quoted names readable.

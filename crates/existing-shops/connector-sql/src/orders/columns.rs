@@ -1,9 +1,9 @@
-//! Types of the shop's columns for ID and time of creation, which differ from shop to shop, and the SQL and values that
+//! Types of the shop's columns for ID and times, which differ from shop to shop, and the SQL and values that
 //! depend on them.
 
 use connector::ErrorKind;
 use order::OrderId;
-use shop_file::{Query, ShopFile, Statement, Value};
+use shop_file::{Due, Query, ShopFile, Statement, Value};
 use time::OffsetDateTime;
 use uuid::Uuid;
 
@@ -21,6 +21,8 @@ pub(crate) struct Schema<'a> {
 pub(crate) struct Columns {
     id: ColumnKind,
     created: ColumnKind,
+    /// Type of `deadline`, or of null if the file has `minutes`.
+    deadline: ColumnKind,
     /// True if the server can evaluate the file's condition for closed rows.
     can_test_closed: bool,
     /// The same for [`ShopFile::closed_by_hook`].
@@ -31,9 +33,13 @@ pub(crate) struct Columns {
 impl Columns {
     pub(crate) async fn read(connection: &mut Connection, file: &ShopFile) -> Result<Self, SqlError> {
         let orders = &file.orders;
+        let deadline = match &orders.due {
+            Due::Deadline(deadline) => &deadline.text,
+            Due::Minutes(_) => "null",
+        };
         let select = |closed: &str| {
             Query::new(&format!(
-                "select {}\n, {}\n, {closed} from {}",
+                "select {}\n, {}\n, {deadline}\n, {closed} from {}",
                 orders.id.text, orders.created.text, orders.table.text
             ))
         };
@@ -60,6 +66,7 @@ impl Columns {
 
         let id = &columns[0];
         let created = &columns[1];
+        let deadline = &columns[2];
 
         if !matches!(id.kind, ColumnKind::Integer | ColumnKind::Text | ColumnKind::Uuid) {
             let text = format!(
@@ -70,9 +77,16 @@ impl Columns {
             return Err(SqlError::misconfigured(text).at(file, orders.id.line));
         }
 
+        // A date would mean its first second, although the shop may allow the whole day.
+        if deadline.type_name.eq_ignore_ascii_case("date") {
+            let text = "`deadline` is a date: convert it to a timestamp with the time of day at which orders close";
+            return Err(SqlError::misconfigured(text).at(file, orders.due.expression().line));
+        }
+
         Ok(Self {
             id: id.kind,
             created: created.kind,
+            deadline: deadline.kind,
             can_test_closed,
             can_test_closed_by_hook,
             dialect: connection.dialect(),
@@ -105,6 +119,26 @@ impl Columns {
         }
 
         self.dialect.last_occurrence(&format!("({}\n)", created.text))
+    }
+
+    /// Returns the SQL for `minutes`, or for `deadline` as [`Value::instant`] reads it. A local time that occurs twice
+    /// means its second occurrence.
+    pub(super) fn due(self, due: &Due) -> String {
+        let expression = format!("({}\n)", due.expression().text);
+        let instant = self.dialect.instant(&expression, self.deadline);
+
+        match due {
+            Due::Minutes(_) => expression,
+            Due::Deadline(_) if self.deadline == ColumnKind::LocalTime => {
+                format!("coalesce({}, {instant})", self.dialect.last_occurrence(&expression))
+            }
+            Due::Deadline(_) => instant,
+        }
+    }
+
+    /// Returns true if `time_zone` affects `deadline` but not `created`, so that new orders cannot confirm it.
+    pub(crate) fn has_only_local_deadlines(self) -> bool {
+        self.deadline == ColumnKind::LocalTime && !self.has_local_times()
     }
 
     /// Returns true if the meaning of the time of creation depends on `time_zone`.

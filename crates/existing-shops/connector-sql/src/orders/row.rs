@@ -1,7 +1,7 @@
 //! The query that reads an order from the shop's table, and the validation of the row that it returns.
 
 use order::{Deadline, Money, OrderId, is_currency};
-use shop_file::{Query, Row, ShopFile, Statement, Value};
+use shop_file::{Due, Query, Row, ShopFile, Statement, Value};
 use shop_types::{OrderTimes, PaymentAttempt, RowFacts, ShopOrder, ShopStatus, Trade};
 use time::{Duration, OffsetDateTime};
 
@@ -18,7 +18,8 @@ mod column {
     pub(super) const WAITING: usize = 1;
     pub(super) const PAID: usize = 2;
     pub(super) const CREATED: usize = 3;
-    pub(super) const MINUTES: usize = 4;
+    /// `minutes` or `deadline`.
+    pub(super) const DUE: usize = 4;
     pub(super) const AMOUNT: usize = 5;
     pub(super) const CURRENCY: usize = 6;
     /// Second occurrence of the local time `created`, if clocks were put back.
@@ -49,17 +50,20 @@ pub(super) fn select_orders_with(Schema { file, columns }: Schema<'_>, further: 
     let cancelled = declared.or(closed).unwrap_or("false");
     let may_be_closed = closed.or(declared).unwrap_or("true");
 
+    let (amount, currency) = match &orders.amount {
+        Some(amount) => (amount.minor.text.as_str(), amount.currency.text.as_str()),
+        None => ("null", "null"),
+    };
+
     Query::new(&format!(
-        "select {id}\n, ({waiting}\n) is true, ({paid}\n) is true, {created}\n, ({minutes}\n), ({amount}\n), \
+        "select {id}\n, ({waiting}\n) is true, ({paid}\n) is true, {created}\n, {due}, ({amount}\n), \
          ({currency}\n), {repeated}, ({cancelled}\n) is true, ({may_be_closed}\n) is true{further} \
          from {table}\n",
         id = orders.id.text,
         waiting = orders.waiting.text,
         paid = orders.paid.text,
         created = columns.created(&orders.created),
-        minutes = orders.minutes.text,
-        amount = orders.amount_minor.text,
-        currency = orders.currency.text,
+        due = columns.due(&orders.due),
         repeated = columns.repeated(&orders.created),
         table = orders.table.text,
     ))
@@ -194,35 +198,47 @@ fn parse_times(row: &Row, file: &ShopFile) -> Result<OrderTimes, String> {
         return Err(error_at(file, &file.orders.created, "`created` is not a time"));
     };
 
-    // Zero is rejected, because the server converts a non-numeric string to zero.
-    let minutes = row.at(column::MINUTES);
-    let deadline = minutes
-        .number()
-        .filter(|minutes| *minutes > 0.0 && *minutes < MINUTES_MAX)
-        .and_then(|minutes| created_at.checked_add(Duration::seconds_f64(minutes * 60.0)));
-    let Some(deadline) = deadline else {
-        let problem = format!("`minutes` is `{minutes}`, not a number above 0 and below ten years");
-        return Err(error_at(file, &file.orders.minutes, &problem));
+    let due = row.at(column::DUE);
+    let deadline = match &file.orders.due {
+        Due::Deadline(_) => due.instant().map_or(Deadline::NEVER, Deadline::at).min(Deadline::NEVER),
+        Due::Minutes(expression) => after_minutes(created_at, due).ok_or_else(|| {
+            let problem = format!("`minutes` is `{due}`, not a number above 0 and below ten years");
+            error_at(file, expression, &problem)
+        })?,
     };
 
     Ok(OrderTimes {
         created_at,
         repeated_at: row.at(column::REPEATED).instant().filter(|at| *at > created_at),
-        deadline: Deadline::at(deadline),
+        deadline,
     })
 }
 
+fn after_minutes(created_at: OffsetDateTime, minutes: &Value) -> Option<Deadline> {
+    // Zero is rejected, because the server converts a non-numeric string to zero.
+    let minutes = minutes
+        .number()
+        .filter(|minutes| *minutes > 0.0 && *minutes < MINUTES_MAX)?;
+    created_at
+        .checked_add(Duration::seconds_f64(minutes * 60.0))
+        .map(Deadline::at)
+}
+
 fn parse_amount(row: &Row, file: &ShopFile) -> Result<Money, String> {
+    let Some(expressions) = &file.orders.amount else {
+        return Ok(Money::unknown());
+    };
+
     let currency = row.at(column::CURRENCY).to_string();
     if !is_currency(&currency) {
         let problem = format!("`currency` is `{currency}`, not three capital letters (ISO 4217)");
-        return Err(error_at(file, &file.orders.currency, &problem));
+        return Err(error_at(file, &expressions.currency, &problem));
     }
 
     let amount = row.at(column::AMOUNT);
     let Some(minor) = minor_units(amount) else {
         let problem = format!("`amount_minor` is `{amount}`, not a whole number of the smallest unit, such as cents");
-        return Err(error_at(file, &file.orders.amount_minor, &problem));
+        return Err(error_at(file, &expressions.minor, &problem));
     };
 
     Ok(Money { minor, currency })

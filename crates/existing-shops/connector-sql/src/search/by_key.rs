@@ -86,7 +86,7 @@ impl Database {
         value: &str,
         orders_max: usize,
     ) -> Result<KeyResult, SqlError> {
-        let Some(mut query) = key_query.matching(connection, value).await? else {
+        let Some(mut query) = key_query.matching(connection, &[value]).await? else {
             return Ok(Ok(Vec::new()));
         };
 
@@ -109,7 +109,7 @@ impl Database {
     }
 }
 
-async fn reads_many_rows(connection: &mut Connection, query: &Query) -> Result<bool, SqlError> {
+pub(super) async fn reads_many_rows(connection: &mut Connection, query: &Query) -> Result<bool, SqlError> {
     // Each partition of a table counts separately.
     let reads = connection.full_reads(query).await?;
     Ok(reads.iter().map(|read| read.rows).sum::<i64>() >= LARGE_TABLE_ROWS)

@@ -4,7 +4,7 @@ use connector::OrderKey;
 use shop_file::{Catalog, Query, ShopFile, Statement, Syntax, Value};
 
 use crate::driver::{Connection, Dialect, ResultColumn, SqlError};
-use crate::orders::key_value;
+use crate::orders::{key_value, padded};
 
 /// Maximum number of digits of a decimal in MySQL.
 const DECIMAL_DIGITS_MAX: usize = 65;
@@ -30,15 +30,26 @@ impl<'a> KeyQuery<'a> {
         Some(Self { key, source, file })
     }
 
-    /// Returns the query for the orders with this value, or `None` if the type of the key rules the value out.
-    pub(crate) async fn matching(&self, connection: &mut Connection, text: &str) -> Result<Option<Query>, SqlError> {
+    /// Returns the query for the orders with one of these values, or `None` if the type of the key rules them all out.
+    pub(crate) async fn matching(
+        &self,
+        connection: &mut Connection,
+        texts: &[&str],
+    ) -> Result<Option<Query>, SqlError> {
         let (mut query, key) = self.select();
         let columns = connection.describe(&query).await?;
-        let Some(value) = columns.last().and_then(|column| self.value(column, text)) else {
+        let values: Vec<Value> = texts
+            .iter()
+            .filter_map(|text| self.value(columns.last()?, text))
+            .collect();
+        if values.is_empty() {
             return Ok(None);
-        };
+        }
 
-        query.text(&format!(" where ({key}\n) = ")).value(&value);
+        query
+            .text(&format!(" where ({key}\n) in ("))
+            .values(&padded(values))
+            .text(")");
         Ok(Some(query))
     }
 

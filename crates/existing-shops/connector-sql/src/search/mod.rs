@@ -4,6 +4,7 @@
 
 mod all_orders;
 mod by_key;
+mod by_number;
 mod carts;
 mod clock;
 mod id_gaps;

@@ -70,19 +70,36 @@ pub(super) struct OrdersTable {
     pub(super) table: Spanned<String>,
     pub(super) id: Spanned<String>,
     pub(super) number: Option<Spanned<String>>,
+    pub(super) published_as: Option<Spanned<PublishedAs>>,
     pub(super) waiting: Spanned<String>,
     pub(super) paid: Spanned<String>,
     pub(super) cancelled: Option<Spanned<String>>,
     pub(super) created: Spanned<String>,
     #[serde(default)]
     pub(super) backdated: bool,
-    pub(super) minutes: Spanned<NumberOrText>,
-    pub(super) amount_minor: Spanned<String>,
-    pub(super) currency: Spanned<String>,
+    pub(super) minutes: Option<Spanned<NumberOrText>>,
+    pub(super) deadline: Option<Spanned<String>>,
+    pub(super) amount_minor: Option<Spanned<String>>,
+    pub(super) currency: Option<Spanned<String>>,
     pub(super) paid_with: Option<Spanned<String>>,
     pub(super) trades: Option<Spanned<String>>,
     #[serde(default)]
     pub(super) unqueried_gateways: Vec<String>,
+}
+
+impl OrdersTable {
+    /// Returns `minutes` as SQL.
+    pub(super) fn minutes(&self) -> Option<Spanned<String>> {
+        let minutes = self.minutes.as_ref()?;
+        Some(Spanned::new(minutes.span(), minutes.get_ref().to_string()))
+    }
+}
+
+#[derive(Deserialize, PartialEq, Eq)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum PublishedAs {
+    Id,
+    Number,
 }
 
 #[derive(Deserialize)]

@@ -31,7 +31,7 @@ const PAYMENT_STEP: StepKeys = [
 pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<(), BadShopFile> {
     let orders = &document.orders;
     let close = document.close.as_ref().map(Spanned::get_ref);
-    let minutes = Spanned::new(orders.minutes.span(), orders.minutes.get_ref().to_string());
+    let minutes = orders.minutes();
 
     let mut entries: Vec<Entry<'_>> = vec![
         ("orders.table", &orders.table),
@@ -39,13 +39,17 @@ pub(super) fn reject_blanks(source: &Source<'_>, document: &Document) -> Result<
         ("orders.waiting", &orders.waiting),
         ("orders.paid", &orders.paid),
         ("orders.created", &orders.created),
+    ];
+    for (key, sql) in [
+        ("orders.cancelled", &orders.cancelled),
         ("orders.minutes", &minutes),
+        ("orders.deadline", &orders.deadline),
         ("orders.amount_minor", &orders.amount_minor),
         ("orders.currency", &orders.currency),
-    ];
-
-    entries.extend(orders.cancelled.iter().map(|sql| ("orders.cancelled", sql)));
-    entries.extend(orders.trades.iter().map(|sql| ("orders.trades", sql)));
+        ("orders.trades", &orders.trades),
+    ] {
+        entries.extend(sql.iter().map(|sql| (key, sql)));
+    }
 
     // Beside a hook, the SQL has to be removed instead of completed.
     if let Some(close) = close.filter(|close| close.hook.is_none()) {

@@ -8,6 +8,7 @@ mod draft_marks;
 mod fingerprint;
 mod limits;
 mod methods;
+mod orders;
 mod parts;
 mod settlement;
 mod source;
@@ -16,16 +17,14 @@ mod status_columns;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use order::is_currency;
 use secrecy::SecretString;
 use toml::Spanned;
 
-use self::checks::check_expression;
-use self::document::{OrdersTable, Sections};
+use self::document::Sections;
 pub use self::draft_marks::{BLANK, GUESS};
 use self::limits::read_text;
 pub use self::methods::{CloseMethod, PaymentRecord};
-pub use self::parts::{BadShopFile, Change, Orders, Step};
+pub use self::parts::{Amount, BadShopFile, Change, Due, Orders, Step};
 pub use self::settlement::{PAYMENT_PARAMETERS, Settlement};
 use self::source::Source;
 use crate::catalog::TableName;
@@ -122,7 +121,7 @@ impl ShopFile {
 
         draft_marks::reject_blanks(&source, &document)?;
 
-        let orders = read_orders(&source, document.orders)?;
+        let orders = orders::read(&source, document.orders, document.payment.as_ref().map(Spanned::span))?;
         let shop_returns_stock = document
             .close
             .as_ref()
@@ -217,38 +216,6 @@ impl ShopFile {
     }
 }
 
-fn read_orders(source: &Source<'_>, section: OrdersTable) -> Result<Orders, BadShopFile> {
-    let currency = currency_sql(source, section.currency)?;
-    let minutes = Spanned::new(section.minutes.span(), section.minutes.get_ref().to_string());
-    let expression = |key: &str, value: &Spanned<String>| source.statement(key, value, check_expression);
-
-    Ok(Orders {
-        table: expression("table", &with_quoted_name(section.table, source.syntax))?,
-        id: expression("id", &section.id)?,
-        number: section.number.map(|sql| expression("number", &sql)).transpose()?,
-        waiting: expression("waiting", &section.waiting)?,
-        paid: expression("paid", &section.paid)?,
-        cancelled: section.cancelled.map(|sql| expression("cancelled", &sql)).transpose()?,
-        created: expression("created", &section.created)?,
-        is_backdated: section.backdated,
-        minutes: expression("minutes", &minutes)?,
-        amount_minor: expression("amount_minor", &section.amount_minor)?,
-        currency: expression("currency", &currency)?,
-        paid_with: section.paid_with.map(|sql| expression("paid_with", &sql)).transpose()?,
-        trades: source.query("trades", section.trades.as_ref())?,
-        unqueried_gateways: section.unqueried_gateways,
-    })
-}
-
-/// Turns a code such as `CNY` into an SQL string. Any other value is SQL already, such as the name of a column.
-fn currency_sql(source: &Source<'_>, currency: Spanned<String>) -> Result<Spanned<String>, BadShopFile> {
-    match currency.get_ref().trim() {
-        "RMB" => Err(source.error_at(currency.span().start, "the code of the renminbi is CNY")),
-        code if is_currency(code) => Ok(Spanned::new(currency.span(), format!("'{code}'"))),
-        _ => Ok(currency),
-    }
-}
-
 /// Builds the query that locks orders. It leaves out `waiting`, which may read other tables: with REPEATABLE READ, such
 /// a read would take the transaction's snapshot before the lock is granted, and later queries would see outdated rows.
 fn lock_query(source: &Source<'_>, orders: &Orders, changes_rows: bool) -> Result<Statement, BadShopFile> {
@@ -262,18 +229,6 @@ fn lock_query(source: &Source<'_>, orders: &Orders, changes_rows: bool) -> Resul
 
 fn read_time_zone(source: &Source<'_>, zone: &Spanned<String>) -> Result<TimeZone, BadShopFile> {
     TimeZone::parse(zone.get_ref()).map_err(|rule| source.error_at(zone.span().start, &format!("`time_zone` {rule}")))
-}
-
-/// Quotes the name of a table, because it may be a keyword such as `order`.
-fn with_quoted_name(table: Spanned<String>, syntax: Syntax) -> Spanned<String> {
-    let is_word = |character: char| character.is_alphanumeric() || matches!(character, '_' | '$');
-    let is_name = |part: &str| !part.is_empty() && part.chars().all(is_word);
-    if !table.get_ref().split('.').all(is_name) {
-        return table;
-    }
-
-    let parts: Vec<String> = table.get_ref().split('.').map(|part| syntax.quoted(part)).collect();
-    Spanned::new(table.span(), parts.join("."))
 }
 
 #[cfg(test)]

@@ -10,8 +10,10 @@ pub struct Orders {
     pub table: Statement,
     /// Column with the order ID.
     pub id: Statement,
-    /// Order number that customers see. It is only shown and searched.
+    /// Order number that customers see.
     pub number: Option<Statement>,
+    /// True if the shop's messages name orders by `number` instead of `id`.
+    pub publishes_numbers: bool,
     /// Condition of orders that wait for their payment.
     pub waiting: Statement,
     /// Condition of orders that were paid, also after they were shipped or refunded.
@@ -22,18 +24,50 @@ pub struct Orders {
     pub created: Statement,
     /// True if the shop writes past times into `created` on purpose.
     pub is_backdated: bool,
-    /// Minutes from the creation of an order to its payment deadline.
-    pub minutes: Statement,
-    /// Amount in the smallest unit of the currency.
-    pub amount_minor: Statement,
-    /// ISO 4217 code.
-    pub currency: Statement,
+    /// Source of the payment deadline.
+    pub due: Due,
+    /// Amount to be paid. Only a shop without a gateway may lack it.
+    pub amount: Option<Amount>,
     /// Trade number or transaction ID of the payment that the shop has recorded.
     pub paid_with: Option<Statement>,
     /// Query for the trades at payment gateways.
     pub trades: Option<Statement>,
     /// Gateways that Overdue does not query. For their trades, only the shop's tables show whether an order is paid.
     pub unqueried_gateways: Vec<String>,
+}
+
+/// Expression from which an order's payment deadline follows.
+#[derive(Debug, Clone)]
+pub enum Due {
+    /// Minutes from the creation of the order.
+    Minutes(Statement),
+    /// The deadline itself.
+    Deadline(Statement),
+}
+
+impl Due {
+    /// Returns the key in the shop file.
+    pub fn key(&self) -> &'static str {
+        match self {
+            Self::Minutes(_) => "minutes",
+            Self::Deadline(_) => "deadline",
+        }
+    }
+
+    /// Returns the value of that key.
+    pub fn expression(&self) -> &Statement {
+        let (Self::Minutes(expression) | Self::Deadline(expression)) = self;
+        expression
+    }
+}
+
+/// Expressions for the amount of an order.
+#[derive(Debug, Clone)]
+pub struct Amount {
+    /// Amount in the smallest unit of the currency.
+    pub minor: Statement,
+    /// ISO 4217 code.
+    pub currency: Statement,
 }
 
 impl Orders {

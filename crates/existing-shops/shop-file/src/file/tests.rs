@@ -57,8 +57,8 @@ fn each_statement_has_its_line_number() {
 fn plain_minutes_and_currency_codes_become_sql() {
     let orders = sample().orders;
 
-    assert_eq!(orders.minutes.text, "30");
-    assert_eq!(orders.currency.text, "'CNY'");
+    assert_eq!(orders.due.expression().text, "30");
+    assert_eq!(orders.amount.as_ref().unwrap().currency.text, "'CNY'");
 }
 
 #[test]
@@ -103,6 +103,37 @@ fn errors_name_the_problem_and_its_line() {
 
         assert!(error.starts_with(&format!("shop.toml, line {line}: ")), "{error}");
         assert!(error.contains(word), "{error}");
+    }
+}
+
+#[test]
+fn keys_that_need_each_other_are_named() {
+    let smallest = "[orders]\ntable = 'o'\nid = 'id'\nwaiting = 's = 0'\npaid = 's = 1'\ncreated = 'at'\n";
+    let parse = |keys: &str| ShopFile::parse("shop.toml", &format!("{smallest}{keys}\n[close]\nset = 's = 2'"));
+    assert!(parse("deadline = 'until'").unwrap().orders.amount.is_none());
+
+    for (keys, expected) in [
+        ("", "needs the time to pay"),
+        (
+            "minutes = 1\ndeadline = 'until'",
+            "line 8: `deadline` replaces `minutes`",
+        ),
+        ("minutes = 1\ncurrency = 'CNY'", "belong together"),
+        ("minutes = 1\namount_minor = 'total'", "belong together"),
+        (
+            "minutes = 1\ntrades = 'select 1 where id in (:orders)'",
+            "add `amount_minor`",
+        ),
+        ("minutes = 1\npaid_with = 'pay_no'", "add `amount_minor`"),
+        ("minutes = 1\n[payment]\nset = 's = 1'", "add `amount_minor`"),
+        (
+            "minutes = 1\npublished_as = 'number'",
+            "needs the column of the numbers",
+        ),
+        ("minutes = 1\npublished_as = 'order_sn'", "expected `id` or `number`"),
+    ] {
+        let error = parse(keys).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
     }
 }
 

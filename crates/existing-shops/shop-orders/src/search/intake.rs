@@ -93,7 +93,8 @@ impl Intake {
             // `claimed` is the deadline in the shop's row, and `deadline` is corrected for a possibly wrong time zone.
             let deadline = checked.get(id).map(|checked| checked.deadline);
             let claimed = terms.as_ref().map(|terms| terms.times.deadline);
-            let is_old = claimed.zip(old_before).is_some_and(|(claimed, at)| claimed.is_past(at));
+            let is_never_due = deadline.is_some_and(Deadline::is_never);
+            let is_old = !is_never_due && claimed.zip(old_before).is_some_and(|(claimed, at)| claimed.is_past(at));
 
             match known.get(id) {
                 // An old order waits for an operator, unless it only looks old because its row is backdated.
@@ -151,13 +152,7 @@ fn first_copy(FoundOrder { id, terms }: &FoundOrder, deadline: Option<Deadline>)
     let created_at = terms
         .as_ref()
         .map_or_else(OffsetDateTime::now_utc, |terms| terms.times.created_at);
-    let amount = match terms {
-        Some(terms) => terms.amount.clone(),
-        None => Money {
-            minor: 0,
-            currency: "CNY".to_owned(),
-        },
-    };
+    let amount = terms.as_ref().map_or_else(Money::unknown, |terms| terms.amount.clone());
 
     let attempt = PaymentAttempt {
         prepay: Prepay::None,

@@ -21,7 +21,8 @@ use store::StoreError;
 use store::money::gateways::registered_gateways;
 use store::orders::remote::{HookCalls, KnownOrder, PendingOrder, RemoteOrderTable, TradeCloses};
 use store::orders::{
-    Actor, CloseRequest, OverduePage, PageRequest, PaidWith, Payment, TimeoutRecords as _, TradeCloseLog, TradeNote,
+    Actor, CloseRequest, OrderNumbers, OverduePage, PageRequest, PaidWith, Payment, TimeoutRecords as _, TradeCloseLog,
+    TradeNote,
 };
 use time::OffsetDateTime;
 
@@ -166,6 +167,10 @@ impl OrderBackend for TableBackend {
     /// Tables have no place for notes.
     fn forward_trade_notes(self: Arc<Self>, _: &[TradeNote]) {}
 
+    fn numbers(&self) -> Option<&dyn OrderNumbers> {
+        self.connector.profile().has_numbers.then_some(self)
+    }
+
     fn trade_close_log(&self) -> Option<&dyn TradeCloseLog> {
         let may_lose_stock = !self.connector.profile().shop_returns_stock;
         may_lose_stock.then_some(&self.trade_closes)
@@ -204,6 +209,13 @@ impl OrderBackend for TableBackend {
 
     async fn ready(&self) -> Result<OffsetDateTime, StoreError> {
         self.connector.ready().await.map_err(store_error)
+    }
+}
+
+#[async_trait]
+impl OrderNumbers for TableBackend {
+    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, StoreError> {
+        self.connector.orders_numbered(names).await.map_err(store_error)
     }
 }
 

@@ -225,6 +225,8 @@ texts! {
         Code::OrdersLookPaid => english, ["有订单看似已支付，却被归入其他状态", "核实后修正商城配置文件中的状态条件。"];
         Code::OrdersLookOpen => english,
             ["有订单被归为已取消或已支付，但看似并非如此", "核实后修正商城配置文件中的状态条件。"];
+        Code::DeadlineMissing => english,
+            ["有待支付订单没有有效的截止时间，不会关闭", "在商城中设置截止时间，或从 `waiting` 中排除这些订单。"];
         Code::AmountZero => english,
             ["有订单的金额为零", "让 `amount_minor` 返回订单价格，并从 `waiting` 中排除免费订单。"];
         Code::NewOrdersStray => english,

@@ -95,7 +95,7 @@ impl CurrentOrder {
     fn stored(row: &OrderRow) -> Self {
         Self {
             standing: standing(row.status.parse().unwrap_or(ShopStatus::Unclassified), !row.is_watched),
-            amount: money(row.amount_minor, row.currency.as_deref()),
+            amount: money(row.amount_minor, row.currency.as_deref()).filter(Money::is_known),
             deadline: Some(row.deadline),
             created_at: row.created_at,
             closed_at: row.closed_at,
@@ -108,7 +108,7 @@ impl CurrentOrder {
     fn updated(self, reported: &ShopOrder, facts: &OrderFacts) -> Self {
         Self {
             standing: standing(reported.status, self.standing == Standing::Closed),
-            amount: Some(reported.amount.clone()),
+            amount: Some(reported.amount.clone()).filter(Money::is_known),
             deadline: Some(self.deadline_in_effect(reported, facts)),
             created_at: reported.created_at,
             ..self

@@ -137,5 +137,5 @@ fn update(listed: &mut ListedOrder, mut order: ShopOrder, pauses: &Pauses) {
     if !order.deadline.is_never() {
         listed.deadline.get_or_insert(order.deadline.instant());
     }
-    listed.amount = Some(order.amount);
+    listed.amount = Some(order.amount).filter(order::Money::is_known);
 }

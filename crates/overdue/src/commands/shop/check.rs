@@ -6,6 +6,7 @@ use connector::{Connector, PlannedStatement, Profile, Report, SampleDetail, Seve
 use doctor::gateway_checks::{Accounts, find_unrecorded_payments, verify_paid_orders};
 use order::{Deadline, OrderId};
 use runtime::gateways::gateways;
+use runtime::order_location::check_amounts;
 use settings::failure::Failure;
 use settings::{GatewaySettings, ShopHookSettings};
 use shop_types::ShopOrder;
@@ -25,6 +26,7 @@ pub(super) async fn run(
     settings: &GatewaySettings,
 ) -> Result<(), Failure> {
     let gateways = gateways(settings)?;
+    check_amounts(Some(shop), &gateways)?;
     let hooks = hook.hooks(shop.profile())?;
     let report = shop.check(ids, &gateways.names()).await?;
 
@@ -76,7 +78,7 @@ async fn examine_statuses(shop: &dyn Connector, accounts: &Accounts) -> Evidence
     if !sample.orders.is_empty() {
         print(format_args!(
             "\nThe file classifies the newest orders as follows:\n{}",
-            status_table(&sample)
+            status_table(&sample, shop.profile())
         ));
     }
 
@@ -105,14 +107,21 @@ fn print_trial(report: &Report, trial: &Trial, unqueried: &[String]) {
 fn print_order(report: &Report, ids: &[OrderId], order: &ShopOrder, ending: &str) {
     let ids: Vec<String> = ids.iter().map(|id| escape(id.as_str())).collect();
     let is_due = report.now.is_some_and(|now| order.deadline.is_past(now));
-    let due = if is_due { "due since" } else { "not due before" };
-    let created = Deadline::at(order.times().created_at);
-    let amount = order.amount.readable();
+
+    let mut facts = vec![format!("created {}", Deadline::at(order.times().created_at))];
+    facts.push(match order.deadline {
+        deadline if deadline.is_never() => "without a deadline".to_owned(),
+        deadline if is_due => format!("due since {deadline}"),
+        deadline => format!("not due before {deadline}"),
+    });
+    if order.amount.is_known() {
+        facts.push(order.amount.readable());
+    }
 
     print(format_args!(
-        "\nOrder {}, created {created}, {due} {}, {amount}, {ending}",
+        "\nOrder {}, {}, {ending}",
         ids.join(" and "),
-        order.deadline
+        facts.join(", ")
     ));
 }
 

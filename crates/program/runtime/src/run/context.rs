@@ -20,7 +20,7 @@ use super::mode::ProcessMode;
 use super::port::Port;
 use super::samples::Samples;
 use crate::gateways::gateways_in;
-use crate::order_location::{OrderLocation, check_late_payments};
+use crate::order_location::{OrderLocation, check_amounts, check_late_payments};
 use crate::servers;
 
 /// The validated settings and shared state with which the roles start.
@@ -80,6 +80,7 @@ impl<'a> Context<'a> {
         };
         if settles {
             check_late_payments(&orders.registered(), settings.late_payments.rule().treatment)?;
+            check_amounts(orders.tables(), &gateways)?;
         }
 
         let endpoints = if roles.contains(&Role::Webhooks) {

@@ -1,5 +1,7 @@
 //! The parts that only some order stores have.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use order::OrderId;
 use trace::TraceParent;
@@ -18,6 +20,8 @@ pub struct StoreCapabilities<'a> {
     pub direct_close: Option<&'a dyn DirectClose>,
     /// Overdue's copies of remote orders, if they get their trades before the deadline.
     pub copies: Option<&'a dyn OrderCopies>,
+    /// Lookup of order numbers, if the shop's messages may carry them.
+    pub numbers: Option<&'a dyn OrderNumbers>,
     /// Log of attempts to close trades, if the shop may lose stock by ending an order during one.
     pub trade_close_log: Option<&'a dyn TradeCloseLog>,
     /// Log of the orders that could not be settled, during a dry run.
@@ -34,6 +38,13 @@ pub trait DirectClose: Send + Sync {
     /// Closes the given orders that are pending past their deadline and have no payment. The others have no result.
     /// `ids` has each ID once.
     async fn close_due(&self, ids: &[OrderId], by: &Actor, trace: Option<&TraceParent>) -> StoreResult<ClosedOrder>;
+}
+
+/// Numbers by which a shop may name its orders in messages, instead of their IDs.
+#[async_trait]
+pub trait OrderNumbers: Send + Sync {
+    /// Returns those of these names that are numbers, each with the orders that have it. The others are IDs.
+    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, StoreError>;
 }
 
 /// Overdue's copies of remote orders. They may be outdated, so no change may depend on them alone.

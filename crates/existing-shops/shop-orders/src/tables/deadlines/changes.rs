@@ -4,7 +4,14 @@
 use order::Deadline;
 use shop_types::{OrderTimes, ShopStatus};
 use store::orders::remote::KnownOrder;
-use time::OffsetDateTime;
+use time::{Duration, OffsetDateTime};
+
+/// Time that an order gets if the shop reopens it, or shortens its deadline, and that deadline has passed. Staff can
+/// correct the deadline meanwhile.
+const GRACE: Duration = Duration::minutes(5);
+
+/// Replaces [`GRACE`] if the shop has set a later deadline, which has probably passed only since the change.
+const GRACE_AFTER_EXTENSION: Duration = Duration::seconds(30);
 
 /// Returns the deadline of a waiting order whose row gives the deadline `stated`.
 pub(super) fn while_waiting(stated: Deadline, times: OrderTimes, known: &KnownOrder, now: OffsetDateTime) -> Deadline {
@@ -15,6 +22,29 @@ pub(super) fn while_waiting(stated: Deadline, times: OrderTimes, known: &KnownOr
         _ if known.is_inactive => stated.max(full_period),
         Some(last) => stated.max(last.min(full_period)),
         None => stated,
+    }
+}
+
+/// Like [`while_waiting`], for a deadline from a column. `known` is `None` for a new order.
+pub(super) fn while_waiting_by_column(
+    stated: Deadline,
+    times: OrderTimes,
+    known: Option<&KnownOrder>,
+    now: OffsetDateTime,
+) -> Deadline {
+    // Unless it replaces a valid deadline, such a value suggests that the two columns have different zones.
+    if times.is_due_at_creation() && known.is_none_or(|known| known.deadline.is_none()) {
+        return Deadline::NEVER;
+    }
+    let Some(known) = known.filter(|_| stated.is_past(now)) else {
+        return stated;
+    };
+
+    let after_grace = Deadline::at(now + GRACE);
+    match known.deadline {
+        Some(last) if stated > last => Deadline::at(now + GRACE_AFTER_EXTENSION),
+        Some(last) if !known.is_inactive => last.min(after_grace),
+        _ => after_grace,
     }
 }
 
@@ -44,8 +74,6 @@ pub(super) fn requested_close(status: ShopStatus, times: OrderTimes, known: &Kno
 
 #[cfg(test)]
 mod tests {
-    use time::Duration;
-
     use super::*;
 
     fn at(minute: i64) -> Deadline {
@@ -86,6 +114,55 @@ mod tests {
 
             let later = while_waiting(stated, times, &known(expected, false), at(100).instant());
             assert_eq!(later, at(expected), "{case}, read again");
+        }
+    }
+
+    #[test]
+    fn a_deadline_from_a_column_is_followed_unless_it_has_passed() {
+        let never = Deadline::NEVER;
+        let half_a_minute = Deadline::at(at(0).instant() + Duration::seconds(30));
+        let without_deadline = Some(KnownOrder::default());
+
+        // The order was created at -60, and the change is seen at 0.
+        for (case, stated, before, expected) in [
+            ("new and overdue", at(-30), None, at(-30)),
+            ("unchanged and overdue", at(-30), Some(known(-30, false)), at(-30)),
+            ("extended", at(90), Some(known(10, false)), at(90)),
+            ("shortened", at(1), Some(known(90, false)), at(1)),
+            ("reopened with a new deadline", at(1), Some(known(-30, true)), at(1)),
+            ("reopened with the old one", at(-30), Some(known(-30, true)), at(5)),
+            (
+                "extended, and seen too late",
+                at(-1),
+                Some(known(-30, true)),
+                half_a_minute,
+            ),
+            ("moved into the past", at(-10), Some(known(90, false)), at(5)),
+            ("moved before its creation", at(-90), Some(known(90, false)), at(5)),
+            (
+                "moved into the past when almost due",
+                at(-10),
+                Some(known(2, false)),
+                at(2),
+            ),
+            ("removed", never, Some(known(10, false)), never),
+            ("added in the past", at(-10), without_deadline, at(5)),
+            ("new and before its creation", at(-90), None, never),
+        ] {
+            let times = OrderTimes {
+                created_at: at(-60).instant(),
+                repeated_at: None,
+                deadline: stated,
+            };
+            let deadline = while_waiting_by_column(stated, times, before.as_ref(), at(0).instant());
+            assert_eq!(deadline, expected, "{case}");
+
+            let stored = KnownOrder {
+                deadline: Some(expected).filter(|deadline| !deadline.is_never()),
+                ..KnownOrder::default()
+            };
+            let later = while_waiting_by_column(stated, times, Some(&stored), at(100).instant());
+            assert_eq!(later, expected, "{case}, read again");
         }
     }
 

@@ -23,6 +23,7 @@ use trace::Throttle;
 pub(crate) use self::rules::Source;
 use self::rules::{Evidence, PRECISION, Sample};
 use super::errors::store_error;
+use crate::zone_shift::is_zone_shift;
 
 /// Maximum difference between the clocks of the shop's database and of this machine. Deadlines are compared with the
 /// clock of the shop's database, so a wrong one could close orders early.
@@ -98,21 +99,31 @@ impl Deadlines {
             };
             *deadline = pauses.deadline(times.creation(), times.deadline).max(*deadline);
 
-            if let Some(known) = known.get(id) {
-                *deadline = changes::requested_close(ShopStatus::Pending, times, known)
-                    .unwrap_or_else(|| self.protected(*deadline, times, known, found.now));
-            }
+            let known = known.get(id);
+            *deadline = known
+                .and_then(|known| changes::requested_close(ShopStatus::Pending, times, known))
+                .unwrap_or_else(|| self.protected(*deadline, times, known, found.now));
         }
         Ok(checked)
     }
 
-    /// Returns the deadline of a waiting order that Overdue has seen before.
-    fn protected(&self, stated: Deadline, times: OrderTimes, known: &KnownOrder, now: OffsetDateTime) -> Deadline {
-        if self.connector.profile().backdates {
-            changes::extended(stated, known)
-        } else {
-            changes::extended(changes::while_waiting(stated, times, known, now), known)
-        }
+    /// Returns the deadline of a waiting order. `known` is `None` unless Overdue has seen it before.
+    fn protected(
+        &self,
+        stated: Deadline,
+        times: OrderTimes,
+        known: Option<&KnownOrder>,
+        now: OffsetDateTime,
+    ) -> Deadline {
+        let profile = self.connector.profile();
+        let deadline = match known {
+            _ if profile.backdates => stated,
+            _ if profile.has_deadline_column => changes::while_waiting_by_column(stated, times, known, now),
+            Some(known) => changes::while_waiting(stated, times, known, now),
+            None => stated,
+        };
+
+        known.map_or(deadline, |known| changes::extended(deadline, known))
     }
 
     /// Corrects the deadlines of loaded orders. Waiting orders that share a trade get the latest one among them.
@@ -146,8 +157,8 @@ impl Deadlines {
             }
             let stated = checked[*id].deadline.max(order.deadline);
             order.deadline = match known {
-                Some(known) if order.status != ShopStatus::Pending => changes::after_waiting(stated, known),
-                Some(known) => self.protected(stated, order.times(), known, now),
+                _ if order.status == ShopStatus::Pending => self.protected(stated, order.times(), known, now),
+                Some(known) => changes::after_waiting(stated, known),
                 None => stated,
             };
         }
@@ -195,6 +206,7 @@ impl Deadlines {
         let ids: Vec<&OrderId> = claims.iter().map(|claim| claim.id).collect();
         let stored = self.sightings.of(&ids, now).await?;
 
+        let has_column = self.connector.profile().has_deadline_column;
         let mut changed = Vec::new();
         let mut to_verify = Vec::new();
         let mut checked = HashMap::with_capacity(claims.len());
@@ -205,7 +217,12 @@ impl Deadlines {
         } in claims
         {
             let stored = stored.get(id).copied();
-            let evidence = Evidence::of(times, stored, source, &context, now);
+            let mut evidence = Evidence::of(times, stored, source, &context, now);
+
+            // If the shop rewrites both times of a row that Overdue has seen, the new `created` disproves nothing.
+            if has_column && stored.is_some_and(|stored| !is_zone_shift(stored.created_at, times.created_at)) {
+                evidence.sighting.absent_at = None;
+            }
 
             // An inherited sighting is equal to `stored` even before it is written.
             let is_changed = stored != Some(evidence.sighting) || evidence.sighting.seen_at == now;
@@ -217,7 +234,11 @@ impl Deadlines {
             let lacks_sighting = is_changed && !should_record;
             if lacks_sighting || self.connector.profile().backdates {
                 let claimed = CheckedDeadline {
-                    deadline: evidence.claimed_deadline(),
+                    deadline: if has_column {
+                        times.deadline
+                    } else {
+                        evidence.claimed_deadline()
+                    },
                     is_backdated: false,
                 };
                 checked.insert(id.clone(), claimed);
@@ -231,7 +252,11 @@ impl Deadlines {
 
         for (id, evidence) in to_verify {
             let verified = CheckedDeadline {
-                deadline: evidence.deadline(&context),
+                deadline: if has_column {
+                    evidence.column_deadline(&context)
+                } else {
+                    evidence.deadline(&context)
+                },
                 is_backdated: evidence.is_backdated(),
             };
             checked.insert(id.clone(), verified);

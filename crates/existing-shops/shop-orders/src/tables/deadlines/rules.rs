@@ -1,5 +1,5 @@
 //! Decides when an order's time to pay starts: at the time that its row claims, or when Overdue first saw it. The
-//! result is never earlier than the claim. `docs/shop-file.md` has the same rules as a table.
+//! result is never earlier than the claim. `docs/safeguards.md` has the same rules as a table.
 //!
 //! A [`Sighting`] brackets the real creation time: the row was not yet there at `absent_at`, and was there at
 //! `seen_at`. A claim before that window is *backdated*, which usually means a wrong time zone. An *inherited* sighting
@@ -139,6 +139,35 @@ impl Evidence {
 
     /// Returns the deadline before which the order must not close.
     pub(super) fn deadline(&self, context: &SightingContext) -> Deadline {
+        self.deadline_from(self.start(context))
+    }
+
+    /// Like [`Self::deadline`], for a deadline from a column. It moves as far as the start of the time to pay, unless
+    /// it is still ahead and no time zone explains the row's age, as with an old order that staff have reopened.
+    pub(super) fn column_deadline(&self, context: &SightingContext) -> Deadline {
+        let stated = self.times.deadline;
+        let is_credible = !stated.is_past(self.sighting.seen_at) && !self.may_have_wrong_zone();
+        if is_credible || stated.is_never() || self.times.is_due_at_creation() {
+            return stated;
+        }
+
+        let shift = self.start(context) - self.claimed_start();
+        Deadline::at(stated.instant().saturating_add(shift))
+    }
+
+    /// Returns true if the claimed time, read in another zone, can be the time at which the row appeared.
+    fn may_have_wrong_zone(&self) -> bool {
+        let Some(absent_at) = self.sighting.absent_at else {
+            return true;
+        };
+        let lag_min = absent_at - TOLERANCE - self.claimed_start();
+        let lag_max = self.sighting.seen_at + TOLERANCE - self.claimed_start();
+
+        ZONE_STEP * (lag_min / ZONE_STEP).ceil().max(1.0) <= lag_max.min(ZONE_SPAN)
+    }
+
+    /// Returns the start of the time to pay.
+    fn start(&self, context: &SightingContext) -> OffsetDateTime {
         let claimed = self.claimed_start();
         let seen_at = self.sighting.seen_at;
         let age = seen_at - claimed;
@@ -166,7 +195,7 @@ impl Evidence {
             seen_at.min(claimed + UNCONFIRMED_ERROR_MAX)
         };
 
-        self.deadline_from(start.max(claimed))
+        start.max(claimed)
     }
 
     /// Returns true if the row claims a time at which it was not there.

@@ -120,6 +120,7 @@ fn listed_order(line: OrderLine) -> ListedOrder {
         amount: Some(Money {
             minor: line.amount_minor,
             currency: line.currency,
-        }),
+        })
+        .filter(Money::is_known),
     }
 }

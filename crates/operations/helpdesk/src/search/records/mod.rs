@@ -77,7 +77,9 @@ fn orphan(row: &Row) -> Result<OrphanPayment, StoreError> {
     Ok(OrphanPayment {
         gateway: row.try_get("gateway")?,
         reference: row.try_get("reference")?,
-        amount: amount.map(|(minor, currency)| Money { minor, currency }),
+        amount: amount
+            .map(|(minor, currency)| Money { minor, currency })
+            .filter(Money::is_known),
         state: code(row, "orphan_state")?,
     })
 }

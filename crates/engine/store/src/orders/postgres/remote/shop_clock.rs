@@ -96,8 +96,8 @@ impl ShopClock {
         let mut advice = match &self.fitting_zone {
             Some(zone) => format!("set time_zone = \"{zone}\" in the shop file, and restart Overdue"),
             None => format!(
-                "no value of `time_zone` corrects this column: fix the shop's clock, or shift `created` in the shop \
-                 file by {sign}{minutes} minutes"
+                "no value of `time_zone` corrects this column: fix the shop's clock, or shift `created` and any \
+                 `deadline` in the shop file by {sign}{minutes} minutes"
             ),
         };
         if offset.is_positive() {

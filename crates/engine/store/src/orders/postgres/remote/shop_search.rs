@@ -7,6 +7,8 @@ use database::Client;
 use order::{Deadline, OrderId, OrderStatus};
 use postgres_from_row::FromRow;
 use shop_types::ShopOrder;
+use support::finding::{Code, Finding};
+use support::plural::counted;
 use time::OffsetDateTime;
 
 use super::{ORDERS_MAX, UPSERT, UpsertColumns};
@@ -138,6 +140,33 @@ impl ShopSearch {
 
         self.client.execute(set, &[&count, &has_recent]).await?;
         Ok(())
+    }
+
+    /// Describes the waiting orders that have no deadline, if there are any.
+    pub async fn missing_deadlines(&self) -> Result<Option<Finding>, StoreError> {
+        // A dry run updates no copies.
+        let find = "with mode as (select exists (select from watch_mode where ended_at is null) as watches)
+                    select count(*) as orders, min(id) as example from (
+                        select id::text collate \"C\" from orders, mode
+                        where not watches and status = 'pending' and payment_deadline >= '9000-01-01Z'
+                        union all
+                        select order_id from watched_orders, mode
+                        where watches and status = 'pending' and payment_deadline >= '9000-01-01Z') found";
+        let row = self.client.query_one(find, &[]).await?;
+        let orders: i64 = row.try_get("orders")?;
+        let example: Option<String> = row.try_get("example")?;
+
+        Ok(example.map(|example| {
+            Finding::new(
+                Code::DeadlineMissing,
+                "`deadline` in the shop file",
+                format!(
+                    "is not a time after `created` in {}, such as {example}; such orders stay open",
+                    counted(orders, "waiting order")
+                ),
+                "set their deadline in the shop, or exclude them from `waiting`; if they have one, check `time_zone`",
+            )
+        }))
     }
 
     /// Returns status and deadline of the given orders that Overdue knows.

@@ -41,6 +41,31 @@ fn start(evidence: Evidence, context: &SightingContext) -> i64 {
 }
 
 #[test]
+fn a_deadline_from_a_column_moves_only_if_it_has_passed_or_the_zone_may_be_wrong() {
+    // The columns are: name, claimed creation time and deadline, last query without the row, and expected deadline.
+    for (case, created, deadline, seen_until, expected) in [
+        ("punctual", 0, 30, Some(0), 30),
+        ("eight hours wrong", -480, -450, Some(0), 30),
+        ("wrong by less than the time to pay", -480, 960, Some(0), 1440),
+        ("wrong, and placed during an outage", -500, 940, Some(-60), 1440),
+        ("wrong, and placed before the first start", -500, 940, None, 1440),
+        ("cart with a new deadline", -67, 30, Some(0), 30),
+        ("reopened after days with a new deadline", -6000, 30, Some(0), 30),
+        ("reopened after days with its old deadline", -6000, -5970, Some(0), 30),
+        ("before its creation", -480, -500, Some(0), -500),
+    ] {
+        let times = OrderTimes {
+            deadline: Deadline::at(at(deadline)),
+            ..row(created)
+        };
+        let context = context(seen_until, None);
+
+        let verified = first_seen(times, &context).column_deadline(&context);
+        assert_eq!(verified.instant(), at(expected), "{case}");
+    }
+}
+
+#[test]
 fn the_time_to_pay_starts_at_the_claim_only_if_that_is_credible() {
     // The columns are: name, claimed creation time, last query without the row, measured lag of the shop's clock, and
     // the expected start of the time to pay.
