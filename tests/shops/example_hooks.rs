@@ -1,4 +1,4 @@
-//! The hook in `examples/shops/php`, with a database user for Overdue that can only read.
+//! The hooks in `examples/shops/php` and `examples/shops/spring`, with a database user for Overdue that can only read.
 
 use gateway_sim::{Simulator, State};
 use serde_json::{Value, json};
@@ -13,6 +13,7 @@ use tokio::process::Command;
 use webhook::{Key, Signer};
 
 use crate::support::process::{wait_for_rows, wait_for_search};
+use crate::support::spring;
 
 const SHOP_FILE: &str = "examples/shops/php/shop.toml";
 
@@ -23,9 +24,18 @@ fn the_manual_shows_the_tested_file() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_hook_passes_the_checks_closes_an_order_and_records_a_missed_payment() {
+async fn the_php_hook_passes_the_checks_closes_an_order_and_records_a_missed_payment() {
+    assert_settles_orders(Language::Php).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_spring_hook_passes_the_checks_closes_an_order_and_records_a_missed_payment() {
+    assert_settles_orders(Language::Spring).await;
+}
+
+async fn assert_settles_orders(language: Language) {
     let world = World::new().await;
-    let shop = PhpShop::open(&world).await;
+    let shop = SampleShop::open(&world, language).await;
     let file = shop.file.path().to_str().unwrap();
     for order in 1..=3 {
         shop.place_order(order).await;
@@ -61,15 +71,21 @@ async fn the_hook_passes_the_checks_closes_an_order_and_records_a_missed_payment
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_close_that_fails_or_races_with_a_payment_changes_nothing() {
+    for language in [Language::Php, Language::Spring] {
+        assert_close_is_atomic(language).await;
+    }
+}
+
+async fn assert_close_is_atomic(language: Language) {
     let world = World::without_broker().await;
-    let shop = PhpShop::open(&world).await;
+    let shop = SampleShop::open(&world, language).await;
     let close = json!({ "action": "close", "order_id": "1" });
-    assert_eq!(shop.php.post(&close, HOOK_KEY, 0).await, 200, "an unknown order");
+    assert_eq!(shop.hook.post(&close, HOOK_KEY, 0).await, 200, "an unknown order");
 
     shop.place_order(1).await;
     shop.execute("alter table skus add constraint frozen check (stock = 98)")
         .await;
-    assert_eq!(shop.php.post(&close, HOOK_KEY, 0).await, 500);
+    assert_eq!(shop.hook.post(&close, HOOK_KEY, 0).await, 500);
     assert_eq!(shop.state().await, "new; stock 98");
 
     shop.execute("alter table skus drop constraint frozen").await;
@@ -84,7 +100,7 @@ async fn a_close_that_fails_or_races_with_a_payment_changes_nothing() {
         let update = sqlx::raw_sql("update orders set status = 'paid'; commit");
         update.execute(&mut callback).await.unwrap();
     };
-    let (status, ()) = tokio::join!(shop.php.post(&close, HOOK_KEY, 0), pay);
+    let (status, ()) = tokio::join!(shop.hook.post(&close, HOOK_KEY, 0), pay);
 
     assert_eq!(status, 200);
     assert_eq!(shop.state().await, "paid; stock 98");
@@ -97,26 +113,52 @@ async fn a_request_needs_the_key_and_a_current_timestamp() {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let ping = json!({ "action": "ping" });
 
-    let php = PhpServer::start(HOOK_KEY, "").await;
-    assert_eq!(php.post(&ping, HOOK_KEY, 0).await, 200);
-    assert_eq!(php.post(&ping, ENDPOINT_KEY, 0).await, 401);
-    assert_eq!(php.post(&ping, HOOK_KEY, 600).await, 401);
-    assert_eq!(php.post(&ping, HOOK_KEY, -600).await, 401);
+    for language in [Language::Php, Language::Spring] {
+        let hook = HookServer::start(language, HOOK_KEY, 0).await;
+        assert_eq!(hook.post(&ping, HOOK_KEY, 0).await, 200);
+        assert_eq!(hook.post(&ping, ENDPOINT_KEY, 0).await, 401);
+        assert_eq!(hook.post(&ping, HOOK_KEY, 600).await, 401);
+        assert_eq!(hook.post(&ping, HOOK_KEY, -600).await, 401);
+    }
 
-    let without_key = PhpServer::start("", "").await;
+    let without_key = HookServer::start(Language::Php, "", 0).await;
     assert_eq!(without_key.post(&ping, HOOK_KEY, 0).await, 500);
+
+    let mut without_key = spring::command(free_port(), 0).await;
+    without_key.env("OVERDUE_SHOP_HOOK_KEY", "");
+    Process::spawn(without_key, "hook")
+        .wait_for_log("set OVERDUE_SHOP_HOOK_KEY")
+        .await;
+}
+
+/// Spring Framework runs the publisher, and `tests/shops/spring/RabbitTemplate.java` stands in for Spring AMQP.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_spring_publisher_sends_only_committed_orders() {
+    let world = World::new().await;
+    let shop = SampleShop::open(&world, Language::Spring).await;
+
+    let mut command = spring::command(free_port(), shop.database.port).await;
+    command
+        .args(["41", "42"])
+        .env("OVERDUE_SHOP_HOOK_KEY", HOOK_KEY)
+        .env("OVERDUE_AMQP_URL", &world.amqp_url);
+    Process::spawn(command, "checkout").wait_for_log(spring::READY).await;
+
+    let published = world.amqp_client().await.take("overdue.v2.foreign.30m", 1).await;
+    assert_eq!(published[0].body, b"42");
+    world.close().await;
 }
 
 /// The sample shop, with 100 units of one product.
-struct PhpShop {
+struct SampleShop {
     database: MySqlServer,
-    php: PhpServer,
+    hook: HookServer,
     stripe: Simulator,
     file: NamedTempFile,
 }
 
-impl PhpShop {
-    async fn open(world: &World) -> Self {
+impl SampleShop {
+    async fn open(world: &World, language: Language) -> Self {
         let database = MySqlServer::start(world, MySqlKind::selected(), &[]).await;
         let tables = read("examples/shops/php/tables.sql");
         let setup = sqlx::raw_sql(AssertSqlSafe(format!(
@@ -128,19 +170,18 @@ impl PhpShop {
         setup.execute(&mut database.connect("mysql").await).await.unwrap();
 
         let port = database.port;
-        let dsn = format!("mysql:host=127.0.0.1;port={port};dbname=shop;user=root");
-        let php = PhpServer::start(HOOK_KEY, &dsn).await;
+        let hook = HookServer::start(language, HOOK_KEY, port).await;
 
         let file = NamedTempFile::new().unwrap();
         let text = read(SHOP_FILE)
-            .replace("127.0.0.1:8000", &php.address)
+            .replace("http://127.0.0.1:8000/hook.php", &hook.url)
             .replace("127.0.0.1/shop", &format!("127.0.0.1:{port}/shop"))
             .replace("minutes = 30", "minutes = 0.05");
         std::fs::write(&file, text).unwrap();
 
         Self {
             database,
-            php,
+            hook,
             stripe: simulator().await,
             file,
         }
@@ -197,27 +238,32 @@ impl PhpShop {
     }
 }
 
-/// PHP's built-in server, with several workers.
-struct PhpServer {
-    process: Process,
-    address: String,
+#[derive(Clone, Copy)]
+enum Language {
+    Php,
+    Spring,
 }
 
-impl PhpServer {
-    async fn start(key: &str, dsn: &str) -> Self {
-        let address = format!("127.0.0.1:{}", free_port());
-        let mut command = Command::new("php");
-        command
-            .args(["-d", "display_errors=1", "-S", &address])
-            .current_dir(repository("examples/shops/php"))
-            .env("PHP_CLI_SERVER_WORKERS", "4")
-            .env("OVERDUE_SHOP_HOOK_KEY", key)
-            .env("SHOP_DSN", dsn)
-            .process_group(0);
+/// Web server that runs a hook.
+struct HookServer {
+    process: Process,
+    url: String,
+}
 
-        let process = Process::spawn(command, "php");
-        process.wait_for_log("started").await;
-        Self { process, address }
+impl HookServer {
+    /// Starts a hook for the shop in the MariaDB at this port.
+    async fn start(language: Language, key: &str, database_port: u16) -> Self {
+        let port = free_port();
+        let (mut command, path, ready) = match language {
+            Language::Php => (php(port, database_port), "hook.php", "started"),
+            Language::Spring => (spring::command(port, database_port).await, "overdue", spring::READY),
+        };
+        command.env("OVERDUE_SHOP_HOOK_KEY", key).process_group(0);
+
+        let process = Process::spawn(command, "hook");
+        process.wait_for_log(ready).await;
+        let url = format!("http://127.0.0.1:{port}/{path}");
+        Self { process, url }
     }
 
     /// Sends a request with a signature of this age, and returns the status.
@@ -227,7 +273,7 @@ impl PhpServer {
         let signer = Signer::new(vec![Key::parse(&key.into()).unwrap()]);
 
         let request = tests::http::client()
-            .post(format!("http://{}/hook.php", self.address))
+            .post(&self.url)
             .header("webhook-id", "msg_1")
             .header("webhook-timestamp", timestamp)
             .header(
@@ -239,12 +285,25 @@ impl PhpServer {
     }
 }
 
-impl Drop for PhpServer {
-    /// Kills the whole process group, because the workers would outlive their parent.
+impl Drop for HookServer {
+    /// Kills the whole process group, because PHP's workers would outlive their parent.
     fn drop(&mut self) {
         let group = format!("-{}", self.process.id());
         let _ = std::process::Command::new("kill")
             .args(["-s", "KILL", "--", &group])
             .status();
     }
+}
+
+/// Returns the command for PHP's built-in server, with several workers.
+fn php(port: u16, database_port: u16) -> Command {
+    let dsn = format!("mysql:host=127.0.0.1;port={database_port};dbname=shop;user=root");
+
+    let mut command = Command::new("php");
+    command
+        .args(["-d", "display_errors=1", "-S", &format!("127.0.0.1:{port}")])
+        .current_dir(repository("examples/shops/php"))
+        .env("PHP_CLI_SERVER_WORKERS", "4")
+        .env("SHOP_DSN", dsn);
+    command
 }

@@ -4,3 +4,4 @@ pub(crate) mod litemall;
 pub(crate) mod mall;
 pub(crate) mod orders;
 pub(crate) mod process;
+pub(crate) mod spring;
