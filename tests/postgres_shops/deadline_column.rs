@@ -59,7 +59,7 @@ async fn a_deadline_is_followed_and_a_past_one_gets_the_grace() {
     shop.wait_for_row("orders where id = '2' and status = 'closed'").await;
     update(&shop, 2, r#""orderStatus" = 'UNPAID'"#).await;
     wait_for_deadline(&shop, 2, 5).await;
-    let new_times = r#""placedAt" = now() - interval '1 hour', expire_time = now() + interval '20 min'"#;
+    let new_times = r#""placedAt" = "placedAt" - interval '3595 s', expire_time = now() + interval '20 min'"#;
     update(&shop, 2, new_times).await;
     wait_for_deadline(&shop, 2, 20).await;
 
@@ -93,6 +93,33 @@ async fn a_wrong_zone_or_a_missing_deadline_closes_no_order() {
     let doctor = shop.command(&["doctor"]).output().await.unwrap();
     let report = String::from_utf8_lossy(&doctor.stdout);
     assert!(report.contains("in 3 waiting orders, such as 3"), "{report}");
+
+    process.stop().await;
+    shop.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_dry_run_reports_an_order_without_a_deadline_and_keeps_reading_it() {
+    let shop = shop_with_column(World::new().await, "timestamptz").await;
+    assert!(
+        shop.command(&["watch", "start"])
+            .output()
+            .await
+            .unwrap()
+            .status
+            .success()
+    );
+    let process = shop.start(Vec::new()).await;
+
+    shop.place(1).await;
+
+    shop.wait_for_row("watched_orders where pending_at is not null and next_read_at < now() + interval '1 hour'")
+        .await;
+    let doctor = shop.command(&["doctor"]).output().await.unwrap();
+    assert!(
+        String::from_utf8_lossy(&doctor.stdout).contains("in 1 waiting order"),
+        "{doctor:?}"
+    );
 
     process.stop().await;
     shop.finish().await;

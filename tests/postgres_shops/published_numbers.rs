@@ -3,7 +3,7 @@
 use lapin::BasicProperties;
 use tests::{Process, World};
 
-use crate::shop::Shop;
+use crate::shop::{Shop, id};
 
 /// Opens a shop whose orders 1 to 3 are overdue, and whose order 4 is not.
 async fn shop_with_numbers(number: &str) -> Shop {
@@ -133,13 +133,18 @@ async fn a_large_table_is_searched_only_with_an_index() {
     )
     .await;
     shop.edit_file("[close]", "number = 'sn'\n[close]");
-    let numbers: Vec<_> = (4..604).map(|number| crate::shop::id(&format!("SN{number}"))).collect();
+    let numbers: Vec<_> = (4..604).map(|number| id(&format!("SN{number}"))).collect();
 
-    let error = shop.connector().orders_numbered(&numbers).await.unwrap_err();
-    assert!(error.text.contains("create index"), "{error}");
+    // The failure does not affect a name that is an ID.
+    let found = shop.connector().orders_numbered(&[id("SN4"), id("1")]).await.unwrap();
+    assert!(
+        found[&id("SN4")].as_ref().unwrap_err().contains("create index"),
+        "{found:?}"
+    );
+    assert_eq!(found.len(), 1);
 
     shop.execute(r#"create index on "Order" (sn)"#).await;
     let found = shop.connector().orders_numbered(&numbers).await.unwrap();
-    assert_eq!(found.values().filter(|orders| orders.len() == 1).count(), 600);
+    assert_eq!(found.values().flatten().filter(|orders| orders.len() == 1).count(), 600);
     shop.finish().await;
 }

@@ -114,7 +114,7 @@ async fn the_reduced_topology_fits_a_queue_limit_that_the_default_exceeds() {
     let output = world.run_cli(&["topology", "declare"]).await;
     let error = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(4), "{error}");
-    assert!(error.contains("this topology has 52"), "{error}");
+    assert!(error.contains("this topology has 53"), "{error}");
     assert!(error.contains("few"), "{error}");
     assert_eq!(
         live_topology(&world.vhost).await["queues"],
@@ -131,7 +131,7 @@ async fn the_reduced_topology_fits_a_queue_limit_that_the_default_exceeds() {
     assert_success(&declared);
     assert_eq!(
         live_topology(&world.vhost).await["queues"].as_array().unwrap().len(),
-        30,
+        31,
         "docs/operations.md has the number"
     );
 

@@ -122,7 +122,7 @@ async fn a_message_of_an_unknown_kind_is_not_requeued() {
     assert_eq!(output.status.code(), Some(EXIT_REJECTED), "{output:?}");
     assert_eq!(stdout, "1 message requeued\n", "the payment message is requeued");
     assert!(
-        stderr.contains("receipt") && stderr.contains("Deploy a version"),
+        stderr.contains("receipt") && stderr.contains("deploy it and requeue"),
         "{stderr}"
     );
     assert_eq!(reasons(&list_parked(&world, &[]).await), ["unknown_kind"]);

@@ -120,7 +120,7 @@ async fn a_deployment_without_the_exchange_runs_until_it_is_declared() {
     ];
     assert_success(&world.run_cli(&create).await);
     assert_eq!(world.query_i64("select count(*) from outbox").await, 0);
-    assert_success(&world.run_cli(&["publish", "A-1"]).await);
+    assert_success(&world.run_cli(&["publish", "--after=1s", "A-1"]).await);
     world.wait_for_status(&OrderId::new("A-1").unwrap(), "closed").await;
 
     let topology = broker::Topology::new(&world.lanes);

@@ -53,7 +53,7 @@ async fn verify_changes_nothing() {
 
     // The virtual host is empty, so everything is reported as missing.
     let verification = verify(&standard_topology(), &world.broker(), None).await.unwrap();
-    assert_eq!(verification.findings.len(), 61, "{:?}", verification.findings);
+    assert_eq!(verification.findings.len(), 63, "{:?}", verification.findings);
     assert_eq!(
         verification.unchecked.len(),
         1,

@@ -45,7 +45,11 @@ async fn numbers_of_any_type_match_exactly_and_need_an_index_in_a_large_table() 
 
         let published = ["2026123100000000011", "9", "9abc", "订单😀"].map(id);
         let orders = connector.orders_numbered(&published).await.unwrap();
-        assert_eq!(published.map(|number| orders[&number].len()), [1, 0, 0, 0], "{column}");
+        assert_eq!(
+            published.map(|number| orders[&number].as_ref().unwrap().len()),
+            [1, 0, 0, 0],
+            "{column}"
+        );
     }
 
     for bit in 4..17 {

@@ -122,7 +122,12 @@ async fn each_order_gets_back_the_time_that_it_lost() {
     )
     .await;
     let armed = "select order_id from outbox join orders o on o.id = order_id and due_at = payment_deadline";
-    assert_rows(&world, armed, &["after", "before", "during", "new", "requested"]).await;
+    assert_rows(
+        &world,
+        armed,
+        &["after", "before", "during", "new", "reopened", "requested"],
+    )
+    .await;
     world.close().await;
 }
 

@@ -54,7 +54,7 @@ async fn importing_definitions_and_declaring_create_the_same_topology() {
     management(Method::POST, &["definitions", &imported.vhost], Some(definitions)).await;
 
     let expected = live_topology(&declared.vhost).await;
-    assert_eq!(expected["queues"].as_array().map(Vec::len), Some(52));
+    assert_eq!(expected["queues"].as_array().map(Vec::len), Some(53));
     assert_eq!(live_topology(&imported.vhost).await, expected);
 
     // Declaring after an import succeeds and changes nothing.

@@ -82,6 +82,15 @@ impl Database {
         })
     }
 
+    /// Returns the types of the columns as they were last read, without a query unless they never were.
+    pub(crate) async fn known_columns(&self) -> Result<Columns, SqlError> {
+        let cached = *self.columns.lock();
+        match cached {
+            Some((columns, _)) => Ok(columns),
+            None => self.read_at_primary(async |_, schema| Ok(schema.columns)).await,
+        }
+    }
+
     /// Returns the statements of the close. Fails if a hook closes the orders.
     pub(crate) fn close_statements(&self) -> Result<&Settlement, SqlError> {
         let statements = self.file.close.statements();

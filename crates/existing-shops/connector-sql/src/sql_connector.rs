@@ -6,7 +6,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{
     CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, FoundOrders, HookTestReport,
-    HookTestRequest, KeyMatches, Lookup, OrderFeed, Profile, Report, Sample, SampleDetail, TablePart,
+    HookTestRequest, KeyMatches, Lookup, NumberMatches, OrderFeed, Profile, Report, Sample, SampleDetail, TablePart,
 };
 use order::OrderId;
 use shop_file::{Due, PaymentRecord, ShopFile, TimeZone};
@@ -134,7 +134,7 @@ impl Connector for SqlConnector {
         Ok(self.database.find(values, orders_max).await?)
     }
 
-    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, ConnectorError> {
+    async fn orders_numbered(&self, names: &[OrderId]) -> Result<NumberMatches, ConnectorError> {
         Ok(self.database.orders_numbered(names).await?)
     }
 

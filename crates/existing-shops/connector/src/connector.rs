@@ -11,7 +11,7 @@ use time::{Duration, OffsetDateTime};
 use crate::comparison::{CompareRequest, Comparison};
 use crate::error::ConnectorError;
 use crate::hook_test::{HookTestReport, HookTestRequest};
-use crate::key_search::KeyMatches;
+use crate::key_search::{KeyMatches, NumberMatches};
 use crate::report::Report;
 use crate::results::{CloseResult, Lookup};
 use crate::sample::{Sample, SampleDetail};
@@ -43,7 +43,7 @@ pub trait Connector: Send + Sync + 'static {
 
     /// Returns the names from the shop's messages that are order numbers, each with the orders that have it. A name is
     /// a number if the shop file has `published_as = "number"`, or if the type of `id` rules it out.
-    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, ConnectorError>;
+    async fn orders_numbered(&self, names: &[OrderId]) -> Result<NumberMatches, ConnectorError>;
 
     /// Returns the orders that must close together with an order of this revision, including itself.
     fn group(&self, revision: &Revision) -> Vec<OrderId>;

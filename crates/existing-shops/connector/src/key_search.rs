@@ -1,5 +1,7 @@
 //! Search for the orders that have a number.
 
+use std::collections::HashMap;
+
 use order::OrderId;
 use shop_types::ShopOrder;
 
@@ -26,6 +28,9 @@ pub struct KeyMatches {
     /// Keys that were not searched.
     pub skipped: Vec<(OrderKey, SkipReason)>,
 }
+
+/// Orders that have each number, or the reason why the query for that number has failed.
+pub type NumberMatches = HashMap<OrderId, Result<Vec<OrderId>, String>>;
 
 /// Reason why a key was not searched.
 #[derive(Debug, Clone, PartialEq, Eq)]

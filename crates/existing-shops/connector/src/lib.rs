@@ -19,7 +19,7 @@ pub use self::connector::{CloseGuard, Connector, Profile};
 pub use self::error::{ConnectorError, ErrorKind};
 pub use self::hook::{Hook, HookAction, HookResponse, Hooks};
 pub use self::hook_test::{HookTest, HookTestChanges, HookTestReport, HookTestRequest, HookTestResult};
-pub use self::key_search::{KeyMatches, OrderKey, SkipReason};
+pub use self::key_search::{KeyMatches, NumberMatches, OrderKey, SkipReason};
 pub use self::report::{PlannedStatement, Report, Severity, Trial};
 pub use self::results::{CloseResult, Closed, Lookup, OrderError, PayResult};
 pub use self::row_change::{ColumnChange, RowChange, RowChangeKind};

@@ -22,7 +22,7 @@ with found as (
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, listed_deadline, has_timeout, next_read_at)
     select id, case when deadline is not null then 'pending' end, deadline, deadline, coalesce(deadline >= $3, false),
-           greatest(deadline + interval '1 second', clock_timestamp())
+           greatest(nullif(deadline, '9000-01-01Z') + interval '1 second', clock_timestamp())
     from found
     order by id collate "C"
     -- The list in which an order was found may be older than its row. So an order that has a status keeps its status

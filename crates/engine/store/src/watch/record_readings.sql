@@ -31,7 +31,9 @@ recorded as (
            case when is_pending then $5 end,
            -- An overdue order is read again after a tenth of its delay, but a second at least and an hour at most. This
            -- interval is the precision with which the dry run learns when the shop has ended the order.
-           case when is_pending then
+           -- An order without a deadline is read regularly, because the shop may end it at any time.
+           case when is_pending and deadline >= '9000-01-01Z' then clock_timestamp() + interval '10 minutes'
+               when is_pending then
                clock_timestamp() + greatest(deadline - $5, interval '0')
                    + least(greatest(($5 - deadline) / 10, interval '1 second'), interval '1 hour')
                when status = 'unclassified' then clock_timestamp() + interval '5 seconds'

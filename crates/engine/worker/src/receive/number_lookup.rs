@@ -4,11 +4,11 @@
 use std::collections::HashMap;
 
 use broker::TimeoutMessage;
-use order::{Attempts, Deadline, OrderId, ParkReason, TimeoutId};
+use order::{Deadline, OrderId, ParkReason, TimeoutId};
 use time::OffsetDateTime;
+use trace::Throttle;
 
 use super::sorted_messages::due_orders;
-use crate::call::isolate_failures::may_be_caused_by_orders;
 use crate::call::retry_until::{Interrupted, RetryUntil};
 use crate::outcome::OrderOutcome;
 use crate::resolve::shared_store::SharedStore;
@@ -18,6 +18,7 @@ use crate::resolve::unknown_orders::{Missing, UnknownOrders};
 pub(crate) struct NumberLookup {
     pub(crate) store: SharedStore,
     pub(crate) unknown: UnknownOrders,
+    pub(crate) warnings: Throttle,
 }
 
 /// Messages with order numbers, and the result for each name in them.
@@ -49,54 +50,42 @@ impl NumberLookup {
         }
 
         let look_up = || numbers.orders_numbered(&names);
-        let lookup = retry_until.retry(PROBLEM, may_be_caused_by_orders, look_up).await?;
+        let orders = retry_until.retry_all_errors(PROBLEM, look_up).await?;
+        if let Some(error) = orders.values().find_map(|matches| matches.as_ref().err())
+            && let Some(more) = self.warnings.lets_through(PROBLEM)
+        {
+            tracing::warn!(error, more, "{PROBLEM}");
+        }
 
-        // After a failure, any name may be a number.
-        let is_number = |name: &OrderId| lookup.as_ref().map_or(true, |orders| orders.contains_key(name));
+        let has_numbers = |message: &mut TimeoutMessage| foreign_names(message).any(|name| orders.contains_key(name));
         let mut numbered = NumberedMessages {
-            messages: messages
-                .extract_if(.., |message| foreign_names(message).any(is_number))
-                .collect(),
+            messages: messages.extract_if(.., has_numbers).collect(),
             ..NumberedMessages::default()
         };
 
         for (name, attempts) in due_orders(&numbered.messages, &[]) {
-            let result = match &lookup {
-                Ok(orders) => self.order_of(&name, orders, &attempts, now),
-                Err(error) => Err(OrderOutcome::reload_when_unlocked(
-                    &attempts,
-                    format!("{PROBLEM}: {error}"),
-                    now,
-                )),
+            let matches = name.order().and_then(|name| orders.get(name));
+            let outcome = match matches.map(Result::as_deref) {
+                // The message has both IDs and numbers.
+                None => {
+                    numbered.found.push((name, Deadline::at(now)));
+                    continue;
+                }
+                Some(Ok([id])) => {
+                    numbered.found.push((id.clone().into(), Deadline::at(now)));
+                    continue;
+                }
+                Some(Ok([])) => self.unknown.outcome(&attempts, now, Missing::Number),
+                Some(Ok([one, other, ..])) => OrderOutcome::Parked {
+                    reason: ParkReason::UnreadableOrder,
+                    detail: format!("orders {one} and {other} both have the number {name}: `number` must be unique"),
+                },
+                Some(Err(error)) => OrderOutcome::reload_when_unlocked(&attempts, format!("{PROBLEM}: {error}"), now),
             };
-
-            match result {
-                Ok(id) => numbered.found.push((id, Deadline::at(now))),
-                Err(outcome) => drop(numbered.outcomes.insert(name, outcome)),
-            }
+            numbered.outcomes.insert(name, outcome);
         }
 
         Ok(numbered)
-    }
-
-    /// Returns the ID that a name stands for, or else the name's outcome.
-    fn order_of(
-        &self,
-        name: &TimeoutId,
-        orders: &HashMap<OrderId, Vec<OrderId>>,
-        attempts: &Attempts,
-        now: OffsetDateTime,
-    ) -> Result<TimeoutId, OrderOutcome> {
-        match name.order().and_then(|name| orders.get(name)).map(Vec::as_slice) {
-            // The message has both IDs and numbers.
-            None => Ok(name.clone()),
-            Some([id]) => Ok(id.clone().into()),
-            Some([]) => Err(self.unknown.outcome(attempts, now, Missing::Number)),
-            Some([one, other, ..]) => Err(OrderOutcome::Parked {
-                reason: ParkReason::UnreadableOrder,
-                detail: format!("orders {one} and {other} both have the number {name}: `number` must be unique"),
-            }),
-        }
     }
 }
 

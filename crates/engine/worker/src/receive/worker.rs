@@ -6,6 +6,7 @@ use store::orders::Actor;
 use support::boxed;
 use tokio::task::{JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
+use trace::Throttle;
 
 use super::batch_processor::{BatchProcessor, Limits};
 use super::due_buffer::DueBuffer;
@@ -175,6 +176,7 @@ impl Worker {
             numbers: NumberLookup {
                 store: self.store.clone(),
                 unknown: self.settings.unknown,
+                warnings: Throttle::default(),
             },
             buffer,
             limits: self.limits(kind),

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use connector::OrderKey;
+use connector::{ErrorKind, NumberMatches, OrderKey};
 use order::OrderId;
 use shop_file::Row;
 
@@ -19,47 +19,42 @@ const ROWS_MAX: usize = 16 * NUMBERS_MAX;
 
 impl Database {
     /// Implements [`connector::Connector::orders_numbered`].
-    pub(crate) async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, SqlError> {
+    pub(crate) async fn orders_numbered(&self, names: &[OrderId]) -> Result<NumberMatches, SqlError> {
+        let mut matches = NumberMatches::new();
         let Some(query) = KeyQuery::new(&self.file, OrderKey::Number) else {
-            return Ok(HashMap::new());
+            return Ok(matches);
         };
 
-        let columns = self
-            .pool
-            .call(async |connection| self.schema(connection).await)
-            .await?
-            .columns;
-        let mut found: HashMap<OrderId, Vec<OrderId>> = names
-            .iter()
-            .filter(|name| self.file.orders.publishes_numbers || columns.id(name).is_none())
-            .map(|number| (number.clone(), Vec::new()))
-            .collect();
+        let columns = self.known_columns().await?;
+        let is_number = |name: &&OrderId| self.file.orders.publishes_numbers || columns.id(name).is_none();
 
         // MySQL rejects a query with a character that the column's character set lacks, so such numbers go alone.
-        let (ascii, others): (Vec<&str>, Vec<&str>) =
-            found.keys().map(OrderId::as_str).partition(|number| number.is_ascii());
+        let (ascii, others): (Vec<&OrderId>, Vec<&OrderId>) = names
+            .iter()
+            .filter(is_number)
+            .partition(|number| number.as_str().is_ascii());
 
-        let mut rows = Vec::new();
         for numbers in ascii.chunks(NUMBERS_MAX).chain(others.chunks(1)) {
+            let texts: Vec<&str> = numbers.iter().map(|number| number.as_str()).collect();
             let reading =
-                self.read_at_primary(async |connection, _| self.read_numbered(connection, &query, numbers).await);
-            match reading.await {
-                Ok(part) => rows.extend(part),
-                Err(error) if error.cause == Cause::CharacterSet && !numbers[0].is_ascii() => {}
-                Err(error) => return Err(error.at(&self.file, query.source.line)),
+                self.read_at_primary(async |connection, _| self.read_numbered(connection, &query, &texts).await);
+
+            let orders = match reading.await {
+                Ok(rows) => Ok(orders_by_number(&rows)),
+                Err(error) if error.kind == ErrorKind::Unreachable => return Err(error),
+                Err(error) if error.cause == Cause::CharacterSet && !texts[0].is_ascii() => Ok(HashMap::new()),
+                Err(error) => Err(error.at(&self.file, query.source.line).text),
+            };
+
+            for &number in numbers {
+                let found = orders
+                    .as_ref()
+                    .map(|orders| orders.get(number.as_str()).cloned().unwrap_or_default());
+                matches.insert(number.clone(), found.map_err(String::clone));
             }
         }
 
-        // The server may have ignored case or accents, so the numbers are compared again.
-        for row in rows {
-            if let (Some(id), Ok(number)) = (row.order_id(), OrderId::new(row.at(1).to_key().trim_end()))
-                && let Some(orders) = found.get_mut(&number).filter(|orders| !orders.contains(&id))
-            {
-                orders.push(id);
-            }
-        }
-
-        Ok(found)
+        Ok(matches)
     }
 
     async fn read_numbered(
@@ -88,4 +83,15 @@ impl Database {
 
         Ok(rows)
     }
+}
+
+/// Groups orders by their exact numbers, because the server may have ignored case or accents.
+fn orders_by_number(rows: &[Row]) -> HashMap<String, Vec<OrderId>> {
+    let mut orders: HashMap<String, Vec<OrderId>> = HashMap::new();
+    for row in rows {
+        let number = row.at(1).to_key().trim_end().to_owned();
+        orders.entry(number).or_default().extend(row.order_id());
+    }
+
+    orders
 }

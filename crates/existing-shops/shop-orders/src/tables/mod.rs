@@ -13,7 +13,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use connector::{CloseResult, Connector, FoundOrders, Lookup, OrderError, PayResult};
+use connector::{CloseResult, Connector, FoundOrders, Lookup, NumberMatches, OrderError, PayResult};
 use database::Client;
 use order::{Deadline, OrderId};
 use shop_types::{PaymentAttempt, Revision, Safeguards, ShopOrder, ShopStatus};
@@ -214,7 +214,7 @@ impl OrderBackend for TableBackend {
 
 #[async_trait]
 impl OrderNumbers for TableBackend {
-    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, StoreError> {
+    async fn orders_numbered(&self, names: &[OrderId]) -> Result<NumberMatches, StoreError> {
         self.connector.orders_numbered(names).await.map_err(store_error)
     }
 }

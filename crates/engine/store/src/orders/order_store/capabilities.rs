@@ -43,8 +43,12 @@ pub trait DirectClose: Send + Sync {
 /// Numbers by which a shop may name its orders in messages, instead of their IDs.
 #[async_trait]
 pub trait OrderNumbers: Send + Sync {
-    /// Returns those of these names that are numbers, each with the orders that have it. The others are IDs.
-    async fn orders_numbered(&self, names: &[OrderId]) -> Result<HashMap<OrderId, Vec<OrderId>>, StoreError>;
+    /// Returns those of these names that are numbers, each with the orders that have it, or with the reason why these
+    /// cannot be found. The other names are IDs. An error means that the shop is unavailable.
+    async fn orders_numbered(
+        &self,
+        names: &[OrderId],
+    ) -> Result<HashMap<OrderId, Result<Vec<OrderId>, String>>, StoreError>;
 }
 
 /// Overdue's copies of remote orders. They may be outdated, so no change may depend on them alone.

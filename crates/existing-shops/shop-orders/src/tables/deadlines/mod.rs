@@ -305,7 +305,7 @@ impl Deadlines {
                           [orders] in the shop file";
             tracing::warn!(
                 order = %id, more, advice,
-                "an order is dated before it appeared, and gets its full time to pay"
+                "an order is dated before it appeared, so its deadline may be postponed"
             );
         }
         Ok(())
