@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use lapin::BasicProperties;
 use lapin::types::{AMQPValue, FieldTable};
+use lapin::{BasicProperties, Connection};
 use order::OrderId;
 use reqwest::Method;
 use serde_json::json;
 use tests::{World, eventually, management};
+use url::Url;
 
 use crate::commands::assert_success;
 
@@ -32,9 +33,28 @@ async fn declare_tutorial(world: &World, name: &str, kind: &str, key: &str) {
     management(Method::POST, &binding, Some(json!({ "routing_key": key }))).await;
 }
 
+/// Binds the exchange as a user with only the permissions that the manual names.
 async fn hand_over(world: &World, name: &str, key: &str) {
-    let binding = ["bindings", &world.vhost, "e", name, "e", "overdue.timeouts"];
-    management(Method::POST, &binding, Some(json!({ "routing_key": key }))).await;
+    let user = format!("{}-binder", world.vhost);
+    let permissions = json!({ "configure": "^$", "read": format!("^{name}$"), "write": "^overdue[.]timeouts$" });
+    management(
+        Method::PUT,
+        &["users", &user],
+        Some(json!({ "password": "secret", "tags": "" })),
+    )
+    .await;
+    management(Method::PUT, &["permissions", &world.vhost, &user], Some(permissions)).await;
+
+    let mut url: Url = world.amqp_url.parse().unwrap();
+    url.set_username(&user).unwrap();
+    url.set_password(Some("secret")).unwrap();
+    let connection = Connection::connect(url.as_str(), Default::default()).await.unwrap();
+    let channel = connection.create_channel().await.unwrap();
+
+    let (destination, options) = ("overdue.timeouts".into(), Default::default());
+    let binding = channel.exchange_bind(destination, name.into(), key.into(), options, FieldTable::default());
+    binding.await.unwrap();
+    management(Method::DELETE, &["users", &user], None).await;
 }
 
 /// Lets the messages in a TTL queue expire, also those that were published before the call.
@@ -110,6 +130,7 @@ async fn a_deployment_without_the_exchange_runs_until_it_is_declared() {
     management(Method::DELETE, &["queues", &world.vhost, "overdue.v1.timeouts"], None).await;
 
     let process = world.start(&["run", "--only", "worker"]);
+    process.wait_for_log("running").await;
     let create = [
         "order",
         "create",

@@ -13,6 +13,8 @@ import org.springframework.transaction.event.TransactionalEventListenerFactory;
 import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.web.context.support.AnnotationConfigWebApplicationContext;
 import org.springframework.web.servlet.DispatcherServlet;
+import org.springframework.web.servlet.mvc.method.annotation.RequestMappingHandlerAdapter;
+import org.springframework.web.servlet.mvc.method.annotation.RequestMappingHandlerMapping;
 
 /**
  * Runs the examples with the beans that Spring Boot would provide. Arguments: the port, and the JDBC URL. Further
@@ -25,7 +27,8 @@ public class Application {
         database = new DriverManagerDataSource(arguments[1]);
         AnnotationConfigWebApplicationContext context = new AnnotationConfigWebApplicationContext();
         context.register(Application.class, OverdueHook.class, OrderService.class, TimeoutPublisher.class,
-                RabbitTemplate.class, TransactionalEventListenerFactory.class);
+                RabbitTemplate.class, TransactionalEventListenerFactory.class, RequestMappingHandlerMapping.class,
+                RequestMappingHandlerAdapter.class);
 
         ServletHolder dispatcher = new ServletHolder(new DispatcherServlet(context));
         dispatcher.setInitOrder(0);
