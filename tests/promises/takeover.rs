@@ -163,6 +163,9 @@ async fn a_deployment_without_the_exchange_runs_until_it_is_declared() {
 
     world.wait_for_status(&order.id, "closed").await;
     process.wait_for_log("sets the header x-delay").await;
+    process
+        .wait_for_log("messages arrive through the exchange overdue.timeouts")
+        .await;
 
     process.stop().await;
     world.close().await;

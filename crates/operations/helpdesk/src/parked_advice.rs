@@ -104,10 +104,11 @@ texts! {
         // Only the shop can change such an order.
         ParkReason::UnknownOrder if has_shop_file =>
             "Look the order up in the shop. If the message has its number instead of its ID, set `number` and \
-             `published_as = \"number\"` in the shop file, and restart Overdue. If the order exists, requeue; \
-             otherwise drop the message.",
+             `published_as = \"number\"` in the shop file, and restart Overdue; `overdue publish` takes only IDs. If \
+             the order exists, requeue; otherwise drop the message.",
             "在商城中查找该订单。如果消息中是订单编号而不是订单 ID，请在商城配置文件中设置 `number` 和 \
-             `published_as = \"number\"`，并重启 Overdue。订单存在则重新投递，否则丢弃此异常消息。";
+             `published_as = \"number\"`，并重启 Overdue；`overdue publish` 只接受订单 ID。订单存在则重新投递，\
+             否则丢弃此异常消息。";
         ParkReason::UnknownOrder if has_service =>
             "Look the order up in the shop. If it exists, requeue; otherwise drop the message.",
             "在商城中查找该订单：存在则重新投递，否则丢弃此异常消息。";

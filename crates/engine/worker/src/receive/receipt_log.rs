@@ -1,3 +1,4 @@
+use std::sync::Once;
 use std::time::Instant;
 
 use broker::TimeoutMessage;
@@ -12,6 +13,8 @@ use trace::Throttle;
 pub(crate) struct ReceiptLog {
     step_log: StepLog,
     warnings: Throttle,
+    /// Logs the first message from a shop's own exchange, which shows an operator that its binding works.
+    first_takeover: Once,
 }
 
 const SETS_PRIORITY: &str = "a publisher sets a priority: on RabbitMQ 4 its messages overtake those of other foreign \
@@ -26,6 +29,7 @@ impl ReceiptLog {
         Self {
             step_log,
             warnings: Throttle::default(),
+            first_takeover: Once::new(),
         }
     }
 
@@ -38,6 +42,11 @@ impl ReceiptLog {
         }
         if let Some(app_id) = messages.iter().find_map(TimeoutMessage::app_id_with_ignored_delay) {
             self.warn(&format!("x-delay {app_id}"), app_id, SETS_PLUGIN_DELAY);
+        }
+
+        if messages.iter().any(|message| message.lane() == TIMEOUTS_LANE) {
+            self.first_takeover
+                .call_once(|| tracing::info!("messages arrive through the exchange {TIMEOUTS_EXCHANGE}"));
         }
 
         for message in messages {

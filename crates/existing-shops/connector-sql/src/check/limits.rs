@@ -54,7 +54,7 @@ impl Check<'_> {
         let advice = "compare them with real orders: overdue watch start";
         limits.push(Finding::new(
             Code::DeadlineUnverified,
-            "`waiting`, `paid` and `minutes`",
+            format!("`waiting`, `paid` and `{}`", self.file.orders.due.key()),
             "may select the wrong orders or deadline",
             advice,
         ));

@@ -69,7 +69,7 @@ impl Check<'_> {
 
         if let Some((example, _)) = unusable.first() {
             let problem = format!(
-                "`deadline` is not a time after `created` in {}, such as {example}; such orders stay open",
+                "`deadline` is null or not after `created` in {}, such as {example}; such orders stay open",
                 counted(unusable.len(), "waiting order")
             );
             let advice = "check the column and `time_zone`; exclude orders without a deadline from `waiting`";

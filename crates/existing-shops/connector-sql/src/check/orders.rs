@@ -85,6 +85,10 @@ impl Check<'_> {
                 continue;
             };
 
+            if order.deadline.is_never() && !are_named {
+                continue;
+            }
+
             // Orders with a common trade have the same revision. They are closed in one trial, with their total amount.
             if seen_revisions.insert(order.revision.clone()) {
                 order.amount.minor = GroupState::order_ids(&order.revision)

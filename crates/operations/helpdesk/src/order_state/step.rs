@@ -12,6 +12,8 @@ pub enum Step {
     Nothing,
     /// The order closes at its deadline unless it is paid.
     AwaitDeadline,
+    /// The order stays open until it gets a deadline.
+    SetDeadline,
     /// The order stays open until the pause ends.
     AwaitResume,
     /// Overdue follows the payment or its refund.
@@ -83,7 +85,8 @@ impl Step {
             Situation::Order(Phase::PaymentFound | Phase::NeedsReview | Phase::ReusedId | Phase::EndedAfterPayment) => {
                 Self::CompareWithGateway
             }
-            _ if !order.is_pending() || order.deadline.is_none() => Self::Nothing,
+            _ if !order.is_pending() => Self::Nothing,
+            _ if order.deadline.is_none() => Self::SetDeadline,
             _ => match Delay::of(facts) {
                 Delay::DryRun => Self::LeaveToShop,
                 Delay::Paused => Self::AwaitResume,

@@ -21,6 +21,9 @@ pub(super) fn all(at: Location) -> Vec<Case> {
 }
 
 fn without_payment(at: Location) -> Vec<Case> {
+    /// Minutes until after the year 9000.
+    const NEVER: i64 = 7000 * 366 * 24 * 60;
+
     let begun = at.order(Pending, 30).with(|facts| facts.trades[0].is_confirmed = true);
     let under_way = at.order(Pending, 10).with(|facts| facts.trades[0].is_under_way = true);
     let found = at
@@ -35,6 +38,7 @@ fn without_payment(at: Location) -> Vec<Case> {
 
     vec![
         (at.order(Pending, 30), "waiting", Step::AwaitDeadline, "until 15:30"),
+        (at.order(Pending, NEVER), "waiting", Step::SetDeadline, "still open"),
         (begun, "payment_begun", Step::AwaitDeadline, "was started"),
         (under_way, "payment_under_way", Step::AwaitPayment, "still open"),
         (found, "payment_found", Step::CompareWithGateway, "reported a payment"),

@@ -80,10 +80,11 @@ fn close_and_extend_are_offered_only_where_they_can_succeed() {
         for (mut facts, code, step, _) in cases::all(location) {
             let controls = OrderState::of(&facts).controls;
             let is_waiting = step == Step::AwaitDeadline || (step, code) == (Step::AwaitResume, "waiting");
-            let can_move = matches!(location, Location::Tables | Location::ShopFile) && is_waiting;
+            let is_open = is_waiting || step == Step::SetDeadline;
+            let can_move = matches!(location, Location::Tables | Location::ShopFile) && is_open;
             let can_release = !location.is_remote() && code == "overdue_held";
 
-            assert_eq!(controls.can_extend, can_move, "{location:?} {code}");
+            assert_eq!(controls.can_extend, can_move && is_waiting, "{location:?} {code}");
             assert_eq!(controls.can_close, can_move || can_release, "{location:?} {code}");
 
             facts.context.is_dry_run = true;

@@ -18,6 +18,9 @@ texts! {
         Step::AwaitDeadline =>
             "Nothing to do. The order closes at its deadline unless it is paid.",
             "无需处理。到期仍未支付的订单会自动关闭。";
+        Step::SetDeadline =>
+            "The order has no valid deadline, so it stays open. If it should close, give it one in the shop.",
+            "该订单没有有效的支付截止时间，不会自动关闭。如需关闭，请在商城中为它设置截止时间。";
         Step::AwaitResume =>
             "Once customers can pay again, resume closing in the console or with `overdue resume`. By default, \
              orders then get back the time to pay that they lost in the pause.",

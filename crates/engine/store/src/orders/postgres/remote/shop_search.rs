@@ -161,7 +161,7 @@ impl ShopSearch {
                 Code::DeadlineMissing,
                 "`deadline` in the shop file",
                 format!(
-                    "is not a time after `created` in {}, such as {example}; such orders stay open",
+                    "is null or not after `created` in {}, such as {example}; such orders stay open",
                     counted(orders, "waiting order")
                 ),
                 "set their deadline in the shop, or exclude them from `waiting`; if they have one, check `time_zone`",
