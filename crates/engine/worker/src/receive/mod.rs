@@ -11,7 +11,7 @@ pub(crate) mod follow_up_publisher;
 pub(crate) mod follow_ups;
 pub(crate) mod forward_batch;
 pub(crate) mod number_lookup;
-mod outbox_writer;
+pub(crate) mod outbox_writer;
 pub(crate) mod pipeline;
 pub(crate) mod pipeline_settings;
 pub(crate) mod poison_guard;
