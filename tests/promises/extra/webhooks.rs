@@ -388,12 +388,18 @@ async fn killed_process_loses_no_events() {
         process = start_webhook_process(&world, &file, &[]).await;
     }
     eventually("all have arrived", async || received_event_ids(&receiver).len() == 400).await;
-
-    // Events that were in flight at a kill are redelivered, perhaps after all others.
-    let amqp = world.amqp_client().await;
-    amqp.wait_for_message_count("overdue.v1.webhook.shop", 0).await;
     process.stop().await;
-    amqp.wait_for_message_count("overdue.v1.webhook.shop", 0).await;
+
+    // Events that were in flight at a kill are redelivered, perhaps after all others. A stop returns those that the
+    // process has fetched but not sent, so another process may have to finish them.
+    let amqp = world.amqp_client().await;
+    eventually("all events are acknowledged", async || {
+        let process = start_webhook_process(&world, &file, &[]).await;
+        amqp.wait_for_message_count("overdue.v1.webhook.shop", 0).await;
+        process.stop().await;
+        amqp.message_count("overdue.v1.webhook.shop").await == 0
+    })
+    .await;
 
     world.close().await;
 }
