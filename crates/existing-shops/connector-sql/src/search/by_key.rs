@@ -91,10 +91,10 @@ impl Database {
         };
 
         // `overdue shop check` requires an index for the ID.
-        if key_query.key != OrderKey::Id && reads_many_rows(connection, &query).await? {
-            let catalog = self.catalog(connection).await?;
-            let index = key_query.create_index(&catalog, connection.dialect());
-            return Ok(Err(SkipReason::NoIndex(index)));
+        if key_query.key != OrderKey::Id
+            && let Some(reason) = self.missing_index(connection, key_query, &query).await?
+        {
+            return Ok(Err(reason));
         }
 
         query.text(&format!(" limit {orders_max}"));
@@ -107,12 +107,24 @@ impl Database {
             .filter_map(|row| OrderId::new(&row.at(0).to_key()).ok())
             .collect()))
     }
-}
 
-pub(super) async fn reads_many_rows(connection: &mut Connection, query: &Query) -> Result<bool, SqlError> {
-    // Each partition of a table counts separately.
-    let reads = connection.full_reads(query).await?;
-    Ok(reads.iter().map(|read| read.rows).sum::<i64>() >= LARGE_TABLE_ROWS)
+    /// Returns [`SkipReason::NoIndex`] if this query for a key would read a large table in full.
+    pub(super) async fn missing_index(
+        &self,
+        connection: &mut Connection,
+        key_query: &KeyQuery<'_>,
+        query: &Query,
+    ) -> Result<Option<SkipReason>, SqlError> {
+        // Each partition of a table counts separately.
+        let reads = connection.full_reads(query).await?;
+        if reads.iter().map(|read| read.rows).sum::<i64>() < LARGE_TABLE_ROWS {
+            return Ok(None);
+        }
+
+        let catalog = self.catalog(connection).await?;
+        let index = key_query.create_index(&catalog, connection.dialect());
+        Ok(Some(SkipReason::NoIndex(index)))
+    }
 }
 
 async fn fetch_in_time(connection: &mut Connection, query: Query) -> Result<Vec<Row>, SqlError> {

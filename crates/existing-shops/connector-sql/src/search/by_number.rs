@@ -2,11 +2,10 @@
 
 use std::collections::HashMap;
 
-use connector::{ErrorKind, NumberMatches, OrderKey};
+use connector::{ErrorKind, NumberMatches, OrderKey, SkipReason};
 use order::OrderId;
 use shop_file::Row;
 
-use super::by_key::reads_many_rows;
 use super::key_query::KeyQuery;
 use crate::database::Database;
 use crate::driver::{Cause, Connection, Fetch as _, SqlError};
@@ -65,10 +64,8 @@ impl Database {
     ) -> Result<Vec<Row>, SqlError> {
         // For many values, the server may prefer to read the table although it has an index.
         if let Some(single) = key_query.matching(connection, &numbers[..1]).await?
-            && reads_many_rows(connection, &single).await?
+            && let Some(SkipReason::NoIndex(index)) = self.missing_index(connection, key_query, &single).await?
         {
-            let catalog = self.catalog(connection).await?;
-            let index = key_query.create_index(&catalog, connection.dialect());
             let advice = index.unwrap_or_else(|| "use a plain column with an index".to_owned());
             return Err(SqlError::rejected(format!("`number` has no index: {advice}")));
         }
