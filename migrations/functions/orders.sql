@@ -72,10 +72,11 @@ begin
         values (id_of_order, before, 'paid', 'marked as paid by hand after it had ended', overdue_caller());
         return null;
     end if;
-    -- An order without a deadline is never due. A waiting timeout follows a later deadline, but one that has arrived may have been dropped,
-    -- as in a dry run or for a parked order. A shop's clock may be five minutes ahead.
+    -- An order without a deadline is never due. A waiting timeout follows a later deadline, but one that has arrived
+    -- may have been dropped, as in a dry run or for a parked order. A shop's clock may be five minutes ahead.
     if new.payment_deadline < '9000-01-01Z'
-        and (before is distinct from 'pending' or old.payment_deadline is null or new.payment_deadline < old.payment_deadline
+        and (before is distinct from 'pending' or old.payment_deadline is null
+             or new.payment_deadline < old.payment_deadline
              or old.payment_deadline < clock_timestamp() + interval '5 minutes') then
         insert into outbox (order_id, due_at) values (id_of_order, new.payment_deadline);
     end if;

@@ -88,7 +88,8 @@ begin
     -- Workers have dropped the timeouts that arrived during the pause. An order may have been extended since, so later
     -- deadlines get a timeout too. Orders that were long overdue are left to the sweep, as is a backlog from before the
     -- pause, and old ones to `overdue order close-old`.
-    first_deadline := (select greatest(nullif(held_before, 'infinity'), least(registered_at, begun_at)) from order_book);
+    first_deadline := (select greatest(nullif(held_before, 'infinity'), least(registered_at, begun_at))
+                       from order_book);
     without_timeout := array(
         select o.id::text from orders o, overdue_deadline(o.id, o.payment_deadline) d
         where o.status = 'pending' and o.payment_deadline < '9000-01-01Z'

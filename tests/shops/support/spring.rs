@@ -12,7 +12,8 @@ pub(crate) const READY: &str = "the shop has started";
 const JARS: &str = "
     spring3-aop spring3-beans spring3-context spring3-core spring3-expression spring3-jdbc spring3-transaction
     spring3-web spring3-web.servlet commons-logging jetty9-http jetty9-io jetty9-security jetty9-server jetty9-servlet
-    jetty9-util servlet-api jackson-annotations jackson-core jackson-databind mariadb-java-client amqp-client slf4j-api";
+    jetty9-util servlet-api jackson-annotations jackson-core jackson-databind mariadb-java-client amqp-client
+    slf4j-api";
 
 /// Returns the command that serves the hook at `port`, for the shop in the MariaDB at `database_port`.
 pub(crate) async fn command(port: u16, database_port: u16) -> Command {

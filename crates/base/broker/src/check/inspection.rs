@@ -94,8 +94,8 @@ impl Inspection<'_> {
     }
 
     /// Checks that all objects exist, and returns the queues. Objects on which the user has no permission are skipped.
-    /// So are the exchange for a shop's dead letters and its queue, which no process needs and an upgraded deployment
-    /// may lack.
+    /// The exchange for a shop's dead letters and its queue are skipped too, because no process needs them and an
+    /// upgraded deployment may lack them.
     pub(super) async fn find_all(
         &self,
         topology: &Topology,

@@ -28,8 +28,6 @@ use self::routing::{
 /// queues ignore priorities by default, but cannot serve as lanes, because they may lose messages when they dead-letter
 /// them.
 pub const DELAY_EXCHANGE: &str = "overdue.delay";
-/// Accepts payment timeouts with any routing key, so that a shop can bind its existing dead-letter exchange to it.
-pub const TIMEOUTS_EXCHANGE: &str = "overdue.timeouts";
 /// Routes Overdue's own messages into their lanes, by the same keys. A message that fits no lane is returned to its
 /// publisher, which then keeps the order in the outbox. The exchange has no alternate exchange, because a message that
 /// went to the parked queue would count as published.
@@ -49,6 +47,8 @@ pub const EVENTS_EXCHANGE: &str = "overdue.events";
 pub const UNREADABLE_EXCHANGE: &str = "overdue.unreadable";
 /// Routes commands about timers, with any key, into their queue.
 pub const COMMANDS_EXCHANGE: &str = "overdue.commands";
+/// Accepts payment timeouts with any routing key, so that a shop can bind its existing dead-letter exchange to it.
+pub const TIMEOUTS_EXCHANGE: &str = "overdue.timeouts";
 /// Queue behind `TIMEOUTS_EXCHANGE`. Nothing consumes it: `timeouts_arguments` explains its purpose.
 pub(crate) const TIMEOUTS_QUEUE: &str = "overdue.v1.timeouts";
 /// Takes the place of the lane in the routing key of a message that has left `TIMEOUTS_QUEUE`.

@@ -109,7 +109,7 @@ mod tests {
         "e3818d4b736f764e",
         "d09f080de2dbbea6",
         "43c9a27427de24e3",
-        "64c094eaf8c2b377",
+        "d2fd6bd0ce1e9aad",
     ];
 
     #[test]
