@@ -1,9 +1,12 @@
 //! Shops behind a database proxy, which may support only some prepared statements and may generate its own errors.
 
+use std::sync::Arc;
+
 use connector::{Closed, OrderError};
 use tests::World;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::Mutex;
 
 use crate::shop::Shop;
 use crate::support::mall;
@@ -145,5 +148,70 @@ async fn a_packet_with_too_few_results_fails_the_close() {
     let sent = "select 1 from mysql.general_log where argument like concat('%update ', 'pms_sku_stock%')";
     assert!(shop.query_column(sent).await.len() <= 1);
     assert_eq!(shop.tables().await, before);
+    world.close().await;
+}
+
+/// Starts a proxy that lets each client log in, and then sends the queries of all clients to the first one's session.
+/// Returns the shop's URL through the proxy, and the text of all queries.
+async fn start_sharing_proxy(shop: &Shop) -> (String, Arc<Mutex<String>>) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("mysql://root@{}/mall?sslmode=disable", listener.local_addr().unwrap());
+    let port = shop.server.port;
+    let queries = Arc::new(Mutex::new(String::new()));
+
+    let log = Arc::clone(&queries);
+    tokio::spawn(async move {
+        let mut shared = None;
+        while let Ok((client, _)) = listener.accept().await {
+            let own = Arc::new(Mutex::new(TcpStream::connect(("127.0.0.1", port)).await.unwrap()));
+            let shared = Arc::clone(shared.get_or_insert_with(|| Arc::clone(&own)));
+            tokio::spawn(share(client, own, shared, Arc::clone(&log)));
+        }
+    });
+    (url, queries)
+}
+
+/// Relays requests and responses in turn. The server sends each of these short responses in one piece.
+async fn share(
+    mut client: TcpStream,
+    own: Arc<Mutex<TcpStream>>,
+    shared: Arc<Mutex<TcpStream>>,
+    log: Arc<Mutex<String>>,
+) -> std::io::Result<()> {
+    let mut buffer = vec![0; BUFFER_BYTES];
+    let mut session = &own;
+
+    loop {
+        let length = session.lock().await.read(&mut buffer).await?;
+        client.write_all(&buffer[..length]).await?;
+
+        let length = client.read(&mut buffer).await?;
+        match buffer[..length] {
+            // The sequence number 0 begins a command, and 3 is `COM_QUERY`.
+            [_, _, _, 0, 3, ..] => session = &shared,
+            [] | [_, _, _, 0, ..] => return Ok(()),
+            _ => {}
+        }
+
+        *log.lock().await += &String::from_utf8_lossy(&buffer[..length]);
+        session.lock().await.write_all(&buffer[..length]).await?;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_proxy_that_shares_sessions_is_rejected_before_it_gets_a_session_variable() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    let (url, queries) = start_sharing_proxy(&shop).await;
+
+    let error = shop.connector_at(&url).ready().await.unwrap_err().to_string();
+
+    assert!(error.contains("turn off its transaction pooling"), "{error}");
+    let queries = queries.lock().await.to_lowercase();
+    let mut settings = queries.split("set ").skip(1);
+    assert!(
+        settings.all(|rest| rest.starts_with("names") || rest.starts_with('@')),
+        "{queries}"
+    );
     world.close().await;
 }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use database::{DatabaseUrl, PoolSettings, Purpose, SqlxPool};
 use futures_util::future::join_all;
-use sqlx::{Connection as _, PgConnection};
+use sqlx::postgres::PgConnectOptions;
+use sqlx::{Connection as _, PgConnection, Row as _};
 use tests::{PgBouncer, Process, Proxy, World, eventually, run_script};
 use url::Url;
 
@@ -254,12 +255,30 @@ async fn pgbouncer_is_accepted_only_in_session_mode() {
 
     for mode in ["transaction", "statement"] {
         let pooler = PgBouncer::start(&world, mode).await;
-        for arguments in [&["run"][..], &["migrate"], &["audit"]] {
+        let settings = async || {
+            let query = "select string_agg(name || '=' || setting, ' ' order by name) from pg_settings";
+            let options = pooler.url.parse::<PgConnectOptions>().unwrap().extra_float_digits(None);
+            let mut shop = PgConnection::connect_with(&options).await.unwrap();
+            sqlx::raw_sql(query)
+                .fetch_one(&mut shop)
+                .await
+                .unwrap()
+                .get::<String, _>(0)
+        };
+        let before = settings().await;
+
+        command_through(&pooler, &["doctor"]).output().await.unwrap();
+        for arguments in [&["run"][..], &["migrate"], &["audit"], &["attention"], &["watch"]] {
             let output = command_through(&pooler, arguments).output().await.unwrap();
             let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
             assert_eq!(output.status.code(), Some(2), "{mode}, {arguments:?}: {stderr}");
             assert!(stderr.contains("set pool_mode = session"), "{stderr}");
         }
+        assert_eq!(
+            settings().await,
+            before,
+            "the pooler's other clients must get no setting"
+        );
         pooler.stop().await;
     }
 

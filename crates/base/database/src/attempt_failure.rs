@@ -19,6 +19,8 @@ pub(crate) struct AttemptFailure {
     pub(crate) reason: String,
     /// Tables that hide rows from the user, if that is the reason.
     pub(crate) hidden_rows: Option<HiddenRows>,
+    /// True if the reason is a pooler that shares sessions between its clients.
+    pub(crate) shares_sessions: bool,
 }
 
 impl AttemptFailure {
@@ -30,6 +32,7 @@ impl AttemptFailure {
             lacks_tls: false,
             reason,
             hidden_rows: None,
+            shares_sessions: false,
         }
     }
 

@@ -8,7 +8,7 @@ use support::boxed;
 use tokio::time::timeout;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::types::{FromSqlOwned, ToSql};
-use tokio_postgres::{Error, Row, SimpleQueryMessage, Statement};
+use tokio_postgres::{Error, Row, Statement};
 
 use crate::DatabaseError;
 use crate::hidden_rows::HiddenRows;
@@ -99,32 +99,6 @@ impl Client {
             Ok(Some(hidden)) => Err(DatabaseError::HiddenRows(hidden)),
             _ => Ok(()),
         }
-    }
-
-    /// Checks that connections are available and keep their session on the server, which prepared statements, locks and
-    /// settings need. PgBouncer assigns each transaction to any free session, unless it is configured otherwise.
-    #[boxed]
-    pub async fn probe_sessions(&self) -> Result<(), DatabaseError> {
-        let first = self.pool.take().await?;
-        let second = self.pool.take().await?;
-
-        // Behind a pooler that shares sessions, two open connections may report the same server process, or one
-        // connection may report another process the second time.
-        let sessions = [
-            backend_pid(&first).await,
-            backend_pid(&second).await,
-            backend_pid(&first).await,
-        ];
-        let [Ok(first_pid), Ok(second_pid), Ok(first_pid_again)] = sessions else {
-            return self.probe().await;
-        };
-        if first_pid == second_pid || first_pid != first_pid_again {
-            return Err(DatabaseError::SharedSessions {
-                address: self.pool.address().to_owned(),
-            });
-        }
-
-        Ok(())
     }
 
     /// Runs a statement and returns its rows.
@@ -277,15 +251,4 @@ pub fn is_conversion_error(error: &Error) -> bool {
 
     let message = error.to_string();
     MESSAGE_PREFIXES.iter().any(|prefix| message.starts_with(prefix))
-}
-
-/// Returns the process ID of the session's server process, without preparing a statement.
-async fn backend_pid(client: &ClientWrapper) -> Result<Option<String>, Error> {
-    let messages = client.simple_query("select pg_backend_pid()").await?;
-    let first_column = |message: &SimpleQueryMessage| match message {
-        SimpleQueryMessage::Row(row) => row.get(0).map(str::to_owned),
-        _ => None,
-    };
-
-    Ok(messages.iter().find_map(first_column))
 }

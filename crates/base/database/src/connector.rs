@@ -10,6 +10,8 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use deadpool::managed::{RecycleError, RecycleResult};
+use deadpool_postgres::ClientWrapper;
+use futures_util::future::BoxFuture;
 use network::tls::Certificates;
 use parking_lot::Mutex;
 use support::reloadable::{Reloadable, Verdict};
@@ -20,7 +22,9 @@ use crate::attempt_failure::AttemptFailure;
 use crate::checked_connection::CheckedConnection;
 use crate::row_security::{self, POLICY_VERSION, PolicyVersion};
 use crate::session::{self, Purpose, Target};
+use crate::shared_sessions::require_own_session;
 use crate::text_query::{TextQuery, TextRow};
+use crate::tokio_pool::TokioManager;
 use crate::url::{Binding, DatabaseUrl};
 
 /// Expression that is `on` on a standby, and if transactions are read-only by default. libpq examines this setting for
@@ -150,8 +154,18 @@ impl Connector {
             .await
     }
 
-    /// Configures a new session. Fails if its server is not of the required kind, or if tables hide rows from it.
-    pub(crate) async fn set_up<C: TextQuery>(&self, mut connection: C) -> Result<CheckedConnection<C>, AttemptFailure> {
+    /// Configures a new session. Fails if a pooler shares it, if its server is not of the required kind, or if tables
+    /// hide rows from it.
+    pub(crate) async fn set_up<C: TextQuery>(
+        &self,
+        mut connection: C,
+        attempt: &Attempt,
+    ) -> Result<CheckedConnection<C>, AttemptFailure> {
+        if !self.is_external {
+            let login = format!("{}@{}/{}", attempt.user, attempt.address, self.database);
+            require_own_session(login, &mut connection, self.open_unchanged(attempt)).await?;
+        }
+
         let rows = connection.query_text(&self.setup_sql).await?;
         let state = ServerState::from_last_row(rows);
         if !self.target.accepts(state.is_read_only) {
@@ -186,6 +200,19 @@ impl Connector {
         connection.mark_checked()
     }
 
+    /// Opens a connection without settings. The future is boxed because it calls [`Self::set_up`], which calls this.
+    fn open_unchanged<'a>(&'a self, attempt: &'a Attempt) -> BoxFuture<'a, Result<ClientWrapper, AttemptFailure>> {
+        Box::pin(async move {
+            let connector = Self {
+                is_external: true,
+                ..self.for_reads(Target::Any)
+            };
+
+            let manager = TokioManager::new(connector).map_err(|error| AttemptFailure::temporary(error.to_string()))?;
+            Ok(manager.open(attempt).await?.into_inner())
+        })
+    }
+
     /// Returns the first connection that succeeds. Starts at the last successful host, and wraps around.
     async fn try_all<D: Driver>(
         &self,
@@ -214,6 +241,11 @@ impl Connector {
             // Row security belongs to the database, so another host would not help.
             if let Some(hidden) = failure.hidden_rows {
                 return Err(DatabaseError::HiddenRows(hidden));
+            }
+
+            if failure.shares_sessions {
+                let address = attempt.address.clone();
+                return Err(DatabaseError::SharedSessions { address });
             }
 
             if has_several_hosts {

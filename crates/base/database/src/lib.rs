@@ -30,6 +30,7 @@ mod row_security;
 mod schema;
 mod session;
 mod session_comparison;
+mod shared_sessions;
 mod sqlstate;
 mod sqlx_pool;
 mod tables;

@@ -138,7 +138,7 @@ impl Driver for SqlxManager {
         let limit = self.connector.connect_timeout;
         let connecting = async {
             let connection = self.connect(attempt).await?;
-            self.connector.set_up(connection).await
+            self.connector.set_up(connection, attempt).await
         };
 
         tokio::time::timeout(limit, connecting)
@@ -200,5 +200,6 @@ fn attempt_failure(error: &sqlx::Error) -> AttemptFailure {
         lacks_tls: matches!(error, sqlx::Error::Tls(_)),
         reason,
         hidden_rows: None,
+        shares_sessions: false,
     }
 }

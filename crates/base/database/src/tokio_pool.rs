@@ -122,7 +122,7 @@ impl Driver for TokioManager {
                 None => open(&self.config(attempt, SslMode::Disable), NoTls).await,
             };
             let client = result.map_err(|error| attempt_failure(&error))?;
-            self.connector.set_up(client).await
+            self.connector.set_up(client, attempt).await
         };
 
         let limit = self.connector.connect_timeout;
@@ -198,6 +198,7 @@ pub(crate) fn attempt_failure(error: &Error) -> AttemptFailure {
         lacks_tls: is_tls_error && error.source().is_some_and(|source| !source.is::<std::io::Error>()),
         reason,
         hidden_rows: None,
+        shares_sessions: false,
     }
 }
 

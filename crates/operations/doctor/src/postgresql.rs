@@ -40,24 +40,21 @@ pub(crate) async fn examine(
 
 /// Connects with both drivers and compares their sessions. Returns false if no further check is possible.
 async fn examine_sessions(deployment: &Deployment<'_>, findings: &mut Vec<Finding>) -> Result<bool, DoctorError> {
-    // The client has two connections, so that the probe can detect a pooler that gives both the same session.
-    let sessions = deployment.new_client(2, Purpose::Shop)?.probe_sessions().await;
-    if let Err(error @ DatabaseError::SharedSessions { .. }) = sessions {
-        let advice = "nothing else can be checked until each connection has a session of its own";
-        findings.push(Finding::new(
-            Code::SessionsShared,
-            "database sessions",
-            error.to_string(),
-            advice,
-        ));
-        return Ok(false);
-    }
-
     let properties = database::session_properties(&deployment.database_url, deployment.statement_timeout).await;
     let (by_sqlx, by_tokio) = match properties {
         Ok(properties) => properties,
         Err(DatabaseError::HiddenRows(hidden)) => {
             findings.push(hidden.finding());
+            return Ok(false);
+        }
+        Err(error @ DatabaseError::SharedSessions { .. }) => {
+            let advice = "nothing else can be checked until each connection has a session of its own";
+            findings.push(Finding::new(
+                Code::SessionsShared,
+                "database sessions",
+                error.to_string(),
+                advice,
+            ));
             return Ok(false);
         }
         Err(error @ (DatabaseError::Unreachable { .. } | DatabaseError::Rejected { .. })) => {

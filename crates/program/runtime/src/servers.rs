@@ -50,10 +50,9 @@ async fn check_schema(settings: &DatabaseSettings, connection: &mut SqlxConnecti
 }
 
 /// Tests the server with tokio-postgres before sqlx connects, because sqlx checks certificates less strictly: it trusts
-/// the system's CAs even if the URL names others. The test needs two connections, whose sessions it compares to
-/// detect a pooler such as PgBouncer.
+/// the system's CAs even if the URL names others.
 async fn probe(settings: &DatabaseSettings) -> Result<(), Failure> {
-    Ok(client(settings, 2, Purpose::Shop)?.probe_sessions().await?)
+    Ok(single_client(settings)?.probe().await?)
 }
 
 /// Returns a pool of sqlx. It connects when a connection is first needed.

@@ -1,9 +1,11 @@
 //! Opens connections to the shop's database.
 
 mod login;
+mod own_session;
 mod tls_bridge;
 mod url;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -50,6 +52,8 @@ struct MySqlDriver {
     time_zone: Option<TimeZone>,
     /// Warning about the first connection that continued without TLS after a failed handshake.
     tls_warning: OnceLock<Finding>,
+    /// True once a test has shown that no proxy shares the sessions.
+    has_own_sessions: AtomicBool,
 }
 
 impl MySqlDriver {
@@ -61,6 +65,7 @@ impl MySqlDriver {
             read_again,
             time_zone,
             tls_warning: OnceLock::new(),
+            has_own_sessions: AtomicBool::new(false),
         }
     }
 
@@ -72,6 +77,12 @@ impl MySqlDriver {
             } = log_in(&url).await?;
             if let Some(cause) = tls_failure {
                 self.warn_once_about_tls(&url, &cause);
+            }
+
+            let mark = own_session::mark(&mut connection).await?;
+            if !self.has_own_sessions.load(Ordering::Relaxed) {
+                own_session::require(&url, &mut connection, &mark).await?;
+                self.has_own_sessions.store(true, Ordering::Relaxed);
             }
 
             let server = set_up(self.time_zone.as_ref(), &mut connection).await?;
@@ -110,11 +121,13 @@ impl Driver for MySqlDriver {
     }
 
     fn qualified_table(&self, file: &ShopFile) -> String {
-        let table = file.orders.table.text.replace('`', "");
-        if table.contains('.') {
-            table
-        } else {
-            format!("{}.{table}", self.database)
+        let text = file.orders.table.text.replace('`', "");
+
+        // A subquery has no name, so its text identifies it.
+        match file.orders_table().filter(|_| !text.trim_start().starts_with('(')) {
+            Some(table) => table.within(&self.database).to_string(),
+            None if text.contains('.') => text,
+            None => format!("{}.{text}", self.database),
         }
     }
 
