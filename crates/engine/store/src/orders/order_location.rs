@@ -50,6 +50,21 @@ impl OrderLocation {
         *self != Self::Database
     }
 
+    /// Returns true if a process with this setting uses the registered location. Releases up to schema 46 have
+    /// registered a table in MySQL with its alias and joins, and then without its database if these contain a dot.
+    fn matches(&self, registered: &Self) -> bool {
+        let (Self::ShopTables(table), Self::ShopTables(registered)) = (self, registered) else {
+            return self == registered;
+        };
+
+        let (name, stored) = (words(table), words(registered));
+        let has_alias = registered.contains(char::is_whitespace);
+        let unqualified = name.get(1..).filter(|rest| !rest.is_empty());
+
+        table == registered
+            || (has_alias && (stored.starts_with(&name) || unqualified.is_some_and(|rest| stored.starts_with(rest))))
+    }
+
     fn place(&self) -> String {
         match self {
             Self::Database => "in Overdue's PostgreSQL".to_owned(),
@@ -68,6 +83,10 @@ impl OrderLocation {
             }
         }
     }
+}
+
+fn words(table: &str) -> Vec<&str> {
+    table.split('.').flat_map(str::split_whitespace).collect()
 }
 
 /// Sets the search path of the database's functions to that of this connection, in case the schema was renamed.
@@ -111,7 +130,7 @@ pub async fn register_order_location(
     registration.await?;
 
     Ok(match registered_order_location(client).await? {
-        Some(registered) if registered == location => None,
+        Some(registered) if location.matches(&registered) => None,
         Some(registered) => Some(LocationConflict::Registered(registered)),
         None => Some(LocationConflict::Pending),
     })
@@ -124,7 +143,7 @@ pub async fn order_location_conflict(
 ) -> Result<Option<LocationConflict>, StoreError> {
     let registered = registered_order_location(client).await?;
     Ok(registered
-        .filter(|registered| *registered != location)
+        .filter(|registered| !location.matches(registered))
         .map(LocationConflict::Registered))
 }
 
@@ -187,4 +206,32 @@ pub async fn reset_order_location(client: &Client, cancel: bool) -> Result<Locat
     });
 
     Ok(LocationReset::Done(cancelled.await?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::OrderLocation::ShopTables;
+
+    #[test]
+    fn a_table_that_was_registered_with_an_alias_is_the_same_table() {
+        let matches = |registered: &str| ShopTables("shop.orders".into()).matches(&ShopTables(registered.into()));
+
+        for same in [
+            "shop.orders",
+            "shop.orders o",
+            "shop.\n orders AS o",
+            "orders o join u on u.id = o.user",
+        ] {
+            assert!(matches(same), "{same}");
+        }
+        for other in [
+            "orders.orders",
+            "old.orders o",
+            "shop.orders2 o",
+            "shop.carts orders",
+            "shop.orders.x",
+        ] {
+            assert!(!matches(other), "{other}");
+        }
+    }
 }
