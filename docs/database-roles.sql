@@ -30,7 +30,7 @@ grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_o
     to overdue_worker, overdue_mirror, overdue_webhooks, overdue_operator;
 grant execute on function overdue_decide_payment, overdue_payment_rules, overdue_payment_outcome, overdue_joint_amount, overdue_next_recheck,
     overdue_transaction_key, overdue_transaction_named, overdue_trades_under_way, overdue_shop_status to overdue_worker, overdue_operator;
-grant execute on function overdue_next_early_query, overdue_recordable_at, overdue_missed_trades, overdue_trade_key,
+grant execute on function overdue_next_early_query, overdue_recordable_at, overdue_head_start_end, overdue_missed_trades, overdue_trade_key,
     overdue_payment_facts, overdue_is_for_workers, overdue_query_by_workers, overdue_query_by_sweep
     to overdue_worker, overdue_operator;
 grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry,
@@ -76,7 +76,7 @@ grant execute on function overdue_arm, overdue_cancel to overdue_worker;
 -- each. Only in that case, give their users this role as well: `grant overdue_mirror to worker_1`.
 grant insert (id, status, amount_minor, currency, payment_deadline, created_at, paid_at),
     update (amount_minor, currency, payment_deadline, created_at) on orders to overdue_mirror;
-grant select, insert, update, delete on shop_closes, shop_rechecks, trade_closes, hook_calls to overdue_mirror;
+grant select, insert, update, delete on shop_closes, shop_rechecks, trade_closes, hook_calls, unconfirmed_calls to overdue_mirror;
 grant update (searched_to, old_before, old_orders, shop_away_since, shop_problem, seen_until, has_recent_old_orders)
     on order_book to overdue_mirror;
 grant select on replaced_orders to overdue_mirror;
@@ -86,7 +86,8 @@ grant select, insert, update on shop_sightings to overdue_worker;
 grant update (clock_settings, clock_lags_s, fitting_time_zone) on order_book to overdue_worker;
 grant update (backlog_orders, backlog_pending, backlog_progress_at, backlog_counted_at, backlog_recent_orders,
     backlog_recent_s) on order_book to overdue_worker;
-grant select on shop_sightings, shop_closes, replaced_orders, hook_calls to overdue_operator;
+grant select on shop_sightings, shop_closes, replaced_orders, hook_calls, unconfirmed_calls to overdue_operator;
+grant update (retry_at, postponed_since) on hook_calls to overdue_operator;
 grant select on shop_closes, shop_rechecks, hook_calls to overdue_worker;
 grant select, delete on shop_rechecks, trade_closes to overdue_operator;
 
@@ -191,6 +192,7 @@ grant select (order_id, gateway, trade_no, state, under_way_at) on payments to o
 grant select (trade_no, gateway, outcome, reason) on received_payments to overdue_relay, overdue_webhooks;
 grant execute on function overdue_trades_under_way, overdue_missed_trades to overdue_relay, overdue_webhooks;
 grant select on order_book to overdue_relay, overdue_webhooks;
+grant select (order_id, error, retry_at) on hook_calls to overdue_relay, overdue_webhooks;
 grant select (state, cause, trade_no) on refunds to overdue_relay;
 grant select (state, due_at, changed_at) on timers to overdue_relay;
 grant select (created_at, event, events) on outbox to overdue_webhooks;

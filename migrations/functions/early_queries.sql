@@ -77,7 +77,7 @@ begin
 end
 $$;
 
--- Returns the time from which Overdue may record a payment that an early query has found. The shop's own callback gets
+-- Returns the time from which Overdue may record a payment that a query has found. The shop's own callback gets
 -- half a minute, and one more second because gateways truncate their times. `found_at` counts if the gateway reports no
 -- time, or one in the future.
 create or replace function overdue_recordable_at(paid_at timestamptz, found_at timestamptz)
@@ -85,6 +85,15 @@ returns timestamptz language sql stable as $$
     select least(paid_at, found_at) + interval '31 seconds'
 $$;
 
+-- As `overdue_recordable_at`, for a row of `received_payments`. A payment that was under way may be dated to its
+-- beginning, so its time does not count.
+create or replace function overdue_head_start_end(trade text, paid_at timestamptz, received_at timestamptz)
+returns timestamptz language sql stable as $$
+    select overdue_recordable_at(
+        case when not exists (select from payments p where p.trade_no = trade and (p.under_way_at is not null) is true)
+            then $2 end, $3)
+$$;
+
 -- These functions have only the privileges of their caller.
 grant execute on function overdue_is_for_workers, overdue_query_by_workers, overdue_query_by_sweep, overdue_next_early_query,
-    overdue_recordable_at to public;
+    overdue_recordable_at, overdue_head_start_end to public;

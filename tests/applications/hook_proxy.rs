@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use reqwest::RequestBuilder;
 use tests::{eventually, read_request};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::hook_client::HOOK;
@@ -27,8 +27,6 @@ pub(crate) struct Calls {
     pub(crate) ids: Vec<String>,
     pub(crate) in_flight: usize,
     pub(crate) in_flight_max: usize,
-    /// Number of calls whose connection Overdue has closed.
-    pub(crate) disconnected: usize,
 }
 
 impl HookProxy {
@@ -77,18 +75,10 @@ async fn forward(mut stream: TcpStream, mut to_shop: RequestBuilder, calls: Call
         calls.in_flight_max = calls.in_flight_max.max(calls.in_flight);
     });
 
-    // Both halves fail if Overdue has been killed.
-    let (mut reader, mut writer) = stream.split();
-    let respond = async {
-        let status = to_shop.body(request.body).send().await.unwrap().status();
-        record(&|calls| calls.in_flight -= 1);
+    let status = to_shop.body(request.body).send().await.unwrap().status();
+    record(&|calls| calls.in_flight -= 1);
 
-        let response = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
-        let _ = writer.write_all(response.as_bytes()).await;
-    };
-    let notice_disconnect = async {
-        let _ = reader.read_u8().await;
-        record(&|calls| calls.disconnected += 1);
-    };
-    tokio::join!(respond, notice_disconnect);
+    // This fails if Overdue has been killed.
+    let response = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
+    let _ = stream.write_all(response.as_bytes()).await;
 }

@@ -50,10 +50,12 @@ impl<'a> Overdue<'a> {
     pub(crate) async fn with_hooks(world: &'a World, shop: &Shop, gateway: &Simulator, hook_url: &str) -> Self {
         let example = shop_file_text(&format!("{}/hook", shop.application.name));
         let hook = Regex::new("(?m)^hook = .*").unwrap();
+        // These shops have no plugin that writes outside the hook's transaction.
+        let atomic_hook = format!("hook = {hook_url:?}\natomic = true");
 
         let mut overdue = Self {
             world,
-            file: write_shop_file(&hook.replace_all(&example, format!("hook = {hook_url:?}"))),
+            file: write_shop_file(&hook.replace_all(&example, atomic_hook)),
             endpoints: None,
             variables: gateway.stripe_settings(),
             shop_url: shop.database.create_user().await,

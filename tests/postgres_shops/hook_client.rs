@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use connector::{Hook as _, HookAction, HookResponse};
+use connector::{Hook as _, HookAction, HookFailure, HookResponse, Reach};
 use hook_client::{HookClient, HookKeys};
 use serde_json::json;
 use support::finding::{Code, Finding};
@@ -26,7 +26,9 @@ fn client_with(url: &str, keys: HookKeys) -> HookClient {
 
 async fn close(client: &HookClient) -> HookResponse {
     let deadline = "2026-11-22T08:30:00Z".parse().unwrap();
-    client.call(&id("42"), &HookAction::Close(deadline)).await
+    client
+        .call(&id("42"), &HookAction::Close(deadline, Vec::new()), TIMEOUT)
+        .await
 }
 
 /// Calls a server that accepts the connection and stays silent, and lets the clock jump to the time limit.
@@ -51,7 +53,7 @@ async fn a_retry_has_the_same_id_and_a_new_connection() {
     }
 
     let requests = hook.received();
-    let expected = json!({ "id": requests[0].header("webhook-id"), "action": "close", "order_id": "42" });
+    let expected = json!({ "id": requests[0].header("webhook-id"), "action": "close", "order_id": "42", "trades": [] });
     for request in &requests {
         assert_eq!(request.event(), expected);
         assert_eq!(request.header("content-type"), "application/json");
@@ -75,14 +77,17 @@ async fn a_request_without_a_response_is_unknown_and_not_repeated() {
 
 #[tokio::test]
 async fn a_timeout_after_the_request_is_unknown() {
-    let cause = "no response within 60s (OVERDUE_SHOP_CALL_TIMEOUT)".to_owned();
-    assert_eq!(call_silent_server("http").await, HookResponse::Unknown(cause));
+    assert_eq!(call_silent_server("http").await, HookResponse::timed_out(TIMEOUT));
 }
 
 #[tokio::test]
 async fn a_timeout_of_the_tls_handshake_is_a_failure() {
     let cause = "cannot connect: timed out".to_owned();
-    assert_eq!(call_silent_server("https").await, HookResponse::Failed(cause));
+    let failure = HookFailure {
+        cause,
+        reach: Reach::Nowhere,
+    };
+    assert_eq!(call_silent_server("https").await, HookResponse::Failed(failure));
 }
 
 #[tokio::test]
@@ -102,7 +107,11 @@ async fn a_redirect_is_named_and_not_followed() {
 
     let target = hook.url_of("/hooks/");
     let cause = format!("HTTP 308 (a redirect to {target}, which Overdue does not follow)");
-    assert_eq!(close(&client(&hook.url())).await, HookResponse::Failed(cause));
+    let failure = HookFailure {
+        cause,
+        reach: Reach::Server,
+    };
+    assert_eq!(close(&client(&hook.url())).await, HookResponse::Failed(failure));
     assert_eq!(hook.received().len(), 1);
 }
 

@@ -59,6 +59,8 @@ pub(crate) fn payment(id: &OrderId, in_minutes: i64) -> Payment {
         id: id.clone(),
         gateway: "wechat".to_owned(),
         refund_no: format!("overdue-{name}"),
+        payer: None,
+        is_accepted: false,
         trade_no: name,
         receipt,
     }

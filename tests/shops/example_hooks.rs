@@ -49,6 +49,7 @@ async fn assert_settles_orders(language: Language) {
     assert_eq!(shop.state().await, "cancelled,cancelled,paid; stock 98");
 
     shop.execute("delete from orders").await;
+    world.skip_head_start().await;
     let process = world.start_command(shop.command(&world, &["run", "--shop-file", file]));
     wait_for_search(&world).await;
     shop.place_order(4).await;
@@ -79,10 +80,14 @@ async fn a_close_that_fails_or_races_with_a_payment_changes_nothing() {
 async fn assert_close_is_atomic(language: Language) {
     let world = World::without_broker().await;
     let shop = SampleShop::open(&world, language).await;
-    let close = json!({ "action": "close", "order_id": "1" });
+    let close = json!({ "action": "close", "order_id": "1", "trades": [{ "trade_no": "pi_1" }] });
     assert_eq!(shop.hook.post(&close, HOOK_KEY, 0).await, 200, "an unknown order");
 
     shop.place_order(1).await;
+    let outdated = json!({ "action": "close", "order_id": "1", "trades": [{ "trade_no": "pi_0" }] });
+    let response = shop.hook.send(&outdated, HOOK_KEY, 0).await;
+    assert_eq!(response.text().await.unwrap(), r#"{"outcome":"later"}"#);
+
     shop.execute("alter table skus add constraint frozen check (stock = 98)")
         .await;
     assert_eq!(shop.hook.post(&close, HOOK_KEY, 0).await, 500);
@@ -268,6 +273,10 @@ impl HookServer {
 
     /// Sends a request with a signature of this age, and returns the status.
     async fn post(&self, body: &Value, key: &str, age_s: i64) -> u16 {
+        self.send(body, key, age_s).await.status().as_u16()
+    }
+
+    async fn send(&self, body: &Value, key: &str, age_s: i64) -> reqwest::Response {
         let body = body.to_string();
         let timestamp = OffsetDateTime::now_utc().unix_timestamp() - age_s;
         let signer = Signer::new(vec![Key::parse(&key.into()).unwrap()]);
@@ -281,7 +290,7 @@ impl HookServer {
                 signer.signature("msg_1", timestamp, body.as_bytes()),
             )
             .body(body);
-        request.send().await.unwrap().status().as_u16()
+        request.send().await.unwrap()
     }
 }
 

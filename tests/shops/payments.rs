@@ -113,6 +113,8 @@ fn payment(order: &str, trade_no: &str, transaction: &str) -> Payment {
             combined: false,
         },
         refund_no: format!("overdue-{order}"),
+        payer: None,
+        is_accepted: false,
     }
 }
 

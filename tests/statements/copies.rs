@@ -31,6 +31,8 @@ async fn assert_close_and_payment_are_rejected(world: &World) {
             combined: false,
         },
         refund_no: "overdue-1".to_owned(),
+        payer: None,
+        is_accepted: false,
     };
 
     let direct = store.capabilities().direct_close.unwrap();

@@ -67,7 +67,12 @@ async fn query_ages(due_in: &str) -> Vec<i64> {
 }
 
 async fn store_found(world: &World, order: &str, paid_ago_s: Option<i64>) -> Duration {
-    let payment = ReceivedPayment {
+    let payment = found(order, paid_ago_s);
+    world.store().store_found_payment(&payment).await.unwrap()
+}
+
+fn found(order: &str, paid_ago_s: Option<i64>) -> ReceivedPayment {
+    ReceivedPayment {
         id: Some(id(order)),
         gateway: "wechat".into(),
         trade_no: order.into(),
@@ -78,8 +83,47 @@ async fn store_found(world: &World, order: &str, paid_ago_s: Option<i64>) -> Dur
             said: Vec::new(),
         },
         other_ids: Vec::new(),
-    };
-    world.store().store_found_payment(&payment).await.unwrap()
+    }
+}
+
+#[tokio::test]
+async fn the_shops_callback_gets_a_head_start_by_the_age_of_the_payment_or_of_its_first_report() {
+    let world = world_with_attempts("new old undated slow unstored", "1 hour").await;
+    arrange(
+        &world,
+        "update payments set under_way_at = now() where order_id = 'slow'",
+    )
+    .await;
+    let payments = [
+        found("new", Some(0)),
+        found("old", Some(40)),
+        found("undated", None),
+        found("slow", Some(40)),
+        found("unstored", Some(0)),
+    ];
+    let store = world.store();
+    store.receive_payments(&payments[..4], Duration::ZERO).await.unwrap();
+    let must_wait = async || store.give_head_start(&payments).await.unwrap();
+
+    assert_eq!(must_wait().await, [false; 5], "Overdue's own tables");
+
+    arrange(
+        &world,
+        "delete from order_book; insert into order_book (is_elsewhere) values (true)",
+    )
+    .await;
+    assert_eq!(must_wait().await, [true, false, true, true, true]);
+    assert_eq!(claim(&world).await, [""; 0]);
+
+    pass(&world, 31).await;
+    assert_eq!(claim(&world).await, ["new!", "slow!", "undated!", "unstored!"]);
+    assert_eq!(must_wait().await, [false; 5]);
+    assert_eq!(
+        claim(&world).await,
+        [""; 0],
+        "a payment that is due is not scheduled again"
+    );
+    world.close().await;
 }
 
 #[tokio::test]

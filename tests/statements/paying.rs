@@ -32,6 +32,8 @@ fn payment(order: &str) -> Payment {
             combined: false,
         },
         refund_no: format!("overdue-{order}"),
+        payer: None,
+        is_accepted: false,
     }
 }
 

@@ -27,6 +27,8 @@ pub(crate) fn payment(order: &str, minutes_ago: i64) -> Payment {
         id: id(order),
         gateway: "wechat".into(),
         refund_no: format!("overdue-{number}"),
+        payer: None,
+        is_accepted: false,
         trade_no: number,
         receipt,
     }

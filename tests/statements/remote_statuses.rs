@@ -29,6 +29,8 @@ fn payment(order: &str) -> Payment {
     let refund_no = format!("overdue-{order}");
 
     Payment {
+        payer: None,
+        is_accepted: false,
         id: id(order),
         gateway: "wechat".into(),
         trade_no: order.into(),

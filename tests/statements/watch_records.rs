@@ -64,6 +64,8 @@ fn payment(order: &str, paid_at: Option<OffsetDateTime>) -> Payment {
             combined: false,
         },
         refund_no: "overdue-1".to_owned(),
+        payer: None,
+        is_accepted: false,
     }
 }
 

@@ -32,16 +32,22 @@ if (in_array($request['action'], ['close', 'pay'], true)) {
     $db = connect();
     $db->beginTransaction();
 
-    $status = $db->prepare('select status from orders where id = ? for update');
-    $status->execute([$request['order_id']]);
-    if ($status->fetchColumn() === 'new') {
-        match ($request['action']) {
-            'close' => cancelOrder($db, $request['order_id']),
-            'pay' => payOrder($db, $request['order_id'], $request['receipt']['transaction_id']),
-        };
+    $order = $db->prepare('select status, stripe_id from orders where id = ? for update');
+    $order->execute([$request['order_id']]);
+    [$status, $trade] = $order->fetch(PDO::FETCH_NUM) ?: [null, null];
+
+    if ($status === 'new' && $request['action'] === 'pay') {
+        payOrder($db, $request['order_id'], $request['receipt']['transaction_id']);
+    } elseif ($status === 'new') {
+        // The customer may have begun a payment since Overdue closed the order's trades.
+        $isPostponed = $trade !== null && !in_array($trade, array_column($request['trades'], 'trade_no'), true);
+        if (!$isPostponed) {
+            cancelOrder($db, $request['order_id']);
+        }
     }
 
     $db->commit();
 }
 
 http_response_code(200);
+echo ($isPostponed ?? false) ? '{"outcome":"later"}' : '{}';

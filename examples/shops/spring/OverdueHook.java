@@ -8,6 +8,7 @@ import java.time.Instant;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.List;
+import java.util.Map;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 import org.springframework.beans.factory.annotation.Value;
@@ -25,6 +26,8 @@ import org.springframework.web.bind.annotation.RestController;
 public class OverdueHook {
     private static final int KEY_BYTES_MIN = 24;
     private static final long AGE_MAX_S = 300;
+    private static final String DONE = "{}";
+    private static final String LATER = "{\"outcome\":\"later\"}";
 
     private final ObjectMapper json = new ObjectMapper();
     private final JdbcTemplate jdbc;
@@ -47,7 +50,7 @@ public class OverdueHook {
 
     /** Takes the body as bytes, because the signature covers them exactly. An exception rolls back and returns 500. */
     @PostMapping("/overdue")
-    public ResponseEntity<Void> handle(
+    public ResponseEntity<String> handle(
             @RequestHeader(name = "webhook-id", defaultValue = "") String id,
             @RequestHeader(name = "webhook-timestamp", defaultValue = "0") long timestamp,
             @RequestHeader(name = "webhook-signature", defaultValue = "") String signatures,
@@ -57,32 +60,32 @@ public class OverdueHook {
         }
 
         JsonNode request = json.readTree(body);
-        long orderId = request.path("order_id").asLong();
-        String transactionId = request.path("receipt").path("transaction_id").asText();
-        switch (request.path("action").asText()) {
-            case "close":
-                ifWaiting(orderId, () -> orders.cancel(orderId));
-                break;
-            case "pay":
-                ifWaiting(orderId, () -> orders.pay(orderId, transactionId));
-                break;
-            default:
-                break;
-        }
-
-        return ResponseEntity.ok().build();
+        boolean isForOrder = Arrays.asList("close", "pay").contains(request.path("action").asText());
+        return ResponseEntity.ok(isForOrder ? transactions.execute(transaction -> closeOrPay(request)) : DONE);
     }
 
-    /** Locks the order, and makes the change in the same transaction unless the order is paid or cancelled. */
-    private void ifWaiting(long orderId, Runnable change) {
-        transactions.execute(transaction -> {
-            List<String> status = jdbc.queryForList(
-                    "select status from orders where id = ? for update", String.class, orderId);
-            if (status.contains("new")) {
-                change.run();
-            }
-            return null;
-        });
+    /** Locks the order, changes it unless it is paid or cancelled, and returns the body of the response. */
+    private String closeOrPay(JsonNode request) {
+        long orderId = request.path("order_id").asLong();
+        List<Map<String, Object>> rows =
+                jdbc.queryForList("select status, stripe_id from orders where id = ? for update", orderId);
+        if (rows.isEmpty() || !"new".equals(rows.get(0).get("status"))) {
+            return DONE;
+        }
+
+        if (request.path("action").asText().equals("pay")) {
+            orders.pay(orderId, request.path("receipt").path("transaction_id").asText());
+            return DONE;
+        }
+
+        // The customer may have begun a payment since Overdue closed the order's trades.
+        Object trade = rows.get(0).get("stripe_id");
+        if (trade != null && !request.path("trades").findValuesAsText("trade_no").contains(trade)) {
+            return LATER;
+        }
+
+        orders.cancel(orderId);
+        return DONE;
     }
 
     private boolean isSigned(String id, long timestamp, String signatures, byte[] body)

@@ -53,10 +53,8 @@ pub(crate) async fn hooks_settle_each_order_once_despite_crashes_timeouts_and_co
     let early_payment = start_blocked_payment(&shop, &paid_first, 3).await;
     overdue.set("OVERDUE_SHOP_CALL_TIMEOUT", "1s");
     let process = overdue.run().await;
-    for id in all {
-        proxy
-            .wait_until(id, "is abandoned", |calls| calls.disconnected > 0)
-            .await;
+    for id in [&slow_payment, &paid_first, &closed_first, &retried] {
+        wait_for_timeout(world, id).await;
     }
     shop.database.wait_for_blocked_sessions(all.len() + 1).await;
     let late_payment = start_blocked_payment(&shop, &closed_first, all.len() + 2).await;
@@ -125,14 +123,17 @@ async fn fail_blocked_call(mut lock: PgConnection, proxy: &HookProxy, id: &str) 
     proxy.wait_until(id, "has failed", |calls| calls.in_flight == 0).await;
 }
 
-/// Ends the wait that follows a call with an unknown result.
-async fn skip_hold(world: &World, id: &str) {
+async fn wait_for_timeout(world: &World, id: &str) {
     let held = format!("select count(*) from hook_calls where order_id = '{id}' and state = 'unfinished'");
     eventually("the timeout is recorded", async || world.query_i64(&held).await == 1).await;
+}
 
+/// Ends the wait that follows a call with an unknown result.
+async fn skip_hold(world: &World, id: &str) {
     let age = format!(
         "update hook_calls
-         set begun_at = begun_at - interval '10 minutes', held_until = held_until - interval '10 minutes'
+         set begun_at = begun_at - interval '10 minutes', held_until = held_until - interval '10 minutes',
+             retry_at = null
          where order_id = '{id}'"
     );
     world.execute(&age).await;

@@ -127,6 +127,7 @@ async fn a_failure_uses_an_attempt_only_while_other_orders_close() {
     let worker = shop.worker(1);
     let requests = worker.sync(1..=2).await;
     let fail = async || {
+        shop.world.execute("update hook_calls set retry_at = null").await;
         let close = worker.close(&requests[..1]);
         shop.serve("close 1", &[], server_error()).await;
         close.await.unwrap()
@@ -180,6 +181,7 @@ async fn orders_of_one_trade_are_called_in_turn_until_one_fails() {
     );
 
     // An extension during the call for one order keeps the next one open.
+    shop.age_calls("15 seconds").await;
     let close = worker.close(&worker.sync(4..=5).await);
     let (_, responder) = shop.next_request().await;
     shop.set_status(4, "EXPIRED").await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use connector::{Hook, HookAction, HookResponse, Hooks};
+use connector::{Hook, HookAction, HookFailure, HookResponse, Hooks, Reach};
 use database::Purpose;
 use order::{Money, OrderId, Receipt};
 use shop_orders::{RemoteStore, ShopHooks, TableBackend};
@@ -24,16 +24,26 @@ const URL: &str = "http://127.0.0.1:1/overdue";
 pub(super) const OK: HookResponse = HookResponse::Accepted(200);
 
 pub(super) fn server_error() -> HookResponse {
-    HookResponse::Failed("HTTP 500".to_owned())
+    HookResponse::Failed(HookFailure {
+        cause: "HTTP 500".to_owned(),
+        reach: Reach::Code,
+    })
 }
 
 pub(super) fn timeout() -> HookResponse {
-    HookResponse::Unknown("no response".to_owned())
+    HookResponse::Unknown(HookFailure {
+        cause: "no response".to_owned(),
+        reach: Reach::Code,
+    })
 }
 
 type Request = (String, oneshot::Sender<HookResponse>);
 
-struct RelayedHook(mpsc::UnboundedSender<Request>);
+struct RelayedHook {
+    requests: mpsc::UnboundedSender<Request>,
+    timeout: parking_lot::Mutex<Duration>,
+    last_action: parking_lot::Mutex<Option<HookAction>>,
+}
 
 #[async_trait]
 impl Hook for RelayedHook {
@@ -42,12 +52,15 @@ impl Hook for RelayedHook {
     }
 
     fn timeout(&self) -> Duration {
-        Duration::from_secs(5)
+        *self.timeout.lock()
     }
 
-    async fn call(&self, order: &OrderId, action: &HookAction) -> HookResponse {
+    async fn call(&self, order: &OrderId, action: &HookAction, _: Duration) -> HookResponse {
         let (sender, response) = oneshot::channel();
-        self.0.send((format!("{} {order}", action.name()), sender)).unwrap();
+        *self.last_action.lock() = Some(action.clone());
+        self.requests
+            .send((format!("{} {order}", action.name()), sender))
+            .unwrap();
 
         let response = tokio::time::timeout(Duration::from_secs(30), response).await;
         response.expect("an unexpected call").unwrap_or_else(|_| timeout())
@@ -60,7 +73,7 @@ impl Hook for RelayedHook {
 
 pub(super) struct HookShop {
     stage: Stage,
-    hook: Arc<dyn Hook>,
+    hook: Arc<RelayedHook>,
     requests: Mutex<mpsc::UnboundedReceiver<Request>>,
 }
 
@@ -98,7 +111,11 @@ impl HookShop {
         let (sender, requests) = mpsc::unbounded_channel();
         Self {
             stage,
-            hook: Arc::new(RelayedHook(sender)),
+            hook: Arc::new(RelayedHook {
+                requests: sender,
+                timeout: Duration::from_secs(40).into(),
+                last_action: None.into(),
+            }),
             requests: Mutex::new(requests),
         }
     }
@@ -113,12 +130,12 @@ impl HookShop {
     pub(super) fn worker(&self, calls_in_flight_max: usize) -> Worker {
         let connector = self.connector();
         let hooks = Hooks {
-            close: Some(Arc::clone(&self.hook)),
+            close: Some(Arc::clone(&self.hook) as _),
             payment: connector
                 .profile()
                 .payment_hook
                 .as_ref()
-                .map(|_| Arc::clone(&self.hook)),
+                .map(|_| Arc::clone(&self.hook) as _),
         };
 
         let client = self.world.client(3, Purpose::Shop);
@@ -128,6 +145,14 @@ impl HookShop {
             Arc::new(tables),
             RemoteOrderTable::new(client),
         )))
+    }
+
+    pub(super) fn set_timeout(&self, timeout: Duration) {
+        *self.hook.timeout.lock() = timeout;
+    }
+
+    pub(super) fn last_action(&self) -> HookAction {
+        self.hook.last_action.lock().clone().unwrap()
     }
 
     pub(super) fn record_payments_by_sql(&self) {
@@ -173,11 +198,27 @@ impl HookShop {
     pub(super) async fn age_calls(&self, age: &str) {
         let begun = format!("begun_at = begun_at - interval '{age}'");
         let held = format!("held_until = held_until - interval '{age}'");
+        let retry = format!("retry_at = retry_at - interval '{age}'");
+        let postponed = format!("postponed_since = postponed_since - interval '{age}'");
         self.world
             .execute(&format!(
-                "update hook_calls set {begun}, {held}; update shop_closes set {begun}"
+                "update hook_calls set {begun}, {held}, {retry}, {postponed}; update shop_closes set {begun};
+                 update unconfirmed_calls set report_at = report_at - interval '{age}'"
             ))
             .await;
+    }
+
+    /// Reports the doubts that are due, and returns the open entries about calls.
+    pub(super) async fn entries(&self) -> Vec<String> {
+        let calls = HookCalls::new(self.world.client(1, Purpose::Shop));
+        calls.report_doubts(100).await.unwrap();
+
+        let entries = "select concat_ws(' ', order_id, cause, problem) from public.refunds
+                       where cause like 'hook%' and state = 'needs_person' order by 1";
+        let entries = self.query_strings(entries).await.into_iter();
+        entries
+            .map(|entry| entry.replace(&format!("the hook at {URL} "), ""))
+            .collect()
     }
 
     pub(super) async fn findings(&self) -> Vec<String> {
@@ -228,6 +269,7 @@ impl Worker {
                 ItemReply::Changed => "changed",
                 ItemReply::Later(_) => "later",
                 ItemReply::Locked(_) => "locked",
+                ItemReply::Rejected(_) => "parked",
                 other => panic!("{other:?}"),
             };
             requests.iter().map(word).collect::<Vec<_>>().join(" ")
@@ -236,6 +278,11 @@ impl Worker {
 
     /// Starts to record the payment `ch_1` of the trade `pi_1` for order 1. `None` means that it is delayed.
     pub(super) fn pay(&self) -> JoinHandle<Option<PaymentOutcome>> {
+        self.pay_as(false)
+    }
+
+    /// As [`Self::pay`], with or without an operator's acceptance.
+    pub(super) fn pay_as(&self, is_accepted: bool) -> JoinHandle<Option<PaymentOutcome>> {
         let store = Arc::clone(&self.0);
         let payment = Payment {
             id: id("1"),
@@ -251,6 +298,8 @@ impl Worker {
                 combined: false,
             },
             refund_no: "refund-1".to_owned(),
+            payer: None,
+            is_accepted,
         };
 
         tokio::spawn(async move {

@@ -3,5 +3,8 @@
 
 mod closes;
 mod conflicts;
+mod failures;
 mod fixture;
+mod pauses;
 mod payments;
+mod requests;

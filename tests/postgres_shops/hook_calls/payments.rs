@@ -17,7 +17,9 @@ async fn a_failed_payment_is_announced_and_its_retry_pays_every_order_of_the_tra
     assert_eq!(payment.await.unwrap(), Some(PaymentOutcome::Awaited));
     assert_eq!(shop.count(ANNOUNCED).await, 1);
 
-    let payment = worker.pay();
+    // Only an operator's acceptance does not wait for the pause.
+    assert_eq!(worker.pay().await.unwrap(), Some(PaymentOutcome::Awaited));
+    let payment = worker.pay_as(true);
     shop.serve("pay 1", &[(1, "PAID"), (2, "PAID")], OK).await;
     shop.serve("pay 3", &[(3, "PAID")], OK).await;
 

@@ -6,6 +6,7 @@ mod decisions;
 mod delayed;
 mod entries;
 mod extensions;
+mod head_start;
 mod missed;
 mod order_checks;
 mod overtaken;

@@ -36,6 +36,7 @@ async fn paid_with_must_name_the_transaction_or_the_trade() {
         ("transaction_id", 0, "names the payment"),
         ("trade_no", 0, "names the payment"),
         ("gateway", 1, "`paid_with` is `wechat`"),
+        ("amount_minor", 5, "`1999`, which only the gateway could match"),
         ("absent", 5, "`paid_with` is empty"),
     ] {
         let keys = format!("paid_with = \"details ->> '{field}'\"\n[close]");

@@ -42,6 +42,8 @@ impl PaidTwice {
         let id = OrderId::new(order).unwrap();
         let transaction_id = self.ledger().trade(trade_no).unwrap().transaction_id.unwrap();
         let payments = [Payment {
+            payer: None,
+            is_accepted: false,
             id: id.clone(),
             gateway: gateway.into(),
             trade_no: trade_no.into(),

@@ -136,6 +136,8 @@ fn payment_of(order: &Order, trade_no: &str) -> Payment {
             combined: false,
         },
         refund_no: format!("overdue-{trade_no}"),
+        payer: None,
+        is_accepted: false,
     }
 }
 

@@ -111,6 +111,8 @@ async fn record_payment(world: &World, trade: &str) -> Result<PaymentOutcome, St
             combined: false,
         },
         refund_no: format!("overdue-{trade}"),
+        payer: None,
+        is_accepted: false,
     }];
 
     let store = world.patient_store().await;

@@ -168,5 +168,7 @@ fn payment(order: &str) -> Payment {
             combined: false,
         },
         refund_no: format!("refund-{order}"),
+        payer: None,
+        is_accepted: false,
     }
 }

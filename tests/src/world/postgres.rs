@@ -78,6 +78,20 @@ impl World {
         .await
     }
 
+    /// Replaces the half minute for which a found payment is left to the shop's own callback.
+    pub async fn set_head_start(&self, length: &str) {
+        self.execute(&format!(
+            "create or replace function overdue_recordable_at(paid_at timestamptz, found_at timestamptz)
+             returns timestamptz language sql stable as $$ select least(paid_at, found_at) + interval '{length}' $$"
+        ))
+        .await;
+    }
+
+    /// Lets Overdue record found payments at once, for a shop without a callback.
+    pub async fn skip_head_start(&self) {
+        self.set_head_start("0").await;
+    }
+
     /// Expires all leases on outbox rows, so that a new relay can immediately take over from a killed one.
     pub async fn expire_leases(&self) {
         self.execute("update outbox set claimed_until = clock_timestamp()")

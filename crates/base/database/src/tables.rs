@@ -2,7 +2,7 @@
 //! other table in their place.
 
 /// Overdue's tables. Those of orders and stock may be views over a shop's own.
-pub const TABLES: [&str; 50] = [
+pub const TABLES: [&str; 51] = [
     "api_requests",
     "checks",
     "close_totals",
@@ -46,6 +46,7 @@ pub const TABLES: [&str; 50] = [
     "statement_differences",
     "timers",
     "trade_closes",
+    "unconfirmed_calls",
     "unknown_payments",
     "unreserved_orders",
     "watch_history",

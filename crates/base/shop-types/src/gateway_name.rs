@@ -42,6 +42,18 @@ impl GatewayName {
         }
     }
 
+    /// Returns false if a text is certainly no ID that the gateway with this name gives a payment.
+    #[must_use]
+    pub fn may_name_payment(name: &str, text: &str) -> bool {
+        match Self::from_str(name, false) {
+            Ok(Self::Stripe) => ["pi_", "ch_", "py_", "cs_"]
+                .iter()
+                .any(|prefix| text.starts_with(prefix)),
+            Ok(Self::Wechat | Self::Alipay) => text.bytes().all(|byte| byte.is_ascii_digit()),
+            Ok(Self::None | Self::Http) | Err(_) => true,
+        }
+    }
+
     /// Checks that the gateway can be queried under an order's ID, as the default gateway is.
     pub fn check_as_default(self) -> Result<(), String> {
         if self.issues_trade_numbers() {

@@ -10,7 +10,7 @@ mod shop_view;
 
 pub use self::gateway_name::GatewayName;
 pub use self::listing::{CreationRange, Listing};
-pub use self::payments::{MissedPayment, PaymentAttempt, Recording, Trade};
+pub use self::payments::{MissedPayment, PayerId, PaymentAttempt, Recording, Trade};
 pub use self::shop_order::{OrderTimes, Revision, RowFacts, Safeguards, ShopOrder};
 pub use self::shop_status::ShopStatus;
 pub use self::shop_view::{ShopRecord, ShopView};

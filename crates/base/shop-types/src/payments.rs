@@ -1,5 +1,7 @@
 //! Trades and payments of a shop's orders.
 
+use std::fmt;
+
 use order::{OrderId, Prepay};
 use time::OffsetDateTime;
 
@@ -80,6 +82,17 @@ pub struct MissedPayment {
     pub paid_at: Option<OffsetDateTime>,
     /// Amount in the smallest unit of the currency.
     pub amount_minor: i64,
+}
+
+/// Gateway's ID of the customer who has paid. It is personal data that only passes through to the shop's hook, so it
+/// cannot be serialized, and `Debug` hides it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct PayerId(pub String);
+
+impl fmt::Debug for PayerId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("PayerId(…)")
+    }
 }
 
 /// Result of recording a [`MissedPayment`].

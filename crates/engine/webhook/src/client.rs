@@ -127,7 +127,7 @@ fn classify(status: StatusCode, headers: &HeaderMap) -> Attempt {
 
 /// Returns the pause in `Retry-After`, given in seconds or as a date
 /// (<https://www.rfc-editor.org/rfc/rfc9110#section-10.2.3>).
-fn retry_after(headers: &HeaderMap, now: OffsetDateTime) -> Option<Duration> {
+pub fn retry_after(headers: &HeaderMap, now: OffsetDateTime) -> Option<Duration> {
     let text = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
 
     if let Ok(seconds) = text.parse() {

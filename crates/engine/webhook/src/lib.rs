@@ -20,7 +20,7 @@ mod settle_delivery;
 mod signing;
 mod webhooks;
 
-pub use client::{Attempt, EndpointClient, Failure};
+pub use client::{Attempt, EndpointClient, Failure, retry_after};
 pub use endpoint::{BadEndpoint, Endpoint};
 pub use endpoint_state::EndpointStates;
 pub use file::{BadFile, read_endpoints};

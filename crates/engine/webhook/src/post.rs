@@ -18,12 +18,14 @@ pub struct Target {
     url: Url,
 }
 
-/// Response without its body.
+/// Response with the start of its body.
 pub struct ResponseHead {
     /// Status code.
     pub status: StatusCode,
     /// All headers.
     pub headers: HeaderMap,
+    /// Body, or about its first 16 KiB.
+    pub body: Vec<u8>,
     /// True if the server was still sending the body at the time limit.
     pub is_unfinished: bool,
 }
@@ -80,20 +82,23 @@ impl Target {
 pub async fn send(request: RequestBuilder) -> reqwest::Result<ResponseHead> {
     let mut response = request.send().await.map_err(reqwest::Error::without_url)?;
 
+    let mut body = Vec::new();
+    let read = read_body(&mut response, &mut body).await;
+
     Ok(ResponseHead {
         status: response.status(),
         headers: std::mem::take(response.headers_mut()),
-        is_unfinished: drain(response).await.is_err_and(|error| error.is_timeout()),
+        body,
+        is_unfinished: read.is_err_and(|error| error.is_timeout()),
     })
 }
 
-/// Reads and discards the body, so that the connection can be reused. If the body is too long, the connection closes.
-async fn drain(mut response: reqwest::Response) -> reqwest::Result<()> {
-    let mut remaining = RESPONSE_BYTES_MAX;
-    while remaining > 0
+/// Reads the body, so that the connection can be reused. If the body is too long, the connection closes.
+async fn read_body(response: &mut reqwest::Response, body: &mut Vec<u8>) -> reqwest::Result<()> {
+    while body.len() < RESPONSE_BYTES_MAX
         && let Some(chunk) = response.chunk().await?
     {
-        remaining = remaining.saturating_sub(chunk.len());
+        body.extend_from_slice(&chunk);
     }
 
     Ok(())

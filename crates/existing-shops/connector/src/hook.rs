@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use order::{Deadline, OrderId, Receipt};
-use shop_types::Trade;
+use shop_types::{PayerId, ShopOrder, Trade};
 use support::finding::Evidence;
 
 /// Client of one hook.
@@ -14,11 +14,11 @@ pub trait Hook: Send + Sync + 'static {
     /// Returns the URL without its query, for messages.
     fn address(&self) -> &str;
 
-    /// Returns the time limit of a call.
+    /// Returns the time within which the hook should respond.
     fn timeout(&self) -> Duration;
 
-    /// Sends one request. Calls with equal arguments have the same ID.
-    async fn call(&self, order: &OrderId, action: &HookAction) -> HookResponse;
+    /// Sends one request, and waits for `limit` at most. Retries have the same ID.
+    async fn call(&self, order: &OrderId, action: &HookAction, limit: Duration) -> HookResponse;
 
     /// Tests that the hook accepts a signed ping, and rejects one with a wrong signature. A ping names no order.
     async fn ping(&self) -> Evidence;
@@ -50,21 +50,20 @@ impl Hooks {
 /// Change that a hook is asked to make.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HookAction {
-    /// Cancel the order. The deadline only determines the ID, so that the close of a reopened order gets a new one.
-    Close(Deadline),
+    /// Cancel the order, unless it has other trades than these. The deadline only determines the ID, so that the close
+    /// of a reopened order gets a new one.
+    Close(Deadline, Vec<KnownTrade>),
     /// Record this payment.
-    Pay(Trade, Receipt),
+    Pay(Trade, Receipt, Option<PayerId>),
 }
 
-impl HookAction {
-    /// Returns the value of `action` in the request.
-    #[must_use]
-    pub fn name(&self) -> &'static str {
-        match self {
-            Self::Close(_) => "close",
-            Self::Pay(..) => "pay",
-        }
-    }
+/// Trade that an order had when Overdue decided to close it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KnownTrade {
+    /// Gateway and number, as the shop has them.
+    pub trade: Trade,
+    /// False if the shop file lists the gateway as unqueried.
+    pub is_checked: bool,
 }
 
 /// End of a call. Only the order's row shows whether the hook has changed it.
@@ -72,8 +71,70 @@ impl HookAction {
 pub enum HookResponse {
     /// The hook has returned this status of 200 to 299. It may finish in a job.
     Accepted(u16),
-    /// The request was not sent, or the hook has ended with an error. The string is the cause, such as `HTTP 500`.
-    Failed(String),
-    /// The hook may still be running, as after a timeout or a proxy's error. The string is the cause.
-    Unknown(String),
+    /// The hook has changed nothing, and requests another call: after this time, if it names one.
+    Postponed(Option<Duration>),
+    /// The request was not sent, or has ended with an error.
+    Failed(HookFailure),
+    /// The hook may still be running, as after a timeout or a proxy's error.
+    Unknown(HookFailure),
+}
+
+/// Failure of a call.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{cause}")]
+pub struct HookFailure {
+    /// Description, such as `HTTP 500`.
+    pub cause: String,
+    /// Point that the request may have reached.
+    pub reach: Reach,
+}
+
+/// Point that a failed request may have reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reach {
+    /// Nothing was sent.
+    Nowhere,
+    /// The shop's server has returned a status with which it rejects requests before they are handled.
+    Server,
+    /// The shop's code may have run.
+    Code,
+}
+
+impl HookAction {
+    /// Value of `action` in a close request.
+    pub const CLOSE: &str = "close";
+    /// Value of `action` in a pay request.
+    pub const PAY: &str = "pay";
+
+    /// Returns the value of `action` in the request.
+    #[must_use]
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::Close(..) => Self::CLOSE,
+            Self::Pay(..) => Self::PAY,
+        }
+    }
+}
+
+impl KnownTrade {
+    /// Returns the trades of an order. `unqueried` are the gateways that the shop file lists as such.
+    #[must_use]
+    pub fn all_of(order: &ShopOrder, unqueried: &[String]) -> Vec<Self> {
+        let known = |trade: &Trade| Self {
+            trade: trade.clone(),
+            is_checked: !unqueried.contains(&trade.gateway),
+        };
+        order.trades().map(known).collect()
+    }
+}
+
+impl HookResponse {
+    /// Returns the end of a call that got no response within this time.
+    #[must_use]
+    pub fn timed_out(limit: Duration) -> Self {
+        Self::Unknown(HookFailure {
+            cause: format!("no response within {limit:?} (OVERDUE_SHOP_CALL_TIMEOUT)"),
+            reach: Reach::Code,
+        })
+    }
 }

@@ -1,5 +1,7 @@
 //! Results of looking up, closing and paying one order. A shop's tables and its service return the same types.
 
+use std::time::Duration;
+
 use shop_types::{ShopOrder, ShopView};
 use time::OffsetDateTime;
 
@@ -34,6 +36,9 @@ pub enum OrderError {
     /// The shop cannot handle the order now. It is retried without a limit.
     #[error("{0}")]
     Later(String),
+    /// The shop's hook must not be called for the order before this time has passed.
+    #[error("the next call of the shop's hook is not due yet")]
+    Postponed(Duration),
     /// The shop's record of the order has a mistake, which an operator must correct.
     #[error("{0}")]
     Invalid(String),

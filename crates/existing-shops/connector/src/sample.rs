@@ -82,6 +82,15 @@ impl Sample {
     }
 }
 
+/// Properties of an order by which a shop may treat it differently.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct OrderTraits {
+    /// Amount in the smallest unit of the currency, if the order has a valid one.
+    pub amount_minor: Option<i64>,
+    /// Phrases that can follow "the order has", such as ``"`source` = `staff`"``. They contain the shop's data.
+    pub phrases: Vec<String>,
+}
+
 /// Returns true if a sampled value means that a time or flag is not set.
 #[must_use]
 pub fn is_unset(value: &str) -> bool {

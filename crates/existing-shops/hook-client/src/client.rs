@@ -53,7 +53,7 @@ impl HookClient {
         })
     }
 
-    async fn send(&self, Request { id, body }: Request, signature: Signature) -> CallOutcome {
+    async fn send(&self, Request { id, body }: Request, signature: Signature, limit: Duration) -> CallOutcome {
         let sign = |timestamp| match signature {
             Signature::Valid => Some(self.keys.signature(&id, timestamp, body.as_bytes())),
             Signature::Wrong => Some(self.keys.signature(&id, timestamp, b"{}")),
@@ -63,11 +63,12 @@ impl HookClient {
             .target
             .request(&id, body.as_bytes(), sign)
             .header(CONTENT_TYPE, "application/json")
-            .header(CONNECTION, "close");
+            .header(CONNECTION, "close")
+            .timeout(limit);
 
         match post::send(request).await {
             Ok(head) => CallOutcome::of_response(&head, self.target.url()),
-            Err(error) => CallOutcome::of_error(&error, self.timeout),
+            Err(error) => CallOutcome::of_error(&error, limit),
         }
     }
 }
@@ -82,13 +83,16 @@ impl Hook for HookClient {
         self.timeout
     }
 
-    async fn call(&self, order: &OrderId, action: &HookAction) -> HookResponse {
+    async fn call(&self, order: &OrderId, action: &HookAction, limit: Duration) -> HookResponse {
         let request = Request::for_order(&self.table, order, action);
-        self.send(request, Signature::Valid).await.response
+        self.send(request, Signature::Valid, limit).await.response
     }
 
     async fn ping(&self) -> Evidence {
-        let send = |signature| self.send(Request::ping(signature, OffsetDateTime::now_utc()), signature);
+        let send = |signature| {
+            let ping = Request::ping(signature, OffsetDateTime::now_utc());
+            self.send(ping, signature, self.timeout)
+        };
         ping::examine(&self.address, send).await
     }
 }

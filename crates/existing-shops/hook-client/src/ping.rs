@@ -36,7 +36,8 @@ pub(crate) async fn examine<F: Future<Output = CallOutcome>>(address: &str, send
             HookResponse::Failed(_) if status.is_some_and(is_rejection) => {
                 evidence.verified.push(format!("{hook} rejects a ping with {flaw}"));
             }
-            HookResponse::Failed(cause) | HookResponse::Unknown(cause) => {
+            other => {
+                let cause = failure_of(other).unwrap_or_default();
                 let problem = format!("neither accepted nor rejected a ping with {flaw}: {cause}");
                 let advice = "make the hook return 401 for such a request, then repeat this check";
                 let finding = Finding::new(Code::HookSignatureUnverified, &hook, problem, advice);
@@ -49,9 +50,7 @@ pub(crate) async fn examine<F: Future<Output = CallOutcome>>(address: &str, send
 }
 
 fn signed_ping_failure(hook: &str, outcome: CallOutcome) -> Option<Finding> {
-    let (HookResponse::Failed(cause) | HookResponse::Unknown(cause)) = outcome.response else {
-        return None;
-    };
+    let cause = failure_of(outcome.response)?;
 
     let advice = match outcome.status {
         None => "check the scheme, host and port of `hook`, and that this machine reaches it without a proxy",
@@ -64,6 +63,14 @@ fn signed_ping_failure(hook: &str, outcome: CallOutcome) -> Option<Finding> {
 
     let problem = format!("a signed ping failed: {cause}");
     Some(Finding::new(Code::HookPingFailed, hook, problem, advice))
+}
+
+fn failure_of(response: HookResponse) -> Option<String> {
+    match response {
+        HookResponse::Accepted(_) => None,
+        HookResponse::Postponed(_) => Some("the hook returned `later`, which is only for orders".to_owned()),
+        HookResponse::Failed(failure) | HookResponse::Unknown(failure) => Some(failure.cause),
+    }
 }
 
 /// Returns true for a client error, except that of a rate limit, which applies whatever the signature is.

@@ -1,6 +1,6 @@
 //! Bodies and IDs of the requests to a shop's hook.
 
-use connector::HookAction;
+use connector::{HookAction, KnownTrade};
 use order::OrderId;
 use serde_json::{Value, json};
 use time::format_description::well_known::Rfc3339;
@@ -28,8 +28,11 @@ impl Request {
         let mut body = json!({ "action": action.name(), "order_id": order.as_str() });
 
         let occasion = match action {
-            HookAction::Close(deadline) => json!(deadline.instant().unix_timestamp_nanos().to_string()),
-            HookAction::Pay(trade, receipt) => {
+            HookAction::Close(deadline, trades) => {
+                body["trades"] = trades.iter().map(describe_trade).collect();
+                json!(deadline.instant().unix_timestamp_nanos().to_string())
+            }
+            HookAction::Pay(trade, receipt, payer) => {
                 let gateway = trade.gateway_without_account();
                 body["receipt"] = json!({
                     "gateway": gateway,
@@ -38,6 +41,7 @@ impl Request {
                     "paid_at": receipt.paid_at.and_then(rfc3339_utc),
                     "amount_minor": receipt.amount.minor,
                     "currency": receipt.amount.currency,
+                    "payer_id": payer.as_ref().map(|payer| &payer.0),
                 });
                 json!([gateway, receipt.transaction_id])
             }
@@ -61,6 +65,10 @@ impl Request {
             body: body.to_string(),
         }
     }
+}
+
+fn describe_trade(KnownTrade { trade, is_checked }: &KnownTrade) -> Value {
+    json!({ "gateway": trade.gateway, "trade_no": trade.trade_no, "checked": is_checked })
 }
 
 /// Formats a time in UTC, so that a retry has the same body whether the time comes from a gateway or the database.
@@ -96,7 +104,7 @@ mod tests {
             },
             combined: false,
         };
-        HookAction::Pay(trade, receipt)
+        HookAction::Pay(trade, receipt, None)
     }
 
     #[test]
@@ -105,7 +113,7 @@ mod tests {
             "id": request("orders", "42", &pay("stripe", "pi_1")).id, "action": "pay", "order_id": "42",
             "receipt": {
                 "gateway": "stripe", "trade_no": "T-42", "transaction_id": "pi_1",
-                "paid_at": "2026-11-22T08:30:00Z", "amount_minor": 1999, "currency": "USD",
+                "paid_at": "2026-11-22T08:30:00Z", "amount_minor": 1999, "currency": "USD", "payer_id": null,
             },
         });
 
@@ -115,8 +123,8 @@ mod tests {
 
     #[test]
     fn different_calls_have_different_ids() {
-        let close = HookAction::Close("2026-11-22T08:30:00Z".parse().unwrap());
-        let later_close = HookAction::Close("2026-11-22T09:30:00Z".parse().unwrap());
+        let close = HookAction::Close("2026-11-22T08:30:00Z".parse().unwrap(), Vec::new());
+        let later_close = HookAction::Close("2026-11-22T09:30:00Z".parse().unwrap(), Vec::new());
         let requests = [
             request("orders", "42", &close),
             request("orders", "43", &close),

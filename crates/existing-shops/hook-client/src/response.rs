@@ -3,10 +3,13 @@
 use std::error::Error;
 use std::time::Duration;
 
-use connector::HookResponse;
+use connector::{HookFailure, HookResponse, Reach};
 use http::header::LOCATION;
+use serde_json::Value;
+use time::OffsetDateTime;
 use url::{Position, Url};
 use webhook::post::ResponseHead;
+use webhook::retry_after;
 
 /// End of one request.
 pub(crate) struct CallOutcome {
@@ -22,17 +25,23 @@ impl CallOutcome {
     /// Interprets a response from this URL.
     pub(crate) fn of_response(head: &ResponseHead, url: &Url) -> Self {
         let status = head.status.as_u16();
-        let cause = || match hint(head, url) {
-            Some(hint) => format!("HTTP {status} ({hint})"),
-            None => format!("HTTP {status}"),
+        let failure = || HookFailure {
+            cause: match hint(head, url) {
+                Some(hint) => format!("HTTP {status} ({hint})"),
+                None => format!("HTTP {status}"),
+            },
+            reach: reach_of(status),
         };
 
         // A proxy returns 408, 499, or 502 and above when it stops waiting, while the shop's code may continue.
         let response = match status {
+            _ if is_postponement(&head.body) => {
+                HookResponse::Postponed(retry_after(&head.headers, OffsetDateTime::now_utc()))
+            }
             200..=299 => HookResponse::Accepted(status),
-            408 | 499 => HookResponse::Unknown(cause()),
-            300..=501 if !head.is_unfinished => HookResponse::Failed(cause()),
-            _ => HookResponse::Unknown(cause()),
+            408 | 499 => HookResponse::Unknown(failure()),
+            300..=501 if !head.is_unfinished => HookResponse::Failed(failure()),
+            _ => HookResponse::Unknown(failure()),
         };
 
         Self {
@@ -43,14 +52,21 @@ impl CallOutcome {
 
     /// Interprets an error. Only one from connecting, which includes DNS and TLS, proves that nothing was sent.
     pub(crate) fn of_error(error: &reqwest::Error, timeout: Duration) -> Self {
-        let response = if error.is_connect() && error.is_timeout() {
-            HookResponse::Failed("cannot connect: timed out".to_owned())
-        } else if error.is_connect() {
-            HookResponse::Failed(format!("cannot connect: {}", root_cause(error)))
-        } else if error.is_timeout() {
-            HookResponse::Unknown(format!("no response within {timeout:?} (OVERDUE_SHOP_CALL_TIMEOUT)"))
-        } else {
-            HookResponse::Unknown(format!("no valid response: {}", root_cause(error)))
+        let unsent = |cause: &str| {
+            HookResponse::Failed(HookFailure {
+                cause: format!("cannot connect: {cause}"),
+                reach: Reach::Nowhere,
+            })
+        };
+
+        let response = match (error.is_connect(), error.is_timeout()) {
+            (true, true) => unsent("timed out"),
+            (true, false) => unsent(&root_cause(error)),
+            (false, true) => HookResponse::timed_out(timeout),
+            (false, false) => HookResponse::Unknown(HookFailure {
+                cause: format!("no valid response: {}", root_cause(error)),
+                reach: Reach::Code,
+            }),
         };
 
         Self { status: None, response }
@@ -60,6 +76,22 @@ impl CallOutcome {
 /// Returns the URL without login, query and fragment, which may hold secrets.
 pub(crate) fn printable(url: &Url) -> String {
     format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterPath])
+}
+
+/// Returns true for the body `{"outcome": "later"}`. A PHP file with a byte order mark prints that first.
+fn is_postponement(body: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(body);
+    let json = text.trim_start_matches(|character: char| character == '\u{feff}' || character.is_whitespace());
+
+    json.parse::<Value>().is_ok_and(|body| body["outcome"] == "later")
+}
+
+/// Returns `Server` for the statuses of a wrong route, a failed login, a rate limit and maintenance.
+fn reach_of(status: u16) -> Reach {
+    match status {
+        300..=399 | 401 | 403 | 404 | 405 | 419 | 429 | 503 => Reach::Server,
+        _ => Reach::Code,
+    }
 }
 
 /// Returns the usual reason for a status.
@@ -100,6 +132,7 @@ mod tests {
         ResponseHead {
             status: status.try_into().unwrap(),
             headers: HeaderMap::new(),
+            body: Vec::new(),
             is_unfinished: false,
         }
     }
@@ -128,6 +161,36 @@ mod tests {
             ..head(500)
         };
 
-        assert_eq!(classify(&unfinished), HookResponse::Unknown("HTTP 500".to_owned()));
+        assert!(matches!(classify(&unfinished), HookResponse::Unknown(_)));
+    }
+
+    #[test]
+    fn only_the_marker_in_the_body_postpones_a_call() {
+        let respond = |status, body: &str| {
+            classify(&ResponseHead {
+                headers: HeaderMap::from_iter([(http::header::RETRY_AFTER, 10.into())]),
+                body: body.into(),
+                ..head(status)
+            })
+        };
+        let postponed = HookResponse::Postponed(Some(Duration::from_secs(10)));
+
+        for status in [200, 202, 409, 423, 429, 503] {
+            for body in [
+                r#"{"outcome":"later"}"#,
+                "\u{feff}\n{\"why\": 1, \"outcome\": \"later\"}\r\n",
+            ] {
+                assert_eq!(respond(status, body), postponed, "{status} {body}");
+            }
+            for body in [
+                "",
+                "later",
+                r#""later""#,
+                r#"{"outcome":"done"}"#,
+                r#"{"a":{"outcome":"later"}}"#,
+            ] {
+                assert_ne!(respond(status, body), postponed, "{status} {body}");
+            }
+        }
     }
 }

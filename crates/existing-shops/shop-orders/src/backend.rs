@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use connector::{CloseResult, Lookup, PayResult};
+use connector::{CloseResult, Connector, Lookup, PayResult};
 use order::OrderId;
 use store::StoreError;
 use store::orders::remote::PendingOrder;
@@ -46,6 +46,11 @@ pub trait OrderBackend: Send + Sync + 'static {
 
     /// Returns the payment that a paid order names.
     async fn paid_with(&self, id: &OrderId) -> Result<PaidWith, StoreError>;
+
+    /// Returns the connector to the shop's database, if the orders are read there.
+    fn tables(&self) -> Option<&dyn Connector> {
+        None
+    }
 
     /// Returns the lookup of order numbers, if the shop's messages may carry them.
     fn numbers(&self) -> Option<&dyn OrderNumbers> {

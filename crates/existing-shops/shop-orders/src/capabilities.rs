@@ -9,6 +9,8 @@ pub struct Capabilities {
     /// True if the shop's hook closes orders. The backend then records the start of each close itself, and a close may
     /// take effect after its call has failed.
     pub closes_by_hook: bool,
+    /// True if a hook records the payments that the shop has missed.
+    pub pays_by_hook: bool,
     /// True if a close searches its batch for the failing orders.
     pub isolates_failed_closes: bool,
     /// True if the shop decides about a reported payment, and repeats its decision whatever happens to the order

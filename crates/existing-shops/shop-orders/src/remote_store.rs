@@ -95,6 +95,7 @@ impl Orders for RemoteStore {
             trade_close_log: self.shop.trade_close_log(),
             pause_gate: Some(self.table.pause_gate()),
             isolates_failed_closes: self.capabilities.isolates_failed_closes,
+            pays_by_hook: self.capabilities.pays_by_hook,
             ..StoreCapabilities::default()
         }
     }

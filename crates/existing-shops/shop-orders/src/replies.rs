@@ -52,6 +52,8 @@ pub fn reply_to<T>(error: OrderError) -> ItemReply<T> {
         }
         OrderError::Blocked(reason) | OrderError::Malformed(reason) => ItemReply::Locked(reason),
         OrderError::Later(_) => ItemReply::Later(RETRY_LATER_DELAY),
+        // The order is read during a long pause too, because the pause may end early.
+        OrderError::Postponed(pause) => ItemReply::Later(pause.min(RETRY_LATER_DELAY)),
         OrderError::NoResponse => ItemReply::Later(NO_RESPONSE_DELAY),
         OrderError::Unfinished => ItemReply::Later(UNFINISHED_DELAY),
         OrderError::Skipped => ItemReply::Later(Duration::ZERO),

@@ -89,6 +89,11 @@ pub trait PaymentGateway: Send + Sync {
         Ok(self.query(trade_no).await?.into())
     }
 
+    /// Returns the gateway's ID of the customer, if the signed message about this trade has one.
+    fn payer(&self, _trade: &Trade) -> Option<String> {
+        None
+    }
+
     /// Asks the gateway to close a trade, so that it can never be paid. The outcome proves nothing; query the trade
     /// again.
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError>;

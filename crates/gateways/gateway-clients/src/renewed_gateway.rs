@@ -174,6 +174,10 @@ impl PaymentGateway for RenewedGateway {
             .await
     }
 
+    fn payer(&self, trade: &Trade) -> Option<String> {
+        self.current().payer(trade)
+    }
+
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {
         self.call(|gateway| async move { gateway.close(trade_no).await }).await
     }

@@ -31,6 +31,9 @@ const SKEW_MAX: time::Duration = time::Duration::minutes(10);
 /// Alipay's own number of every unpaid trade.
 const UNPAID_TRADE_NO: &str = "2026000000000000";
 
+/// ID of the customer who pays all trades.
+const BUYER_ID: &str = "2088000000000042";
+
 /// Returns the response to a call. `None` closes the connection.
 pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply> {
     if request.method != Method::POST {
@@ -183,6 +186,7 @@ fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> Value {
     });
     if let Some(at) = trade.paid_at {
         node["send_pay_date"] = json!(format_beijing_time(at));
+        node["buyer_user_id"] = json!(BUYER_ID);
     }
 
     for fault in faults {

@@ -8,6 +8,9 @@ use crate::message::{Recipient, Subject};
 use crate::shared::Shared;
 use crate::{InjectedFault, RefundEntry, State, TradeEntry};
 
+/// ID of the customer who pays all trades.
+const OPENID: &str = "oSimulatedCustomer";
+
 /// Merchant's request for a refund.
 struct RefundRequest<'a> {
     refund_no: &'a str,

@@ -66,6 +66,10 @@ pub enum OperatorReason {
     OnlyPayment,
     /// The entry of the payment was resolved, but its order still waits.
     ResolvedButWaiting,
+    /// A call of the shop's hook to close the order did not succeed, and may have made a part of its changes.
+    HookCloseFailed,
+    /// A call of the shop's hook to pay the order did not succeed, and may have made a part of its changes.
+    HookPayFailed,
 }
 
 const LOOK_UP_BEFORE_DECIDING: &str = "\
@@ -207,6 +211,14 @@ impl OperatorReason {
                 "Cancel the order or mark it as paid, and the entry ends. If the payment should pay it, accept that."
             }
             Self::PaidAfterRefund => DO_NOT_SHIP,
+            Self::HookCloseFailed => {
+                "Check that stock, coupons and points have returned once if the order is cancelled, and otherwise \
+                 not at all. Then resolve the entry."
+            }
+            Self::HookPayFailed => {
+                "Check that goods, points and messages have gone out once if the order is paid, and otherwise not at \
+                 all. Then resolve the entry."
+            }
         }
     }
 }

@@ -65,6 +65,12 @@ impl ParkedTable {
 
             let published = publish(rows).await;
 
+            // The operator has corrected the cause, so a hook is called without its pause. This is committed with the
+            // batch, and a worker that is faster looks again within 15 seconds.
+            let resume = "update hook_calls set retry_at = null, postponed_since = null
+                          where order_id = any(array(select unnest(orders) from parked where id = any($1)))";
+            transaction.execute(resume, &[&published]).await?;
+
             // The time is that of the transaction's start, because a worker may have received the messages by now.
             let mark = "update parked set state = 'requeued', changed_at = greatest(now(), last_at),
                             changed_by = $2, note = null

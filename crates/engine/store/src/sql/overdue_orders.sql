@@ -20,6 +20,10 @@ with overdue_orders as not materialized (
       and effective.deadline < statement_timestamp()
       and not exists (select from overdue_trades_under_way(o.id))
       and not exists (select from overdue_missed_trades(o.id))
+      -- The shop's hook has postponed the close. If the next call does not follow, its message may be lost.
+      and not exists (select from hook_calls h
+                      where h.order_id = o.id collate "C" and h.error is null
+                        and h.retry_at > statement_timestamp() - interval '2 minutes' offset 0)
 ),
 
 -- The backlog, unless it has made no progress for five minutes. `orders/backlog.rs` explains it.

@@ -2,9 +2,10 @@
 //! task, so that a slow one delays no other. `due_queries` is that task, and `trade_search` makes its calls.
 //!
 //! An early query uses no message: `migrations/functions/early_queries.sql` schedules it. It only stores the payment.
-//! The shop's callback then has half a minute, after which the order is settled as at its deadline. Payments that a
-//! reminder or a check finds take the same path, and so do retries of one that could not be recorded. A dry run must
-//! not write `payments`, so it schedules its queries per order (`store/src/watch/early_queries.rs`).
+//! The shop's callback then has half a minute, after which the order is settled as at its deadline. Payments that other
+//! queries find take the same path (`resolve/resolver/head_start.rs`), and so do retries of one that could not be
+//! recorded. A dry run must not write `payments`, so it schedules its queries per order
+//! (`store/src/watch/early_queries.rs`).
 
 mod due_queries;
 pub(crate) mod trade_search;

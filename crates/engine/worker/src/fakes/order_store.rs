@@ -57,6 +57,8 @@ pub(crate) struct FakeState {
     pub(crate) can_close_due: bool,
     /// True if the store claims to bisect a failing close itself.
     pub(crate) isolates_failed_closes: bool,
+    /// True if found payments are left to the shop's callback.
+    pub(crate) has_head_start: bool,
     /// Orders that were loaded, in their order.
     pub(crate) loaded: Vec<OrderId>,
     /// Number of orders in each change that was tried.
@@ -332,6 +334,10 @@ impl PaymentRecords for FakeStore {
     async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
         self.state().received.push(payment.clone());
         Ok(Duration::ZERO)
+    }
+
+    async fn give_head_start(&self, found: &[ReceivedPayment]) -> Result<Vec<bool>, StoreError> {
+        Ok(vec![self.state().has_head_start; found.len()])
     }
 }
 

@@ -243,6 +243,7 @@ impl Run<'_> {
         self.observed.state = Some(trade.state.clone());
         self.observed.expires_at = report.expires_at;
         self.observed.other_ids.clone_from(&report.other_ids);
+        self.observed.payer = client.payer(trade);
 
         if is_refunded_by_overdue(client, &query.id, &query.payment.trade_no, trade).await? {
             return Ok(Step::Conclude(Verdict::Unpaid));

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use gateway_clients::{GatewayError, PaymentGateway};
-use order::{CloseRules, OrderId};
+use order::{CloseRules, OrderId, Trade, TradeState};
+use shop_types::PayerId;
 use store::monitoring::{CircuitState, OrderStep, StepLog};
 use strum::{IntoStaticStr, VariantArray};
 use tokio::sync::SemaphorePermit;
@@ -113,6 +114,12 @@ impl GatewayClient {
             metrics,
             step_log,
         }
+    }
+
+    /// Returns the customer of a paid trade, if the gateway has reported one.
+    pub(crate) fn payer(&self, trade: &Trade) -> Option<PayerId> {
+        let is_paid = matches!(trade.state, TradeState::Paid | TradeState::Refunded);
+        is_paid.then(|| self.gateway.payer(trade)).flatten().map(PayerId)
     }
 
     /// Waits until a run of the close protocol may start.

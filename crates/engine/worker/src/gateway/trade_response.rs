@@ -8,6 +8,7 @@ use order::{
     Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt,
     ReportedPayment, TradeState, Verdict,
 };
+use shop_types::PayerId;
 use store::money::gateways::gateway_of;
 use store::orders::{
     Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, RecordedTrade, TradeClose, TradeFinding, TradeNote,
@@ -102,6 +103,8 @@ pub(crate) struct Observations {
     pub(crate) close_rejection: Option<String>,
     /// IDs that the shop may store instead of the transaction ID.
     pub(crate) other_ids: Vec<String>,
+    /// Customer who has paid, if the gateway reports one.
+    pub(crate) payer: Option<PayerId>,
     /// Expiry of the trade, if the gateway reports one.
     pub(crate) expires_at: Option<OffsetDateTime>,
     /// Authorization that the close has cancelled.
@@ -376,5 +379,7 @@ pub(crate) fn payment_of(id: &OrderId, gateway: &str, trade_no: &str, receipt: R
         trade_no: trade_no.to_owned(),
         refund_no: refund_no(id, gateway_of(gateway), &receipt.transaction_id),
         receipt,
+        payer: None,
+        is_accepted: false,
     }
 }

@@ -422,7 +422,10 @@ impl Notifications {
                 .await;
         }
 
-        let payment = payment_of(&id, gateway, trade_no, receipt);
+        let payment = Payment {
+            payer: client.payer(trade),
+            ..payment_of(&id, gateway, trade_no, receipt)
+        };
         self.pay(client, id, payment, notified).await
     }
 
@@ -453,10 +456,7 @@ impl Notifications {
                     .await
             }
             Some(ItemReply::Rejected(detail) | ItemReply::Locked(detail)) => Err(NotificationError::Later(id, detail)),
-            _ => Err(NotificationError::Later(
-                id,
-                "another transaction has it locked".to_owned(),
-            )),
+            _ => Err(NotificationError::Later(id, "it cannot be changed yet".to_owned())),
         }
     }
 }

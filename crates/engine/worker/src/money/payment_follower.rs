@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use order::{OrderFacts, OrderId, OrderStatus};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
+use shop_types::PayerId;
 use store::StoreError;
 use store::money::group::Groups;
 use store::money::{FollowUps, OperatorReason, Recheck};
-use store::orders::{Actor, CurrentOrder, ItemReply, Mismatch, UnmatchedPayment, sync_apart};
+use store::orders::{Actor, CurrentOrder, ItemReply, Mismatch, Payment, ReceivedPayment, UnmatchedPayment, sync_apart};
 
+use crate::gateway::gateway_client::CallKind;
+use crate::gateway::gateways::Gateways;
 use crate::gateway::trade_response::{NO_SUCH_ORDER, payment_of};
 use crate::resolve::shared_store::SharedStore;
 
@@ -19,6 +22,7 @@ pub(super) struct PaymentFollower {
     pub(super) follow_ups: FollowUps,
     pub(super) groups: Groups,
     pub(super) store: SharedStore,
+    pub(super) gateways: Gateways,
 }
 
 const POLL_EVERY: Duration = Duration::from_secs(2);
@@ -117,7 +121,11 @@ impl PaymentFollower {
                 .reopen_accepted(refund_no, None, "its transaction ID or amount is unknown")
                 .await;
         };
-        let payment = payment_of(id, &payment.gateway, &payment.trade_no, receipt);
+        let payment = Payment {
+            payer: self.query_payer(order, &payment).await,
+            is_accepted: true,
+            ..payment_of(id, &payment.gateway, &payment.trade_no, receipt)
+        };
 
         let actor = Actor::on_timeout("worker");
         let reply = match self.store.inner.pay(&[payment], &actor, None).await {
@@ -133,6 +141,23 @@ impl PaymentFollower {
             }
             Some(ItemReply::Changed | ItemReply::Later(_)) | None => Ok(()),
         }
+    }
+
+    /// Queries who has paid, if the shop's hook will get the payment. A failure must not undo the operator's decision,
+    /// so the payment then has no payer.
+    async fn query_payer(&self, order: Option<&OrderFacts>, payment: &ReceivedPayment) -> Option<PayerId> {
+        if !self.store.inner.capabilities().pays_by_hook || order?.status != OrderStatus::Pending {
+            return None;
+        }
+
+        let client = self.gateways.client(&payment.gateway)?;
+        let reference = client.gateway.payment_no(&payment.trade_no);
+        let query = client.gateway.query(&payment.trade_no);
+        let trade = client.call(CallKind::Query, reference, query).await.ok()?;
+
+        client
+            .payer(&trade)
+            .filter(|_| trade.transaction_id == payment.money.transaction_id)
     }
 
     /// Reopens the entry unless the shop has recorded the payment. A shop that is unaware of the money would keep it if

@@ -78,6 +78,7 @@ impl Refunder {
             follow_ups: self.refunds.follow_ups(),
             groups: self.refunds.groups(),
             store: self.store.clone(),
+            gateways: self.gateways.clone(),
         };
         let review = EntryReview {
             groups: self.refunds.groups(),

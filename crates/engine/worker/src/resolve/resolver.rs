@@ -5,13 +5,14 @@
 //! 1. syncs the orders that have no outcome yet, which loads them and updates Overdue's copies;
 //! 2. makes a [`Plan`] for them;
 //! 3. starts the plan's gateway queries in the background;
-//! 4. writes the plan's closes and payments to the order store.
+//! 4. writes the plan's closes and payments to the order store, except payments in their [`head_start`].
 //!
 //! Orders are not locked between load and write. An order joins another round if it has changed in between, or when its
 //! gateway has responded.
 //!
 //! Before the first round, [`shortcuts`] handles the orders that need no sync.
 
+mod head_start;
 mod logging;
 mod order_progress;
 mod recoveries;
@@ -170,6 +171,7 @@ impl Resolver {
         }
 
         let unrecorded = self.record_unmatched(&plan.unmatched, retry_until).await?;
+        self.give_head_start(&mut plan, &progress.batch, retry_until).await?;
         self.close_and_pay(&plan, progress, context).await?;
         let mut notes = progress.finish_plan(plan);
 

@@ -106,6 +106,7 @@ pub(super) enum PublishedAs {
 #[serde(deny_unknown_fields)]
 pub(super) struct CloseTable {
     pub(super) hook: Option<Spanned<String>>,
+    pub(super) atomic: Option<Spanned<bool>>,
     /// Always an error. It is read so that the message can suggest `hook`.
     pub(super) url: Option<Spanned<String>>,
     pub(super) set: Option<Spanned<String>>,
@@ -119,6 +120,7 @@ pub(super) struct CloseTable {
 #[serde(deny_unknown_fields)]
 pub(super) struct PaymentTable {
     pub(super) hook: Option<Spanned<String>>,
+    pub(super) atomic: Option<Spanned<bool>>,
     pub(super) url: Option<Spanned<String>>,
     pub(super) only: Option<Spanned<String>>,
     pub(super) set: Option<Spanned<String>>,

@@ -126,6 +126,21 @@ impl PaymentRecord {
     }
 }
 
+/// Returns the value of `atomic` in a section, given that key and `hook`.
+pub(super) fn is_atomic<T>(
+    source: &Source<'_>,
+    keys: Option<(&Option<Spanned<bool>>, &Option<T>)>,
+) -> Result<bool, BadShopFile> {
+    match keys {
+        Some((Some(atomic), Some(_))) => Ok(*atomic.get_ref()),
+        Some((Some(atomic), None)) => {
+            let problem = "`atomic` describes a `hook`, which this section lacks: remove it";
+            Err(source.error_at(atomic.span().start, problem))
+        }
+        _ => Ok(false),
+    }
+}
+
 /// Returns the URL of a hook, whose section must have no SQL. The hook's client validates the URL.
 fn read_hook(
     source: &Source<'_>,

@@ -23,6 +23,7 @@ use toml::Spanned;
 use self::document::Sections;
 pub use self::draft_marks::{BLANK, GUESS};
 use self::limits::read_text;
+use self::methods::is_atomic;
 pub use self::methods::{CloseMethod, PaymentRecord};
 pub use self::parts::{Amount, BadShopFile, Change, Due, Orders, Step};
 pub use self::settlement::{PAYMENT_PARAMETERS, Settlement};
@@ -62,6 +63,10 @@ pub struct ShopFile {
     /// True if the shop returns the stock whenever it ends an order itself. A hook does not imply this, because the
     /// shop may also cancel orders by other code.
     pub shop_returns_stock: bool,
+    /// True if the hook of `[close]` makes all its changes in one transaction.
+    pub is_close_atomic: bool,
+    /// True if the hook of `[payment]` does so.
+    pub is_payment_atomic: bool,
     /// Way to record a payment that a gateway has received and the shop has missed.
     pub payment: PaymentRecord,
     payment_condition: Option<Statement>,
@@ -122,10 +127,12 @@ impl ShopFile {
         draft_marks::reject_blanks(&source, &document)?;
 
         let orders = orders::read(&source, document.orders, document.payment.as_ref().map(Spanned::span))?;
-        let shop_returns_stock = document
-            .close
-            .as_ref()
-            .is_some_and(|close| close.get_ref().shop_returns_stock);
+        let close_table = document.close.as_ref().map(Spanned::get_ref);
+        let payment_table = document.payment.as_ref().map(Spanned::get_ref);
+        let shop_returns_stock = close_table.is_some_and(|close| close.shop_returns_stock);
+        let is_close_atomic = is_atomic(&source, close_table.map(|table| (&table.atomic, &table.hook)))?;
+        let is_payment_atomic = is_atomic(&source, payment_table.map(|table| (&table.atomic, &table.hook)))?;
+
         let close = match document.close {
             Some(close) => CloseMethod::read(&source, &orders, close)?,
             None => CloseMethod::Disabled,
@@ -155,6 +162,8 @@ impl ShopFile {
             closed_by_hook,
             close,
             shop_returns_stock,
+            is_close_atomic,
+            is_payment_atomic,
             payment,
             payment_condition,
             orders,

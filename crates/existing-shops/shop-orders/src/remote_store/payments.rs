@@ -99,6 +99,8 @@ impl RemoteStore {
             trade_no: received.trade_no.clone(),
             receipt,
             refund_no: String::new(),
+            payer: None,
+            is_accepted: false,
         }];
 
         let by = Actor::on_timeout("worker");

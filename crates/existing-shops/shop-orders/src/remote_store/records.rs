@@ -65,6 +65,10 @@ impl PaymentRecords for RemoteStore {
     async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
         self.table.store().store_found_payment(payment).await
     }
+
+    async fn give_head_start(&self, found: &[ReceivedPayment]) -> Result<Vec<bool>, StoreError> {
+        self.table.store().give_head_start(found).await
+    }
 }
 
 #[async_trait]

@@ -1,4 +1,5 @@
-//! Finds orders that a hook has left both cancelled and paid. An order is read for as long as its call may change it.
+//! Reports orders that a hook may have left half changed, and finds those that it has left both cancelled and paid. An
+//! order is read for as long as its call may change it.
 
 use connector::Connector;
 use order::OrderId;
@@ -10,8 +11,13 @@ use crate::tables::store_error;
 /// Number of calls that are reviewed at a time.
 const CALLS_MAX: usize = 512;
 
-/// Reviews the unfinished calls whose order has stopped waiting, and creates an entry for each conflict.
+/// Creates an entry for each doubt about a call, and for each conflict of an unfinished call.
 pub(super) async fn review_hook_calls(connector: &dyn Connector, calls: &HookCalls) -> Result<(), StoreError> {
+    for doubt in calls.report_doubts(CALLS_MAX).await? {
+        let (order, action, error) = (doubt.order_id, doubt.action, doubt.problem);
+        tracing::error!(%order, action, error, "a call of the shop's hook may have left an order half changed");
+    }
+
     let overtaken = calls.overtaken(CALLS_MAX).await?;
     if overtaken.is_empty() {
         return calls.prune().await;

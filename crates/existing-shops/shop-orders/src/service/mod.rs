@@ -112,6 +112,7 @@ impl OrderBackend for ShopService {
         Capabilities {
             remembers_closes: true,
             closes_by_hook: false,
+            pays_by_hook: false,
             isolates_failed_closes: false,
             remembers_payments: true,
             guards_closed_orders: true,

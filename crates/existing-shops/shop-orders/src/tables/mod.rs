@@ -91,6 +91,7 @@ impl OrderBackend for TableBackend {
         Capabilities {
             remembers_closes: false,
             closes_by_hook: self.connector.profile().close_hook.is_some(),
+            pays_by_hook: self.connector.profile().payment_hook.is_some(),
             isolates_failed_closes: true,
             remembers_payments: false,
             guards_closed_orders: false,
@@ -166,6 +167,10 @@ impl OrderBackend for TableBackend {
 
     /// Tables have no place for notes.
     fn forward_trade_notes(self: Arc<Self>, _: &[TradeNote]) {}
+
+    fn tables(&self) -> Option<&dyn Connector> {
+        Some(&*self.connector)
+    }
 
     fn numbers(&self) -> Option<&dyn OrderNumbers> {
         self.connector.profile().has_numbers.then_some(self)

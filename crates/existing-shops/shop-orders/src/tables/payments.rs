@@ -272,6 +272,8 @@ mod tests {
             trade_no: "A".into(),
             receipt,
             refund_no: String::new(),
+            payer: None,
+            is_accepted: false,
         };
 
         for (paid_with, (gateway, trade_no), expected) in [

@@ -28,7 +28,9 @@ use self::client::Client;
 use self::codes::{Rejection, trade_state};
 use self::form::{format_yuan, parse_yuan};
 use self::notification::NotificationForm;
-use crate::gateway::parse::{check_number, invalid, parse_json, split_list, truncate, unlisted_application};
+use crate::gateway::parse::{
+    check_number, first_text, invalid, parse_json, split_list, truncate, unlisted_application,
+};
 use crate::{
     Acknowledgement, CloseReport, GatewayError, Language, Notification, Pacer, PaymentGateway, Refund, RefundRequest,
     RefundState, StatementError, beijing_time,
@@ -190,6 +192,16 @@ impl PaymentGateway for Alipay {
             body.send_pay_date.as_deref(),
             &node,
         )
+    }
+
+    /// An application gets either user IDs or open IDs. A response is JSON, and a notification is a form.
+    fn payer(&self, trade: &Trade) -> Option<String> {
+        if trade.said.starts_with(b"{") {
+            return first_text(&trade.said, &["/buyer_user_id", "/buyer_open_id"]);
+        }
+
+        let mut form = NotificationForm::parse(&trade.said).ok()?.decode().ok()?;
+        form.remove("buyer_id").or_else(|| form.remove("buyer_open_id"))
     }
 
     async fn close(&self, trade_no: &str) -> Result<CloseOutcome, GatewayError> {

@@ -84,6 +84,14 @@ pub(crate) fn optional_minor_units<'de, D: Deserializer<'de>>(deserializer: D) -
     minor.map(Some).ok_or_else(|| D::Error::custom(BAD_AMOUNT))
 }
 
+/// Returns the first string that a JSON body has at one of these pointers, unless it is empty.
+pub(crate) fn first_text(body: &[u8], pointers: &[&str]) -> Option<String> {
+    let body: serde_json::Value = serde_json::from_slice(body).ok()?;
+    let mut texts = pointers.iter().filter_map(|pointer| body.pointer(pointer)?.as_str());
+
+    texts.find(|text| !text.is_empty()).map(str::to_owned)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

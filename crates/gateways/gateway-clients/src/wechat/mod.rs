@@ -23,7 +23,7 @@ use self::merchant::Merchant;
 use self::number::TradeNumber;
 use self::route::{Route, first_found, search};
 use crate::download::bills::Bills;
-use crate::gateway::parse::{invalid, split_list};
+use crate::gateway::parse::{first_text, invalid, split_list};
 use crate::{
     Acknowledgement, BadKey, GatewayError, Language, Notification, Pacer, PaymentGateway, Refund, RefundRequest,
     RefundState, StatementError,
@@ -189,6 +189,13 @@ impl PaymentGateway for WeChatPay {
         let queries = self.route_calls(trade_no, |route| route.query(trade_no))?;
         let trade = search(queries).await?;
         Ok(trade.unwrap_or_else(|| Trade::in_state(TradeState::NotFound)))
+    }
+
+    fn payer(&self, trade: &Trade) -> Option<String> {
+        if v2::is_xml(&trade.said) {
+            return v2::Message::parse(&trade.said).ok()?.get("openid").map(str::to_owned);
+        }
+        first_text(&trade.said, &["/payer/openid", "/combine_payer_info/openid"])
     }
 
     /// Closes the trade on all routes, because a route may accept the close of a trade that it cannot reach.

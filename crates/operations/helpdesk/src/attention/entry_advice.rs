@@ -79,6 +79,8 @@ fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale
         Reason::OnlyPayment => texts.cancel_first().to_owned(),
         Reason::ResolvedButWaiting => texts.end_order().to_owned(),
         Reason::CancelledAgain => texts.check_stock().to_owned(),
+        Reason::HookCloseFailed => texts.check_cancellation().to_owned(),
+        Reason::HookPayFailed => texts.check_delivery().to_owned(),
         Reason::KeptPaymentChanged
         | Reason::SurplusUnverified
         | Reason::FoundInStatement
@@ -181,6 +183,14 @@ texts! {
     check_stock:
         "Check that the stock has returned only once, and that the customer has the money back.",
         "请确认库存只退回了一次，且顾客已收到退款。";
+    check_cancellation:
+        "Check in the shop that stock, coupons and points have returned once if the order is cancelled, and otherwise \
+         not at all.",
+        "请在商城中核对库存、优惠券和积分：订单已取消的，应只退回一次；未取消的，不应退回。";
+    check_delivery:
+        "Check in the shop that goods, points and messages have gone out once if the order is paid, and otherwise not \
+         at all.",
+        "请在商城中核对商品、积分和通知：订单已支付的，应只发放一次；未支付的，不应发放。";
     look_up_payments: "Look up the order and all its payments.", "请核对订单及其所有付款。";
     accept_amount: "If you agree to this amount, accept the payment.", "如果认可这个金额，请接受付款。";
     accept_if_shipped: "If you ship, accept the payment.", "如果照常发货，请接受付款。";

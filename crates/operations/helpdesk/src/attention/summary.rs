@@ -68,6 +68,8 @@ fn entry_clause(entry: &OpenRecord, terms: Terms<'_>) -> String {
         Some(Reason::PaidAfterClose) => texts.paid_after_close().to_owned(),
         Some(Reason::PaidAfterRefund) => texts.paid_after_refund(gateway),
         Some(Reason::CancelledAgain) => texts.cancelled_again().to_owned(),
+        Some(Reason::HookCloseFailed) => texts.hook_close_failed().to_owned(),
+        Some(Reason::HookPayFailed) => texts.hook_pay_failed().to_owned(),
         Some(Reason::RefundedAtGateway) if is_fully_refunded(record) => texts.fully_refunded(gateway),
         Some(Reason::RefundedAtGateway) => texts.partly_refunded(gateway, amount),
         reason => payment_clause(entry, reason, terms),
@@ -134,6 +136,14 @@ texts! {
     cancelled_again:
         "The shop had marked the ended order as paid, and has now cancelled it",
         "商城曾将已结束的订单标记为已支付，现在又取消了它";
+    hook_close_failed:
+        "A call of the shop's hook to cancel the order failed or was not confirmed, so its changes may be incomplete or \
+         repeated",
+        "调用商城钩子取消订单时出错或未得到确认，相关变更可能不完整或被重复执行";
+    hook_pay_failed:
+        "A call of the shop's hook to record the payment failed or was not confirmed, so its changes may be incomplete \
+         or repeated",
+        "调用商城钩子登记付款时出错或未得到确认，相关变更可能不完整或被重复执行";
     fully_refunded(gateway):
         "The whole payment was refunded at {gateway}, but not by Overdue",
         "这笔付款已在{gateway}全额退款，但不是由 Overdue 发起的";

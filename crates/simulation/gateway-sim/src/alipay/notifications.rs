@@ -4,6 +4,7 @@ use http::HeaderMap;
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use time::OffsetDateTime;
 
+use super::BUYER_ID;
 use super::form::{Form, join_pairs, status, text_to_sign};
 use crate::formats::{format_beijing_time, format_yuan};
 use crate::keys::sign;
@@ -68,6 +69,7 @@ fn unsigned_form(state: &Shared, trade_no: &str, encoding: Encoding) -> Form {
         fields.extend([
             ("trade_status", status(trade.state).to_owned()),
             ("trade_no", trade.transaction_id.unwrap_or_default()),
+            ("buyer_id", BUYER_ID.to_owned()),
             ("total_amount", format_yuan(trade.amount_minor)),
             (
                 "gmt_payment",

@@ -14,7 +14,7 @@ use self::caller::{Caller, envelope, rejection};
 use self::fields::Fields;
 pub(crate) use self::fields::SignType;
 use super::attempt::{Api, CallResult, attempt, is_visible};
-use super::{RefundRequest, queried_trade, start_refund, state_name};
+use super::{OPENID, RefundRequest, queried_trade, start_refund, state_name};
 use crate::formats::TIME;
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
@@ -270,7 +270,7 @@ fn payment(trade: &TradeEntry) -> Option<Value> {
         "coupon_count": 1,
         "coupon_id_0": "10000",
         "coupon_fee_0": coupon_minor,
-        "openid": "oSimulatedCustomer",
+        "openid": OPENID,
         "is_subscribe": "N",
         "trade_type": "NATIVE",
         "bank_type": "OTHERS",

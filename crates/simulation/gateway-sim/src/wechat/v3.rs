@@ -10,7 +10,7 @@ use time::format_description::well_known::Rfc3339;
 
 use self::signing::{check_signature, encrypted, signed, signed_error};
 use super::attempt::{Api, CallResult, attempt};
-use super::{RefundRequest, queried_trade, start_refund, state_name};
+use super::{OPENID, RefundRequest, queried_trade, start_refund, state_name};
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
 use crate::shared::{Shared, header_map};
@@ -149,12 +149,14 @@ fn combined_payment(state: &Shared, combined: &str) -> Option<Value> {
     let appid = parts.values().next()?.application.as_deref().unwrap_or(APPID);
 
     let mut sub_orders = Vec::new();
+    let mut payer = None;
     for (key, trade) in &parts {
         let own_no = key.rsplit(':').next().unwrap_or_default();
         let mut part = transaction(own_no, trade);
         part["amount"] = json!({ "total_amount": trade.amount_minor, "currency": trade.currency });
         if let Some(fields) = part.as_object_mut() {
             fields.remove("appid");
+            payer = fields.remove("payer");
         }
         sub_orders.push(part);
     }
@@ -163,6 +165,7 @@ fn combined_payment(state: &Shared, combined: &str) -> Option<Value> {
         "combine_appid": appid,
         "combine_mchid": MCHID,
         "combine_out_trade_no": combined,
+        "combine_payer_info": payer,
         "sub_orders": sub_orders,
     }))
 }
@@ -259,6 +262,7 @@ fn transaction(trade_no: &str, trade: &TradeEntry) -> Value {
     if let (Some(id), Some(at)) = (&trade.transaction_id, trade.paid_at) {
         body["transaction_id"] = json!(id);
         body["success_time"] = json!(rfc3339(at));
+        body["payer"] = json!({ "openid": OPENID });
     }
     body
 }

@@ -30,6 +30,8 @@ pub struct StoreCapabilities<'a> {
     pub pause_gate: Option<&'a PauseGate>,
     /// True if a close searches its batch for the failing orders, so that the caller need not bisect it.
     pub isolates_failed_closes: bool,
+    /// True if the shop's hook records payments, which needs their payers.
+    pub pays_by_hook: bool,
 }
 
 /// Close that decides in the database whether an order is due.

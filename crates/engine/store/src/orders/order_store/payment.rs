@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use order::{OrderId, Receipt};
+use shop_types::PayerId;
 
 /// Payment that a gateway has confirmed.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,6 +18,10 @@ pub struct Payment {
     pub receipt: Receipt,
     /// Refund number, used if the payment must be refunded.
     pub refund_no: String,
+    /// Customer who has paid, if the gateway reports one. It is never stored.
+    pub payer: Option<PayerId>,
+    /// True if an operator has accepted the payment. It then need not wait for the pause after a failed call of a hook.
+    pub is_accepted: bool,
 }
 
 impl Payment {

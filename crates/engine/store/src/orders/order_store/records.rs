@@ -43,6 +43,10 @@ pub trait PaymentRecords: Send + Sync {
     /// Stores a payment of a waiting order, and schedules a [recordable](EarlyQuery::is_recordable) query for it.
     /// Returns the time until then, which the shop's own callback has left.
     async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError>;
+
+    /// Returns for each payment of a waiting order whether it must be left to the shop's own callback for now. Those
+    /// that must are passed to [`Self::store_found_payment`].
+    async fn give_head_start(&self, found: &[ReceivedPayment]) -> Result<Vec<bool>, StoreError>;
 }
 
 /// Detection and replacement of timeout messages that were lost or came early.

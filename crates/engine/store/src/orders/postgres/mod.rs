@@ -277,6 +277,11 @@ impl PaymentRecords for PostgresStore {
     async fn store_found_payment(&self, payment: &ReceivedPayment) -> Result<Duration, StoreError> {
         early_queries::store_found(&self.client, &self.with_stored_id(payment)).await
     }
+
+    async fn give_head_start(&self, found: &[ReceivedPayment]) -> Result<Vec<bool>, StoreError> {
+        let found: Vec<_> = found.iter().map(|payment| self.with_stored_id(payment)).collect();
+        early_queries::give_head_start(&self.client, &found).await
+    }
 }
 
 #[async_trait]

@@ -6,7 +6,7 @@ use order::{
     Attempts, Deadline, Decision, GatewayReport, OrderId, OrderStatus, ParkReason, PaymentFacts, Receipt, Retry,
     RetryReason, Verdict, decide,
 };
-use store::orders::{CloseRequest, LoadedOrder};
+use store::orders::{CloseRequest, LoadedOrder, Payment};
 use support::plural::counted;
 use time::OffsetDateTime;
 
@@ -109,8 +109,18 @@ impl OrderPlanner<'_> {
             return;
         }
 
-        let payment = payment_of(self.id, &trade.gateway, &trade.trade_no, receipt.clone());
-        self.plan.pay.push(payment);
+        let mut responses = self.responses.iter();
+        let response = responses.find(|response| response.query.payment.is_of_trade(trade));
+
+        if self.order.facts.status == OrderStatus::Pending && self.source != OrderSource::Notification {
+            self.plan
+                .found
+                .extend(response.and_then(|response| response.received_payment()));
+        }
+        self.plan.pay.push(Payment {
+            payer: response.and_then(|response| response.observed.payer.clone()),
+            ..payment_of(self.id, &trade.gateway, &trade.trade_no, receipt.clone())
+        });
     }
 
     /// Queries these trades, or hands the order over to a resolver that queries gateways.

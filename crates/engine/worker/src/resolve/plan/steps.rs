@@ -1,7 +1,7 @@
 //! The steps that planning collects for a batch.
 
 use order::{OrderId, ParkReason};
-use store::orders::{CloseRequest, Payment, TradeClose, TradeNote, UnmatchedPayment};
+use store::orders::{CloseRequest, Payment, ReceivedPayment, TradeClose, TradeNote, UnmatchedPayment};
 
 use super::trade_rules::AfterClose;
 use crate::gateway::trade_response::TradeQuery;
@@ -18,6 +18,8 @@ pub(crate) struct Plan {
     pub(crate) late_by_design: Vec<OrderId>,
     /// Payments to record.
     pub(crate) pay: Vec<Payment>,
+    /// Payments in `pay` that a query has found for a waiting order. The shop's own callback may be recording them.
+    pub(crate) found: Vec<ReceivedPayment>,
     /// States of unpaid trades to record.
     pub(crate) notes: Vec<TradeNote>,
     /// Payments that cannot be credited to their order, for example because the amount is wrong.

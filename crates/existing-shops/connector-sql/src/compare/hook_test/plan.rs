@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use connector::{Hook, HookAction, HookTest, HookTestRequest};
+use connector::{Hook, HookAction, HookTest, HookTestRequest, KnownTrade};
 use order::{Deadline, Money, OrderId, Receipt};
-use shop_types::{ShopStatus, Trade};
+use shop_types::ShopStatus;
 use support::finding::{Code, Finding};
 use time::{Duration, OffsetDateTime};
 
@@ -43,8 +43,7 @@ pub(super) struct NamedOrder {
     pub(super) id: OrderId,
     pub(super) amount: Money,
     status: ShopStatus,
-    /// Trade for the receipt of a payment.
-    trade: Option<Trade>,
+    trades: Vec<KnownTrade>,
 }
 
 impl Plan {
@@ -120,7 +119,7 @@ impl Plan {
             self.add_close(HookTest::CloseOfPaid, hook, paid);
         }
         if let Some(hook) = &hooks.payment {
-            cancelled.sort_by_key(|order| order.trade.is_none());
+            cancelled.sort_by_key(|order| order.trades.is_empty());
             self.add_payment(HookTest::PaymentOfCancelled, hook, cancelled.first().copied())?;
         }
 
@@ -136,7 +135,7 @@ impl Plan {
         // Each test has another deadline, and thus another request ID, so that it tests the check of the status even
         // if the hook drops duplicates.
         let deadline = Deadline::at(self.start + Duration::SECOND * test as u8);
-        self.add(test, hook, order, HookAction::Close(deadline));
+        self.add(test, hook, order, HookAction::Close(deadline, order.trades.clone()));
     }
 
     fn add_payment(&mut self, test: HookTest, hook: &Arc<dyn Hook>, order: Option<&NamedOrder>) -> Result<(), Stop> {
@@ -146,7 +145,7 @@ impl Plan {
         };
 
         // A hook may ignore an unknown trade, so a made-up one would prove nothing.
-        let Some(trade) = order.trade.clone() else {
+        let Some(KnownTrade { trade, .. }) = order.trades.iter().max_by_key(|known| known.is_checked).cloned() else {
             let advice = "start its payment in the shop without completing it, and check `trades` under [orders]";
             return Err(unsuitable(&order.id, "has no trade to test a payment with", advice));
         };
@@ -160,7 +159,7 @@ impl Plan {
             combined: false,
         };
 
-        self.add(test, hook, order, HookAction::Pay(trade, receipt));
+        self.add(test, hook, order, HookAction::Pay(trade, receipt, None));
         Ok(())
     }
 
@@ -229,12 +228,11 @@ impl NamedOrder {
             return Err(unsuitable(id, &problem, "name orders that each have their own payment"));
         }
 
-        let is_queried = |trade: &&Trade| !snapshot.unqueried_gateways.contains(&trade.gateway);
         Ok(Self {
             id: id.clone(),
             amount: order.amount.clone(),
             status: order.status,
-            trade: order.trades().max_by_key(is_queried).cloned(),
+            trades: KnownTrade::all_of(order, &snapshot.unqueried_gateways),
         })
     }
 }

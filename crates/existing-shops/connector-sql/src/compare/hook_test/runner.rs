@@ -51,7 +51,7 @@ impl Run<'_> {
         match self.response {
             HookResponse::Unknown(_) => true,
             HookResponse::Accepted(_) => self.step.settles() && !has_ended(self.row.as_ref()),
-            HookResponse::Failed(_) => false,
+            HookResponse::Postponed(_) | HookResponse::Failed(_) => false,
         }
     }
 }
@@ -226,12 +226,14 @@ impl Runner<'_> {
 }
 
 async fn call(step: &Step) -> HookResponse {
-    let send = || step.hook.call(&step.order.id, &step.action);
+    let send = || step.hook.call(&step.order.id, &step.action, step.hook.timeout());
     if step.test != HookTest::ConcurrentCloses {
         return send().await;
     }
 
     match tokio::join!(send(), send()) {
+        // A hook may postpone the call that finds the order locked.
+        (HookResponse::Postponed(_), other) | (other, HookResponse::Postponed(_)) => other,
         (HookResponse::Accepted(_), worse) | (_, worse @ HookResponse::Unknown(_)) | (worse, _) => worse,
     }
 }

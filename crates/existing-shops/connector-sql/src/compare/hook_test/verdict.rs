@@ -2,7 +2,7 @@
 
 use connector::{HookAction, HookResponse, HookTest, HookTestChanges, HookTestReport, HookTestResult};
 use shop_file::{ShopFile, TableName};
-use shop_types::ShopStatus;
+use shop_types::{GatewayName, ShopStatus};
 use support::finding::{Code, Finding};
 use support::plural::counted;
 
@@ -201,6 +201,11 @@ fn require_response(run: &Run<'_>) -> Result<(), Finding> {
 
     match &run.response {
         HookResponse::Accepted(_) => Ok(()),
+        HookResponse::Postponed(_) => Err(step.finding(
+            Code::HookNotTested,
+            format!("{call} was postponed"),
+            "name orders for which the hook does not return `later`",
+        )),
         HookResponse::Failed(cause) => {
             let advice = match step.test {
                 HookTest::Close => "look for the error in the shop's log",
@@ -245,24 +250,33 @@ fn require_status(run: &Run<'_>) -> Result<(), Finding> {
     Err(step.finding(Code::HookTestFailed, problem, advice))
 }
 
-/// Requires that `paid_with` names the payment, as a worker does after its call.
+/// Requires that `paid_with` names the payment, as a worker does after its call. A worker also knows the IDs that the
+/// gateway reports, such as that of Stripe's charge, but the made-up payment has none.
 fn require_receipt(run: &Run<'_>) -> Result<String, Finding> {
     let paid = describe_status(run);
-    let is_sent = |number: &String| match &run.step.action {
-        HookAction::Pay(trade, receipt) => [&receipt.transaction_id, &trade.trade_no].contains(&number),
-        HookAction::Close(_) => false,
+    let HookAction::Pay(trade, receipt, _) = &run.step.action else {
+        return Ok(paid);
     };
 
-    let (code, problem) = match &run.paid_with {
-        Some(number) if is_sent(number) => return Ok(format!("{paid}, and `paid_with` names the payment")),
+    let store = "make the hook store the receipt's `transaction_id` or `trade_no` there, or correct `paid_with`";
+    let (code, problem, advice) = match &run.paid_with {
+        Some(number) if [&receipt.transaction_id, &trade.trade_no].contains(&number) => {
+            return Ok(format!("{paid}, and `paid_with` names the payment"));
+        }
+        Some(number) if GatewayName::may_name_payment(&trade.gateway, number) => (
+            Code::HookNotTested,
+            format!("{paid}, but `paid_with` is `{number}`, which only the gateway could match with the payment"),
+            "pay an order at the gateway with the shop's webhook off, and check that Overdue records it without an \
+             entry for an operator",
+        ),
         Some(number) => (
             Code::HookTestFailed,
             format!("{paid}, but `paid_with` is `{number}`, so every recovered payment would need an operator"),
+            store,
         ),
-        None => (Code::HookNotTested, format!("{paid}, but `paid_with` is empty")),
+        None => (Code::HookNotTested, format!("{paid}, but `paid_with` is empty"), store),
     };
 
-    let advice = "make the hook store the receipt's `transaction_id` or `trade_no` there, or correct `paid_with`";
     Err(run.step.finding(code, problem, advice))
 }
 

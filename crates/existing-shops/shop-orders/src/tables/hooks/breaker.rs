@@ -89,7 +89,7 @@ mod tests {
     fn job(failed_at: Option<Instant>) -> Job {
         Job {
             failed_at,
-            ..Job::new(Vec::new(), HookAction::Close(Deadline::NEVER), None)
+            ..Job::new(Vec::new(), HookAction::Close(Deadline::NEVER, Vec::new()), None)
         }
     }
 

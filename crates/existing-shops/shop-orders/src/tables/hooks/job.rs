@@ -1,11 +1,11 @@
 //! The work for one order, or for orders that share their trades.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use connector::{HookAction, OrderError};
 use order::{Deadline, OrderId};
 use shop_types::{Revision, ShopOrder, ShopStatus};
-use store::orders::remote::HookClaim;
+use store::orders::remote::{HookClaim, LastCall};
 use time::OffsetDateTime;
 
 use crate::tables::reading::Orders;
@@ -20,6 +20,10 @@ pub(super) struct Job {
     pub(super) revision: Option<Revision>,
     /// Start of the last call, if that has failed.
     pub(super) failed_at: Option<Instant>,
+    /// Last call for the first order, if it has not succeeded.
+    pub(super) last: Option<LastCall>,
+    /// True if an operator has requested the job, so that it does not wait for the pause after a failure.
+    pub(super) is_urgent: bool,
 }
 
 /// Job whose orders are claimed, and were then found waiting.
@@ -42,6 +46,12 @@ pub(super) enum HookOutcome {
     Unfinished,
     /// Like `Unfinished`, for a call so old that its order is read less often.
     Stalled,
+    /// The hook has requested another call after this time.
+    Postponed(Duration),
+    /// The hook has postponed the order for too long. The string describes that.
+    PostponedTooLong(String),
+    /// The next call is due after this time, because the last one has failed for this reason.
+    Paused(Duration, String),
     /// The hook fails for this reason, possibly for all orders.
     HookFailed(String),
     /// The call has failed again for this reason, although other orders have succeeded in between.
@@ -56,21 +66,28 @@ impl Job {
             action,
             revision,
             failed_at: None,
+            last: None,
+            is_urgent: false,
         }
     }
 
     /// Returns the deadline of a close.
     pub(super) fn deadline(&self) -> Option<Deadline> {
         match self.action {
-            HookAction::Close(deadline) => Some(deadline),
+            HookAction::Close(deadline, _) => Some(deadline),
             HookAction::Pay(..) => None,
         }
+    }
+
+    /// Returns the last call if this job repeats it. The counts start over with another action or deadline.
+    pub(super) fn previous(&self) -> Option<&LastCall> {
+        self.last.as_ref().filter(|last| last.deadline == self.deadline())
     }
 
     /// Returns the status that the hook must produce.
     pub(super) fn target(&self) -> ShopStatus {
         match self.action {
-            HookAction::Close(_) => ShopStatus::Closed,
+            HookAction::Close(..) => ShopStatus::Closed,
             HookAction::Pay(..) => ShopStatus::Paid,
         }
     }
@@ -86,6 +103,14 @@ impl Job {
 }
 
 impl ClaimedJob {
+    /// Returns true if the order of a close still waits, but has another revision than before the call.
+    pub(super) fn has_changed(&self, orders: &Orders) -> bool {
+        let order = valid(orders, &self.job.ids[0]).filter(|order| order.status == ShopStatus::Pending);
+        let revisions = order.map(|order| &order.revision).zip(self.job.revision.as_ref());
+
+        revisions.is_some_and(|(after, before)| after != before)
+    }
+
     /// Returns the job for the orders that still wait after a successful call, or `None` if a close must start over
     /// because they have changed.
     pub(super) fn continuation(&self, waiting: &[OrderId], orders: &Orders) -> Option<Job> {

@@ -1,21 +1,26 @@
 //! Closes and pays orders through the shop's hooks. A `Job` is the work for orders that share their trades. `starter`
-//! claims and reads the orders and sends the requests, while `verifier` reads them again and takes each result from the
-//! rows. `breaker` pauses a failing hook, and `requests` translates for the table backend.
+//! claims and reads the orders and begins each `call`, while `verifier` reads them again and takes each result from the
+//! rows. After a failure, `pauses` delays the order, `breaker` the whole hook, and `doubts` involves an operator.
+//! `requests` translates for the table backend.
 //!
 //! No lock is held at the shop. A claim in `hook_calls` expires by time, because the shop's code outlives a caller that
 //! dies. If the row changes after the batch has ended, a sync records the close from its note, as after a crash.
-//! `search/hook_review.rs` reports orders that end up both cancelled and paid.
+//! `search/hook_review.rs` reports orders that are in doubt, or end up both cancelled and paid.
 
 mod breaker;
+mod call;
+mod doubts;
 mod job;
+mod pauses;
 mod requests;
 mod session;
 mod starter;
+mod unsettled;
 mod verifier;
 
 use std::sync::Arc;
 
-use connector::Hooks;
+use connector::{HookAction, Hooks};
 use tokio::sync::Semaphore;
 
 pub(super) use self::requests::{PaymentAttempts, hold_back};
@@ -34,11 +39,11 @@ impl ShopHooks {
     #[must_use]
     pub fn new(hooks: Hooks, calls_in_flight_max: usize) -> Self {
         let slots = Arc::new(Semaphore::new(calls_in_flight_max));
-        let endpoint = |hook| Arc::new(Endpoint::new(hook, Arc::clone(&slots)));
+        let endpoint = |hook, action| Arc::new(Endpoint::new(hook, action, Arc::clone(&slots)));
 
         Self {
-            close: hooks.close.map(endpoint),
-            payment: hooks.payment.map(endpoint),
+            close: hooks.close.map(|hook| endpoint(hook, HookAction::CLOSE)),
+            payment: hooks.payment.map(|hook| endpoint(hook, HookAction::PAY)),
         }
     }
 

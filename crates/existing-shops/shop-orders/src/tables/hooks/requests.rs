@@ -60,7 +60,9 @@ impl<'a> HookSession<'a> {
         let mut jobs = Vec::new();
         for (revision, group) in groups {
             let ids = group.iter().map(|request| request.id.clone()).collect();
-            jobs.push(Job::new(ids, HookAction::Close(group[0].deadline), Some(revision)));
+            // The trades are added when the order is read before its call.
+            let action = HookAction::Close(group[0].deadline, Vec::new());
+            jobs.push(Job::new(ids, action, Some(revision)));
         }
 
         self.guard = Some(guard);
@@ -88,22 +90,24 @@ impl<'a> HookSession<'a> {
         payments.retain(|payment| !attempts.contains_key(&payment.id));
 
         let (jobs, trades) = payment_jobs(&payments, orders);
+        let calls = self.calls;
         let mut outcomes = self.run(jobs).await?;
 
         for payment @ Payment { id, .. } in payments {
             let is_this_payment = trades.get(id) == Some(&trade_of(payment));
+            let outcome = outcomes.remove(id).filter(|_| is_this_payment);
 
-            attempts.insert(
-                id.clone(),
-                payment_result(outcomes.remove(id).filter(|_| is_this_payment)),
-            );
+            if let Some(HookOutcome::Postponed(pause)) = outcome {
+                calls.postpone_payment(payment, pause).await?;
+            }
+            attempts.insert(id.clone(), payment_result(outcome));
         }
         Ok(attempts)
     }
 
     /// Runs jobs that have no order in common. Orders that have not had their turn have no outcome.
     async fn run(self, jobs: Vec<Job>) -> Result<HashMap<OrderId, HookOutcome>, StoreError> {
-        let mut jobs = self.without_held(jobs).await?;
+        let mut jobs = self.without_waiting(jobs).await?;
 
         while !jobs.is_empty() {
             let (sender, receiver) = unbounded_channel();
@@ -121,29 +125,42 @@ impl<'a> HookSession<'a> {
         Ok(self.outcomes.into_inner())
     }
 
-    /// Returns the jobs that no call holds. Those that have failed come last and take turns, so that each gets a probe.
-    async fn without_held(&self, mut jobs: Vec<Job>) -> Result<Vec<Job>, StoreError> {
+    /// Returns the jobs that may start. Those that have failed come last and take turns, so that each gets a probe.
+    async fn without_waiting(&self, mut jobs: Vec<Job>) -> Result<Vec<Job>, StoreError> {
         let ids: Vec<&OrderId> = jobs.iter().flat_map(|job| &job.ids).collect();
-        let last = self.calls.last(&ids).await?;
+        let mut last_calls = self.calls.last(&ids).await?;
         let now = Instant::now();
 
         jobs.retain_mut(|job| {
-            let Some(call) = last.get(&job.ids[0]) else { return true };
-            if call.is_held {
-                let outcome = if call.age > STALLED_AFTER {
-                    HookOutcome::Stalled
-                } else {
-                    HookOutcome::Unfinished
-                };
-                self.set_outcome(&job.ids, &outcome);
-            }
+            job.last = last_calls.remove(&job.ids[0]);
+            let failure = job.last.as_ref().filter(|last| last.error.is_some());
+            job.failed_at = failure.map(|last| now.checked_sub(last.age).unwrap_or(now));
 
-            job.failed_at = call.error.is_some().then(|| now.checked_sub(call.age).unwrap_or(now));
-            !call.is_held
+            let outcome = self.outcome_while_waiting(job);
+            outcome.inspect(|outcome| self.set_outcome(&job.ids, outcome)).is_none()
         });
 
         jobs.sort_by_key(|job| (job.failed_at, job.deadline()));
         Ok(jobs)
+    }
+
+    /// Returns the outcome of a job that its last call still holds, or that is in the pause after that call.
+    fn outcome_while_waiting(&self, job: &Job) -> Option<HookOutcome> {
+        match job.last.as_ref()? {
+            last if last.is_held && last.age > STALLED_AFTER => return Some(HookOutcome::Stalled),
+            last if last.is_held => return Some(HookOutcome::Unfinished),
+            _ => {}
+        }
+
+        let last = job.previous().filter(|last| !last.pause_left.is_zero())?;
+        let Some(error) = &last.error else {
+            return Some(HookOutcome::Postponed(last.pause_left));
+        };
+
+        // A failure during an outage shows nothing about the order, so its pause ends once other orders succeed.
+        let has_outage_ended =
+            !last.is_order_at_fault && last.age > STALLED_AFTER && self.endpoint.breaker.lock().blames(job);
+        (!job.is_urgent && !has_outage_ended).then(|| HookOutcome::Paused(last.pause_left, error.clone()))
     }
 }
 
@@ -153,6 +170,8 @@ fn close_result(outcome: Option<HookOutcome>) -> CloseResult {
         Some(HookOutcome::Changed) => Err(OrderError::Changed),
         Some(HookOutcome::Unfinished) => Err(OrderError::Unfinished),
         Some(HookOutcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
+        Some(HookOutcome::Postponed(pause) | HookOutcome::Paused(pause, _)) => Err(OrderError::Postponed(pause)),
+        Some(HookOutcome::PostponedTooLong(error)) => Err(OrderError::Rejected(error)),
         Some(HookOutcome::HookFailed(error)) => Err(OrderError::Later(error)),
         Some(HookOutcome::OrderFailed(error)) => Err(OrderError::Blocked(error)),
         None => Err(OrderError::Skipped),
@@ -162,7 +181,13 @@ fn close_result(outcome: Option<HookOutcome>) -> CloseResult {
 fn payment_result(outcome: Option<HookOutcome>) -> Result<ShopRecord, OrderError> {
     match outcome {
         Some(HookOutcome::Done(_)) => Ok(ShopRecord::Accepted),
-        Some(HookOutcome::HookFailed(error) | HookOutcome::OrderFailed(error)) => Ok(ShopRecord::Failed(error)),
+        Some(
+            HookOutcome::HookFailed(error)
+            | HookOutcome::OrderFailed(error)
+            | HookOutcome::Paused(_, error)
+            | HookOutcome::PostponedTooLong(error),
+        ) => Ok(ShopRecord::Failed(error)),
+        Some(HookOutcome::Postponed(pause)) => Err(OrderError::Postponed(pause)),
         Some(HookOutcome::Unfinished) => Err(OrderError::Unfinished),
         Some(HookOutcome::Stalled) => Err(OrderError::Later(OrderError::Unfinished.to_string())),
         Some(HookOutcome::Changed) | None => Err(OrderError::Skipped),
@@ -193,8 +218,11 @@ fn payment_jobs(payments: &[&Payment], orders: &Orders) -> (Vec<Job>, HashMap<Or
         }
 
         trades.extend(ids.iter().map(|&id| (id.clone(), trade.clone())));
-        let action = HookAction::Pay(trade, payment.receipt.clone());
-        jobs.push(Job::new(ids.into_iter().cloned().collect(), action, None));
+        let action = HookAction::Pay(trade, payment.receipt.clone(), payment.payer.clone());
+        jobs.push(Job {
+            is_urgent: payment.is_accepted,
+            ..Job::new(ids.into_iter().cloned().collect(), action, None)
+        });
     }
 
     (jobs, trades)

@@ -4,19 +4,22 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use connector::{CloseGuard, Connector, Hook, HookResponse};
+use connector::{CloseGuard, Connector, Hook, HookAction, HookResponse};
 use order::OrderId;
 use parking_lot::Mutex;
-use store::orders::remote::{CallEnd, HookCalls, HookClaim};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use store::StoreError;
+use store::orders::remote::{CallEnd, Doubt, HookCalls, HookClaim, Pause};
+use tokio::sync::Semaphore;
 use trace::Throttle;
 
 use super::breaker::Breaker;
-use super::job::{ClaimedJob, HookOutcome};
+use super::job::{HookOutcome, Job};
 
 /// Hook for one action.
 pub(crate) struct Endpoint {
     pub(super) hook: Arc<dyn Hook>,
+    /// Value of `action` in its requests.
+    pub(super) action: &'static str,
     /// Permits for calls, which both actions share.
     pub(super) slots: Arc<Semaphore>,
     pub(super) breaker: Mutex<Breaker>,
@@ -33,44 +36,36 @@ pub(crate) struct HookSession<'a> {
     pub(super) outcomes: Mutex<HashMap<OrderId, HookOutcome>>,
 }
 
-/// Request that has ended, and whose result has yet to be read from the shop's database.
-pub(super) struct Call {
-    pub(super) claimed: ClaimedJob,
-    pub(super) response: HookResponse,
-    pub(super) ended_at: Instant,
-    /// Slot of a call that may still be running, which counts against the limit while its result is awaited.
-    _slot: Option<OwnedSemaphorePermit>,
+/// Results of calls that have yet to be stored.
+#[derive(Default)]
+pub(super) struct Endings {
+    pub(super) claims: Vec<(HookClaim, CallEnd, Option<Pause>)>,
+    pub(super) doubts: Vec<(HookClaim, Option<Doubt>)>,
 }
 
 impl Endpoint {
-    pub(super) fn new(hook: Arc<dyn Hook>, slots: Arc<Semaphore>) -> Self {
+    pub(super) fn new(hook: Arc<dyn Hook>, action: &'static str, slots: Arc<Semaphore>) -> Self {
         Self {
             hook,
+            action,
             slots,
             breaker: Mutex::default(),
             warnings: Throttle::default(),
         }
     }
 
-    /// Calls the hook for the job's first order, and updates the circuit breaker.
-    pub(super) async fn call(&self, claimed: ClaimedJob, slot: OwnedSemaphorePermit) -> Call {
-        let job = &claimed.job;
-        let response = self.hook.call(&job.ids[0], &job.action).await;
-        let ended_at = Instant::now();
-
-        match &response {
-            HookResponse::Accepted(_) => self.breaker.lock().record_response(),
-            failure => self
-                .breaker
-                .lock()
-                .record_failure(job, self.describe(failure), ended_at),
+    /// Updates the circuit breaker.
+    pub(super) fn record_response(&self, job: &Job, response: &HookResponse) {
+        let mut breaker = self.breaker.lock();
+        match response {
+            HookResponse::Accepted(_) | HookResponse::Postponed(_) => breaker.record_response(),
+            failure => breaker.record_failure(job, self.describe(failure), Instant::now()),
         }
+    }
 
-        Call {
-            _slot: matches!(response, HookResponse::Unknown(_)).then_some(slot),
-            claimed,
-            response,
-            ended_at,
+    pub(super) fn warn_of_lost_results(&self, error: &StoreError) {
+        if let Some(more) = self.warnings.lets_through("claims") {
+            tracing::warn!(%error, more, "the results of calls of the shop's hook cannot be stored");
         }
     }
 
@@ -78,6 +73,7 @@ impl Endpoint {
         let address = self.hook.address();
         match response {
             HookResponse::Accepted(status) => format!("the hook at {address} returned {status}"),
+            HookResponse::Postponed(_) => format!("the hook at {address} returned `later`"),
             HookResponse::Failed(cause) | HookResponse::Unknown(cause) => {
                 format!("the hook at {address} failed: {cause}")
             }
@@ -102,15 +98,32 @@ impl<'a> HookSession<'a> {
         outcomes.extend(ids.iter().map(|id| (id.clone(), outcome.clone())));
     }
 
-    /// Ends claims. A failure only delays their orders, as a crash would.
-    pub(super) async fn end_claims(&self, ends: &[(HookClaim, CallEnd)]) {
-        match self.calls.end(ends).await {
+    /// Returns true if the shop file promises that a failed call leaves no changes behind.
+    pub(super) fn is_atomic(&self) -> bool {
+        let profile = self.connector.profile();
+        match self.endpoint.action {
+            HookAction::CLOSE => profile.is_close_atomic,
+            _ => profile.is_payment_atomic,
+        }
+    }
+
+    /// Ends claims. A failure has the effect of a crash: it delays their orders, and leaves their calls in doubt.
+    pub(super) async fn end_claims(&self, Endings { claims, mut doubts }: Endings) {
+        if claims.is_empty() {
+            return;
+        }
+
+        match self.calls.end(&claims).await {
             Ok(overtaken) => self.set_outcome(&overtaken, &HookOutcome::Changed),
-            Err(error) => {
-                if let Some(more) = self.endpoint.warnings.lets_through("claims") {
-                    tracing::warn!(%error, more, "the results of calls of the shop's hook cannot be stored");
-                }
-            }
+            Err(error) => self.endpoint.warn_of_lost_results(&error),
+        }
+
+        // The calls of an atomic hook have no rows to delete.
+        doubts.retain(|(_, doubt)| doubt.is_some() || !self.is_atomic());
+        if !doubts.is_empty()
+            && let Err(error) = self.calls.record_doubts(self.endpoint.action, &doubts).await
+        {
+            self.endpoint.warn_of_lost_results(&error);
         }
     }
 }

@@ -5,14 +5,16 @@ use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use connector::{HookAction, KnownTrade};
 use order::OrderId;
 use store::StoreError;
-use store::orders::remote::{CallEnd, HookClaim};
+use store::orders::remote::{CallEnd, ClaimTerms, HookClaim};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::UnboundedSender;
 
+use super::call::{Call, Request};
 use super::job::{ClaimedJob, HookOutcome, Job, valid};
-use super::session::{Call, HookSession};
+use super::session::{Endings, HookSession};
 use crate::tables::errors::store_error;
 use crate::tables::reading::Orders;
 
@@ -100,7 +102,13 @@ impl<'a> Starter<'a> {
             .iter()
             .flat_map(|job| job.ids.iter().map(|id| (id, job.deadline())))
             .collect();
-        let mut claims = session.calls.claim(&wanted, session.endpoint.hook.timeout()).await?;
+        let last_calls: Vec<_> = jobs.iter().flat_map(|job| &job.last).map(|last| &last.claim).collect();
+        let terms = ClaimTerms {
+            timeout: session.endpoint.hook.timeout(),
+            is_atomic: session.is_atomic(),
+            skipped_pauses: &last_calls,
+        };
+        let mut claims = session.calls.claim(&wanted, terms).await?;
 
         let ids: Vec<OrderId> = claims.keys().cloned().collect();
         let (orders, outdated) = match self.read(&ids).await {
@@ -113,12 +121,15 @@ impl<'a> Starter<'a> {
         };
 
         let mut claimed = Vec::new();
-        for job in jobs {
+        for mut job in jobs {
             if !job.ids.iter().all(|id| claims.contains_key(id)) {
                 session.set_outcome(&job.ids, &HookOutcome::Unfinished);
             } else if !job.is_current(&orders) || job.ids.iter().any(|id| outdated.contains(id)) {
                 session.set_outcome(&job.ids, &HookOutcome::Changed);
             } else {
+                if let (HookAction::Close(_, trades), Some(order)) = (&mut job.action, valid(&orders, &job.ids[0])) {
+                    *trades = KnownTrade::all_of(order, &session.connector.profile().unqueried_gateways);
+                }
                 claimed.push(ClaimedJob {
                     claims: job.ids.iter().filter_map(|id| claims.remove(id)).collect(),
                     before: job.ids.iter().filter_map(|id| valid(&orders, id)).cloned().collect(),
@@ -170,21 +181,25 @@ impl<'a> Starter<'a> {
 
     /// A call has a task of its own, so that it is not broken off if the batch is dropped.
     fn spawn_call(&mut self, claimed: ClaimedJob, slot: OwnedSemaphorePermit) {
-        let endpoint = Arc::clone(self.session.endpoint);
-        let verifier = self.verifier.clone();
-        self.starts.push_back(Instant::now());
+        let request = Request {
+            endpoint: Arc::clone(self.session.endpoint),
+            calls: self.session.calls.clone(),
+            is_atomic: self.session.is_atomic(),
+            claimed,
+            slot,
+        };
 
-        tokio::spawn(async move {
-            // Without a verifier, the claims expire as after a crash.
-            let _ = verifier.send(endpoint.call(claimed, slot).await);
-        });
+        self.starts.push_back(Instant::now());
+        tokio::spawn(request.send(self.verifier.clone()));
     }
 
     async fn release_unused(&mut self) {
-        let ends: Vec<_> = std::mem::take(&mut self.unused)
-            .into_iter()
-            .map(|claim| (claim, CallEnd::NotSent))
-            .collect();
-        self.session.end_claims(&ends).await;
+        let mut endings = Endings::default();
+        for claim in self.unused.drain(..) {
+            endings.doubts.push((claim.clone(), None));
+            endings.claims.push((claim, CallEnd::NotSent, None));
+        }
+
+        self.session.end_claims(endings).await;
     }
 }

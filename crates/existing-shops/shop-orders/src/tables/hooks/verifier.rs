@@ -5,12 +5,14 @@ use std::time::{Duration, Instant};
 use connector::HookResponse;
 use order::OrderId;
 use shop_types::ShopStatus;
-use store::orders::remote::{CallEnd, HookClaim};
+use store::orders::remote::{CallEnd, Doubt, HookClaim, ReportIf};
 use time::OffsetDateTime;
 use tokio::sync::mpsc::UnboundedReceiver;
 
+use super::call::Call;
 use super::job::{HookOutcome, Job, status_of, valid};
-use super::session::{Call, HookSession};
+use super::session::{Endings, HookSession};
+use super::unsettled::{Ending, unsettled};
 use crate::tables::reading::Orders;
 
 /// Time after a call for which the batch waits for its order to change. A sync records later changes.
@@ -26,8 +28,7 @@ pub(super) struct Verifier<'a> {
     session: &'a HookSession<'a>,
     /// Calls without a result.
     open: Vec<Call>,
-    /// Ends of claims that have yet to be stored.
-    ends: Vec<(HookClaim, CallEnd)>,
+    endings: Endings,
     continuations: Vec<Job>,
 }
 
@@ -36,7 +37,7 @@ impl<'a> Verifier<'a> {
         Self {
             session,
             open: Vec::new(),
-            ends: Vec::new(),
+            endings: Endings::default(),
             continuations: Vec::new(),
         }
     }
@@ -55,7 +56,7 @@ impl<'a> Verifier<'a> {
             self.read_results().await;
             pause = (started.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, WAIT_MAX);
 
-            self.session.end_claims(&std::mem::take(&mut self.ends)).await;
+            self.session.end_claims(std::mem::take(&mut self.endings)).await;
         }
     }
 
@@ -87,8 +88,10 @@ impl<'a> Verifier<'a> {
                 Ok((now, orders)) if !may_wait || is_conclusive(&call, orders) => self.conclude(call, orders, *now),
                 Err(error) if !may_wait => {
                     let reason = format!("the order cannot be read after the call of the hook: {error}");
+                    self.endings.doubts.extend(call.doubts);
                     for claim in call.claimed.claims {
-                        self.end(claim, CallEnd::Unknown(Some(reason.clone())), &HookOutcome::Unfinished);
+                        let end = CallEnd::Unknown(Some(reason.clone()));
+                        self.end(claim, (end, None, HookOutcome::Unfinished));
                     }
                 }
                 _ => self.open.push(call),
@@ -99,8 +102,9 @@ impl<'a> Verifier<'a> {
     /// Ends all claims of a call.
     fn conclude(&mut self, mut call: Call, orders: &Orders, now: OffsetDateTime) {
         let claims = std::mem::take(&mut call.claimed.claims);
+        let doubts = std::mem::take(&mut call.doubts);
         let job = &call.claimed.job;
-        let is_done = |id| {
+        let is_done = |id: &OrderId| {
             valid(orders, id).is_some_and(|order| order.status == job.target() && !order.row.is_paid_and_cancelled)
         };
 
@@ -114,23 +118,30 @@ impl<'a> Verifier<'a> {
                 .record_done(may_run, Instant::now());
         }
 
+        // A hook leaves an order alone if that has changed since it was read, as when it has a new trade.
+        let is_declined = matches!(call.response, HookResponse::Accepted(_)) && call.claimed.has_changed(orders);
+        for (claim, doubt) in doubts {
+            let doubt = doubt.and_then(|doubt| with_known_status(doubt, is_done(&claim.id), is_declined));
+            self.endings.doubts.push((claim, doubt));
+        }
+
         let mut next = Vec::new();
         for (id, claim) in job.ids.iter().zip(claims) {
-            let (end, outcome) = match status_of(orders, id) {
-                _ if is_done(id) => (CallEnd::Done, HookOutcome::Done(now)),
+            let ending = match status_of(orders, id) {
+                _ if is_done(id) => (CallEnd::Done, None, HookOutcome::Done(now)),
                 // The order stays held, so that it is reviewed in case the hook has ignored its status.
-                Some(ShopStatus::Paid | ShopStatus::Closed) => (CallEnd::Overtaken, HookOutcome::Changed),
-                Some(ShopStatus::Pending) if has_succeeded && may_run => {
-                    (CallEnd::Unknown(None), HookOutcome::Unfinished)
-                }
-                Some(ShopStatus::Pending) if has_succeeded => {
+                Some(ShopStatus::Paid | ShopStatus::Closed) => (CallEnd::Overtaken, None, HookOutcome::Changed),
+                Some(ShopStatus::Pending) if has_succeeded && !may_run => {
                     next.push(id.clone());
-                    self.ends.push((claim, CallEnd::NotSent));
+                    self.endings.claims.push((claim, CallEnd::NotSent, None));
                     continue;
                 }
-                _ => self.failure(&call, id, orders),
+                Some(ShopStatus::Pending) if has_succeeded || is_declined => {
+                    (CallEnd::Unknown(None), None, HookOutcome::Unfinished)
+                }
+                _ => unsettled(self.session.endpoint, &call, id, orders),
             };
-            self.end(claim, end, &outcome);
+            self.end(claim, ending);
         }
 
         if !next.is_empty() {
@@ -138,66 +149,28 @@ impl<'a> Verifier<'a> {
         }
     }
 
-    /// Logs and returns the result for an order that has not reached its status.
-    fn failure(&self, call: &Call, id: &OrderId, orders: &Orders) -> (CallEnd, HookOutcome) {
-        let endpoint = self.session.endpoint;
-        let job = &call.claimed.job;
-
-        let mut error = endpoint.describe(&call.response);
-        if matches!(call.response, HookResponse::Accepted(_)) {
-            error += &match orders.get(id) {
-                Some(Ok(order)) if order.status == ShopStatus::Pending => ", but the order still waits".to_owned(),
-                Some(Ok(_)) => format!(", but the order meets neither `waiting` nor `{}`", job.target().class()),
-                Some(Err(problem)) => format!(", but {problem}"),
-                None => ", but the order has disappeared".to_owned(),
-            };
-
-            // The first time, a slow job may be the cause.
-            if job.failed_at.is_some() {
-                endpoint
-                    .breaker
-                    .lock()
-                    .record_failure(job, error.clone(), Instant::now());
-            }
-        }
-
-        let has_ended = matches!(call.response, HookResponse::Failed(_));
-        let outcome = if !has_ended && job.failed_at.is_none() {
-            HookOutcome::Unfinished
-        } else if endpoint.breaker.lock().blames(job) {
-            HookOutcome::OrderFailed(error.clone())
-        } else {
-            HookOutcome::HookFailed(error.clone())
-        };
-
-        if let Some(more) = endpoint.warnings.lets_through(&error) {
-            let action = job.action.name();
-            if matches!(outcome, HookOutcome::Unfinished) {
-                tracing::warn!(order = %id, action, error, more, "the shop's hook has not settled an order yet");
-            } else {
-                tracing::error!(order = %id, action, error, more, "the shop's hook does not settle an order");
-            }
-        }
-
-        // The other orders of the job only wait, so that their first call does not count as a retry.
-        let end = match call.response {
-            HookResponse::Failed(_) if *id != job.ids[0] => CallEnd::NotSent,
-            _ if *id != job.ids[0] => CallEnd::Unknown(None),
-            HookResponse::Accepted(_) => CallEnd::Accepted(error),
-            HookResponse::Failed(_) => CallEnd::Failed(error),
-            HookResponse::Unknown(_) => CallEnd::Unknown(Some(error)),
-        };
-        (end, outcome)
-    }
-
-    fn end(&mut self, claim: HookClaim, end: CallEnd, outcome: &HookOutcome) {
-        self.session.set_outcome(std::slice::from_ref(&claim.id), outcome);
-        self.ends.push((claim, end));
+    fn end(&mut self, claim: HookClaim, (end, pause, outcome): Ending) {
+        self.session.set_outcome(std::slice::from_ref(&claim.id), &outcome);
+        self.endings.claims.push((claim, end, pause));
     }
 }
 
 /// Returns true if waiting would not change the result. An unclassified order may be on its way, as with `cancelling`.
 fn is_conclusive(call: &Call, orders: &Orders) -> bool {
     let status = status_of(orders, &call.claimed.job.ids[0]);
-    matches!(call.response, HookResponse::Failed(_)) || matches!(status, Some(ShopStatus::Paid | ShopStatus::Closed))
+
+    matches!(call.response, HookResponse::Failed(_) | HookResponse::Postponed(_))
+        || matches!(status, Some(ShopStatus::Paid | ShopStatus::Closed))
+}
+
+/// Applies the result of the read to a doubt. Only a job of the shop can still change it.
+fn with_known_status(doubt: Doubt, is_done: bool, is_declined: bool) -> Option<Doubt> {
+    let report_if = match doubt.report_if {
+        ReportIf::Waiting if is_done || is_declined => return None,
+        ReportIf::Ended if !is_done => return None,
+        ReportIf::Waiting => ReportIf::Waiting,
+        ReportIf::Ended | ReportIf::Always => ReportIf::Always,
+    };
+
+    Some(Doubt { report_if, ..doubt })
 }

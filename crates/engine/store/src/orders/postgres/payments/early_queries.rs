@@ -1,4 +1,5 @@
-//! Claims the early queries that are due, and stores the payments that they find.
+//! Claims the early queries that are due. Stores the payments that queries find, and gives the shop's own callback a
+//! head start for them.
 
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use order::OrderId;
 use super::received_payments;
 use crate::StoreError;
 use crate::orders::{EarlyQuery, ReceivedPayment};
-use crate::sql::bigint;
+use crate::sql::{array_of, bigint};
 
 /// Time within which a found payment is expected to be decided. The sweep takes over afterwards, so this must exceed
 /// the delay of `overdue_recordable_at`.
@@ -59,7 +60,35 @@ pub(crate) async fn store_found(client: &Client, payment: &ReceivedPayment) -> R
         .await?;
     received_payments::record(client, std::slice::from_ref(payment), DECISION_WAIT).await?;
 
+    schedule_decision(client, gateway, trade_no, None).await
+}
+
+/// Schedules the decision about a stored payment, after `delay` at the earliest. Returns the time until then.
+pub(crate) async fn schedule_decision(
+    client: &Client,
+    gateway: &str,
+    trade_no: &str,
+    delay: Option<Duration>,
+) -> Result<Duration, StoreError> {
     let schedule = include_str!("found_payment.sql");
-    let wait_s: f64 = client.query_value(schedule, &[gateway, trade_no]).await?;
+    let delay_s = delay.map(|delay| delay.as_secs_f64());
+
+    let wait_s = client.query_value(schedule, &[&gateway, &trade_no, &delay_s]).await?;
     Ok(Duration::from_secs_f64(wait_s))
+}
+
+/// Schedules the decision about those payments that the shop's callback may still be recording.
+/// Returns for each payment whether it must wait.
+pub(crate) async fn give_head_start(client: &Client, found: &[ReceivedPayment]) -> Result<Vec<bool>, StoreError> {
+    let gateways = array_of(found, |payment| &payment.gateway);
+    let numbers = array_of(found, |payment| &payment.trade_no);
+    let rows = client
+        .query(include_str!("head_starts.sql"), &[&gateways, &numbers])
+        .await?;
+
+    let mut must_wait = Vec::new();
+    for (payment, row) in found.iter().zip(rows) {
+        must_wait.push(row.try_get(0)? && !store_found(client, payment).await?.is_zero());
+    }
+    Ok(must_wait)
 }

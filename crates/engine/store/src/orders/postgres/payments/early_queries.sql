@@ -31,7 +31,7 @@ found as materialized (
                        where id = due.order_id limit 1) o on true
     cross join lateral (
         select min(received_at) as received_at,
-               min(overdue_recordable_at(paid_at, received_at)) filter (
+               min(overdue_head_start_end(due.trade_no, paid_at, received_at)) filter (
                    where outcome is null or (outcome, reason) = ('operator', 'undecided')
                       -- A joint payment has paid another of its orders. If both were decided at once, the outcome of
                       -- this one may be stored, although its entry has ended.

@@ -26,7 +26,9 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 pub use self::begun_closes::{Attempt, BegunClose, BegunCloses};
-pub use self::hook_calls::{CallEnd, HookCalls, HookClaim, LastCall, OvertakenCall};
+pub use self::hook_calls::{
+    CallEnd, ClaimTerms, Doubt, HOLD, HookCalls, HookClaim, LastCall, OvertakenCall, Pause, ReportIf,
+};
 pub use self::known_orders::{KnownOrder, known_orders, unclassified_among};
 pub use self::reused_ids::{CopiedOrder, ReusedIds};
 pub use self::shop_clock::ShopClock;

@@ -20,6 +20,41 @@ async fn an_order_is_paid_if_its_gateway_reports_a_payment() {
 }
 
 #[tokio::test]
+async fn only_a_notification_records_a_payment_during_the_shops_head_start() {
+    for (source, outcome, status) in [
+        (
+            OrderSource::GatewayQueue,
+            OrderOutcome::Unrecorded,
+            OrderStatus::Pending,
+        ),
+        (
+            OrderSource::SweepGateway,
+            OrderOutcome::Unrecorded,
+            OrderStatus::Pending,
+        ),
+        (OrderSource::Request, OrderOutcome::Unrecorded, OrderStatus::Pending),
+        (OrderSource::Read, OrderOutcome::Unrecorded, OrderStatus::Pending),
+        (
+            OrderSource::FoundPayment,
+            OrderOutcome::Unrecorded,
+            OrderStatus::Pending,
+        ),
+        (OrderSource::Notification, OrderOutcome::Paid, OrderStatus::Paid),
+    ] {
+        let store = FakeStore::with(&[("1", overdue_at_gateway())]);
+        store.state().has_head_start = true;
+
+        let settled = settle(&store, &gateways(FakeGateway::paid()), source, &["1"]).await;
+
+        assert_eq!(
+            (&settled.outcomes[&id("1")], store.status("1")),
+            (&outcome, status),
+            "{source:?}"
+        );
+    }
+}
+
+#[tokio::test]
 async fn the_rejection_of_a_payment_names_its_transaction() {
     let store = FakeStore::with(&[("1", overdue_at_gateway())]);
     store.state().poison = vec![id("1")];
