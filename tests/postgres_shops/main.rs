@@ -26,4 +26,5 @@ mod shop;
 mod statuses;
 mod test_hook;
 mod times;
+mod watch;
 mod without_amount;

@@ -68,3 +68,24 @@ async fn new_orders_inherit_nothing_and_a_lost_payment_goes_to_an_operator() {
     process.stop().await;
     world.close().await;
 }
+
+#[test]
+fn an_alias_or_a_join_does_not_change_the_name_of_the_table() {
+    let name = |table: &str| {
+        let text = tests::shop_file_text("mall").replace("table = \"oms_order\"", &format!("table = '{table}'"));
+        let file = shop_file::ShopFile::parse("shop.toml", &text).unwrap();
+        crate::shop::mysql_connector(file, "mysql://root@127.0.0.1/mall")
+            .profile()
+            .table
+            .clone()
+    };
+
+    for table in [
+        "oms_order o",
+        "`mall`.`oms_order` AS o",
+        "oms_order o join ums_member m on m.id = o.member_id",
+    ] {
+        assert_eq!(name(table), "mall.oms_order", "{table}");
+    }
+    assert_eq!(name("Orders o"), "mall.Orders");
+}

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use connector::{
     CloseGuard, CloseResult, CompareRequest, Comparison, Connector, ConnectorError, FoundOrders, HookTestReport,
-    HookTestRequest, KeyMatches, Lookup, NumberMatches, OrderFeed, Profile, Report, Sample, SampleDetail, TablePart,
+    HookTestRequest, KeyMatches, Lookup, NumberMatches, OrderFeed, OrderTraits, Profile, Report, Sample, SampleDetail,
+    TablePart,
 };
 use order::OrderId;
 use shop_file::{Due, PaymentRecord, ShopFile, TimeZone};
@@ -18,7 +19,7 @@ use crate::check::Candidates;
 use crate::database::Database;
 use crate::driver::Driver;
 use crate::orders::{
-    GroupState, excluded_with_siblings, ids_meeting, newest_ids, paid_with, read, sample, trades, values_of,
+    GroupState, excluded_with_siblings, ids_meeting, newest_ids, paid_with, read, sample, trades, traits, values_of,
 };
 use crate::search::NewOrders;
 use crate::settle::{Closer, record_payment};
@@ -67,6 +68,8 @@ fn profile(file: &ShopFile, driver: &impl Driver) -> Profile {
         },
         close_hook: file.close.hook().map(str::to_owned),
         payment_hook: file.payment.hook().map(str::to_owned),
+        is_close_atomic: file.is_close_atomic,
+        is_payment_atomic: file.is_payment_atomic,
         backdates: orders.is_backdated,
         time_zone: file.time_zone.as_ref().map(|zone| zone.as_str().to_owned()),
         file_fingerprint: file.fingerprint.clone(),
@@ -236,6 +239,13 @@ impl Connector for SqlConnector {
         Ok(self
             .database
             .read_at_primary(async |connection, schema| sample(connection, schema, detail).await)
+            .await?)
+    }
+
+    async fn traits(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, OrderTraits>, ConnectorError> {
+        Ok(self
+            .database
+            .read_at_primary(async |connection, schema| traits(connection, schema, ids).await)
             .await?)
     }
 

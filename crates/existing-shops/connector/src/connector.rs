@@ -14,7 +14,7 @@ use crate::hook_test::{HookTestReport, HookTestRequest};
 use crate::key_search::{KeyMatches, NumberMatches};
 use crate::report::Report;
 use crate::results::{CloseResult, Lookup};
-use crate::sample::{Sample, SampleDetail};
+use crate::sample::{OrderTraits, Sample, SampleDetail};
 use crate::search::{FoundOrders, OrderFeed, TablePart};
 
 /// Access to the orders in a shop's database. Every returned time is from the clock of that database.
@@ -112,6 +112,9 @@ pub trait Connector: Send + Sync + 'static {
     /// Returns the most recent orders with their statuses.
     async fn sample(&self, detail: SampleDetail) -> Result<Sample, ConnectorError>;
 
+    /// Returns the traits of those of these orders that wait.
+    async fn traits(&self, ids: &[OrderId]) -> Result<HashMap<OrderId, OrderTraits>, ConnectorError>;
+
     /// Returns the most recent paid orders.
     async fn newest_paid(&self, orders_max: usize) -> Result<Vec<OrderId>, ConnectorError>;
 }
@@ -157,6 +160,10 @@ pub struct Profile {
     pub close_hook: Option<String>,
     /// URL of the hook that records missed payments instead of [`Connector::record_payment`].
     pub payment_hook: Option<String>,
+    /// True if a failed call of [`Self::close_hook`] leaves no changes behind.
+    pub is_close_atomic: bool,
+    /// True if a failed call of [`Self::payment_hook`] leaves no changes behind.
+    pub is_payment_atomic: bool,
     /// True if the shop backdates orders on purpose.
     pub backdates: bool,
     /// `time_zone` of the shop file: an offset such as `+08:00`, or a name.

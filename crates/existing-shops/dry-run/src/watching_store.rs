@@ -11,6 +11,7 @@ use async_trait::async_trait;
 use database::ServerTime;
 use order::{Money, OrderId, OrderStatus, Prepay};
 use parking_lot::Mutex;
+use shop_orders::OrderBackend;
 use store::StoreError;
 use store::orders::{
     Actor, Blocker, BlockerKind, BlockerLog, CloseRequest, ClosedOrder, CurrentOrder, EarlyQuery, EarlyTimeout,
@@ -23,6 +24,7 @@ use time::OffsetDateTime;
 use trace::TraceParent;
 
 use crate::reader::{OrderReader, UNKNOWN_START};
+use crate::spared;
 
 /// Order store of a deployment that watches. It reads the real orders, and writes each change into the record of the
 /// watch instead. Once a close or payment is recorded, `sync` returns the order as closed or paid although it is
@@ -63,6 +65,17 @@ impl WatchingStore {
 
     fn time(&self) -> ServerTime {
         *self.clock.lock()
+    }
+
+    /// Records the traits of the orders of a shop file that have just become overdue.
+    async fn record_traits(&self, states: &HashMap<OrderId, WatchedState>) -> Result<(), StoreError> {
+        let overdue = states.iter().filter(|(_, state)| state.needs_traits);
+        let ids: Vec<OrderId> = overdue.map(|(id, _)| id.clone()).collect();
+
+        match self.reader.shop().as_deref().and_then(OrderBackend::tables) {
+            Some(tables) if !ids.is_empty() => spared::record_traits(tables, &self.log, &ids).await,
+            _ => Ok(()),
+        }
     }
 
     /// Records the blockers of orders that could not be read. Before its deadline, only a message can park an order.
@@ -129,6 +142,8 @@ impl Orders for WatchingStore {
             .log
             .record_readings(&readings, reply.time.now(), self.cause)
             .await?;
+
+        self.record_traits(&states).await?;
 
         let mut attempts = Vec::new();
         for (id, item) in &mut reply.items {
@@ -269,6 +284,11 @@ impl PaymentRecords for WatchingStore {
             ..payment.clone()
         };
         self.log.schedule_decision(&stored).await
+    }
+
+    /// A dry run changes no order, and its report allows for the time of the callback.
+    async fn give_head_start(&self, found: &[ReceivedPayment]) -> Result<Vec<bool>, StoreError> {
+        Ok(vec![false; found.len()])
     }
 }
 

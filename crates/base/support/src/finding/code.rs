@@ -366,6 +366,8 @@ pub enum Code {
     OrdersPaidAfterwards,
     /// Orders came due without a message.
     OrdersWithoutTimeout,
+    /// The shop's own job leaves orders open that Overdue would close.
+    OrdersSpared,
     /// Orders would need an operator.
     OrdersWouldPark,
     /// Orders received no usable response from their gateway.

@@ -57,6 +57,8 @@ pub struct WatchedState {
     pub needs_query: bool,
     /// True if a payment of the order is under way or authorized.
     pub is_under_way: bool,
+    /// True if the order is overdue, and its traits are not recorded yet.
+    pub needs_traits: bool,
     /// Time at which the dry run first saw the order.
     pub seen_at: OffsetDateTime,
     /// Trades about which a gateway has responded.
@@ -126,6 +128,7 @@ impl WatchLog {
                 decision,
                 needs_query: row.try_get("needs_query")?,
                 is_under_way: row.try_get("is_under_way")?,
+                needs_traits: row.try_get("needs_traits")?,
                 seen_at: row.try_get("seen_at")?,
                 trades: Vec::new(),
             });
@@ -141,6 +144,25 @@ impl WatchLog {
         }
 
         Ok(states)
+    }
+
+    /// Records the amount and the hashed traits of each order.
+    pub async fn record_traits(&self, orders: &[(&OrderId, Option<i64>, Vec<i32>)]) -> Result<(), StoreError> {
+        let record = format!(
+            "{LOCKED}
+             update watched_orders w set due_amount_minor = amount, traits = string_to_array(hashes, ' ')::integer[]
+             from locked join unnest($1::text[], $2::bigint[], $3::text[]) as found (id, amount, hashes)
+                 on id = locked.order_id
+             where w.order_id = locked.order_id and w.traits is null"
+        );
+
+        let ids = array_of(orders, |(id, ..)| id.as_str());
+        let amounts = array_of(orders, |(_, amount, _)| *amount);
+        let hashes = array_of(orders, |(.., hashes)| {
+            hashes.iter().map(i32::to_string).collect::<Vec<_>>().join(" ")
+        });
+        self.client.execute(&record, &[&ids, &amounts, &hashes]).await?;
+        Ok(())
     }
 
     /// Records that Overdue would close these orders. Returns those that had no decision yet.

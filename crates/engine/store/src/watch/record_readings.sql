@@ -16,8 +16,19 @@ with reading as (
            -- Only Overdue's own tables and views have the time at which an order ended.
            least($5::timestamptz, (select case r.status when 'paid' then o.paid_at else o.closed_at end from orders o
                                    where o.id = r.id and not (select is_elsewhere from order_book where is_only)
-                                   limit 1)) as ended_at
+                                   limit 1)) as ended_at,
+           -- A shop file's order gets its timeout from the sync that finds it waiting, as after a draft or a reopening.
+           (r.status = 'pending' and not $6 and (select place is not null from order_book where is_only)
+            and r.deadline >= (select begun_at - interval '1 hour' from watch_mode where is_only)
+            and not exists (select from watched_orders w
+                            where w.order_id = r.id and w.status = 'pending' and w.has_timeout offset 0)) is true
+               as needs_timeout
     from unnest($1::text[], $2::text[], $3::timestamptz[], $4::boolean[]) as r (id, status, deadline, has_trades)
+),
+
+armed as (
+    insert into outbox (order_id, due_at)
+    select id, deadline from reading where needs_timeout and deadline < '9000-01-01Z'
 ),
 
 -- Inserts or updates the row of each order. `next_read_at` schedules its next reading from the shop, and
@@ -25,7 +36,7 @@ with reading as (
 recorded as (
     insert into watched_orders as w (order_id, status, payment_deadline, has_timeout, has_trades, was_due, ended_at,
                                      pending_at, read_unpaid_at, next_read_at, next_query_at)
-    select id, status, deadline, $6, has_trades, is_pending and deadline <= $5,
+    select id, status, deadline, $6 or needs_timeout, has_trades, is_pending and deadline <= $5,
            case when not is_pending then ended_at end,
            case when is_pending then $5 else nullif(ended_at, $5) end,
            case when is_pending then $5 end,
@@ -102,10 +113,11 @@ recorded as (
                 then least(excluded.next_read_at,
                            clock_timestamp() + least(greatest(($5 - w.first_paid_at) / 10, '1 second'), '1 hour'))
             else excluded.next_read_at end
-    returning w.order_id, w.decision, w.next_query_at, w.seen_at, w.under_way_at
+    returning w.order_id, w.decision, w.next_query_at, w.seen_at, w.under_way_at,
+              w.status = 'pending' and w.was_due and w.traits is null as needs_traits
 )
 
 select r.order_id, r.decision, r.next_query_at is not null as needs_query, r.under_way_at is not null as is_under_way,
-       r.seen_at, t.gateway, t.trade_no, t.is_seen, t.not_found_at
+       r.seen_at, r.needs_traits is true as needs_traits, t.gateway, t.trade_no, t.is_seen, t.not_found_at
 from recorded r
 left join watched_trades t on t.order_id = r.order_id

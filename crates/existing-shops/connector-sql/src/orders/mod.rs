@@ -11,6 +11,7 @@ mod revision;
 mod row;
 mod sample;
 mod trades;
+mod traits;
 
 pub(crate) use self::columns::{Columns, Schema, key_value, padded};
 pub(crate) use self::exclusions::{excluded, excluded_with_siblings};
@@ -20,3 +21,4 @@ pub(crate) use self::revision::GroupState;
 pub(crate) use self::row::{OrderRow, creation_time, meets_waiting, select_order_ids, select_orders};
 pub(crate) use self::sample::sample;
 pub(crate) use self::trades::{paid_with, trades, values_of};
+pub(crate) use self::traits::traits;

@@ -94,8 +94,8 @@ pub(super) fn further_values(row: &Row) -> impl Iterator<Item = &Value> {
     row.values().skip(column::FURTHER)
 }
 
-pub(super) fn is_free(row: &Row) -> bool {
-    minor_units(row.at(column::AMOUNT)) == Some(0)
+pub(super) fn amount_minor(row: &Row) -> Option<i64> {
+    minor_units(row.at(column::AMOUNT))
 }
 
 /// Validated row of an order.

@@ -24,7 +24,7 @@ const STATES_MAX: usize = 12;
 const UNIQUE_MIN: usize = 5;
 
 /// Maximum length of a value, in characters.
-const LENGTH_MAX: usize = 60;
+pub(super) const LENGTH_MAX: usize = 60;
 
 /// Smallest integer that is taken for a time since 1970.
 const UNIX_TIME_MIN: u64 = 1_000_000_000;
@@ -74,7 +74,7 @@ pub(crate) async fn sample(
             may_be_closed: shows_close && row::may_be_closed(row),
             values: row::further_values(row).map(ToString::to_string).collect(),
             trades: trades_by_order.remove(&id).unwrap_or_default(),
-            is_free: row::is_free(row),
+            is_free: row::amount_minor(row) == Some(0),
             id,
         });
     }
@@ -152,6 +152,6 @@ fn is_status(column: &Column) -> bool {
     (name.contains("status") || name.contains("state")) && !is_time(column)
 }
 
-fn is_time(column: &Column) -> bool {
+pub(super) fn is_time(column: &Column) -> bool {
     column.type_name.starts_with("time") || column.type_name.starts_with("date")
 }

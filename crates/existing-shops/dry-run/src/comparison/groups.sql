@@ -23,12 +23,19 @@ job as (
     from watched where decision = 'close' and is_closed and is_due_in_watch
 ),
 
+-- Latest deadline of the orders that the job has closed. The shop's customers end orders before their deadline.
+last_close as (
+    select max(payment_deadline) as deadline from watched where is_closed and was_due
+),
+
 grouped as not materialized (
     select watched.*,
            decision = 'close' as would_close,
            decision = 'close' and is_closed as also_closed,
            decision = 'close' and status = 'pending' and transaction_id is null
                and payment_deadline < now - job.time_max as never_closed,
+           decision = 'close' and status = 'pending' and transaction_id is null
+               and payment_deadline < now - job.time_max and payment_deadline <= last_close.deadline as spared,
            decision is null and is_closed and was_due and transaction_id is null
                and problem_kind is null as closed_first,
 
@@ -62,7 +69,7 @@ grouped as not materialized (
                and payment_deadline >= first_deadline
                and greatest(payment_deadline, seen_at) < now - interval '10 minutes' as undecided
 
-    from watched, job,
+    from watched, job, last_close,
 
     -- Sequence of events for an order that ended unpaid although its gateway has a payment. The order ended between
     -- `pending_at` and `ended_at`, and gateways report whole seconds.

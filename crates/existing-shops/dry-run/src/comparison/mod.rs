@@ -18,6 +18,8 @@ use time::OffsetDateTime;
 pub use self::delays::Delays;
 use self::delays::delays;
 pub use self::missed_by_shop::{CurrencySum, CustomerWaits, MissedByShop};
+pub use crate::spared::Separation;
+use crate::spared::{TraitRow, separations};
 
 /// Decisions of the dry run compared with what the shop did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
@@ -37,6 +39,11 @@ pub struct Comparison {
     pub job_delays: Option<Delays>,
     /// Orders that Overdue would have closed, and that have been pending for longer than the shop's job takes.
     pub never_closed: OrderGroup,
+    /// Those of them that were due no later than an order that the job has closed.
+    pub spared: OrderGroup,
+    /// Traits that set the spared orders apart from the closed ones.
+    #[serde(skip)]
+    pub separations: Vec<Separation>,
     /// Overdue orders that the shop closed before Overdue had decided.
     pub closed_first: OrderGroup,
     /// Overdue orders that the shop closed although the customer had paid before.
@@ -142,10 +149,11 @@ impl WatchedOrder {
 pub const GROUPS: &str = include_str!("groups.sql");
 
 /// Columns of `groups.sql` that represent a group.
-const GROUP_NAMES: [&str; 14] = [
+const GROUP_NAMES: [&str; 15] = [
     "would_close",
     "also_closed",
     "never_closed",
+    "spared",
     "closed_first",
     "closed_although_paid",
     "paid_after_close",
@@ -178,6 +186,13 @@ const KNOWN_TRADES: &str = "select gateway, count(*) as paid_orders, count(*) fi
           select t.gateway, bool_or(t.is_seen) from watched w join watched_trades t using (order_id)
           where w.status = 'paid' and w.transaction_id is null group by t.gateway, order_id) answer
     group by 1 order by 1";
+
+/// Statement for [`TraitRow`]: the newest orders that the job has spared, and the newest that it has closed.
+const TRAITS: &str = "(select order_id, true as is_spared, traits, due_amount_minor from grouped
+     where spared and traits <> '{}' order by payment_deadline desc, order_id limit 5000)
+    union all
+    (select order_id, false, traits, due_amount_minor from watched
+     where is_closed and was_due and traits <> '{}' order by payment_deadline desc limit 20000)";
 
 /// Compares the orders that were due or active since this time, in one snapshot. Each group lists at most
 /// `orders_max` of its orders.
@@ -220,6 +235,17 @@ pub async fn compare(
         Ok(OrderGroup { count, orders })
     };
 
+    let spared = group("spared").await?;
+    let mut traits = Vec::new();
+    if spared.count > 0 {
+        for row in snapshot
+            .query(&records.query(&format!("{GROUPS} {TRAITS}")), &[&since])
+            .await?
+        {
+            traits.push(TraitRow::try_from_row(&row)?);
+        }
+    }
+
     Ok(Comparison {
         seen: row.try_get("seen")?,
         would_close: group("would_close").await?,
@@ -228,6 +254,8 @@ pub async fn compare(
         also_closed: group("also_closed").await?,
         job_delays: delays(&row, "job_delays")?,
         never_closed: group("never_closed").await?,
+        spared,
+        separations: separations(&traits),
         closed_first: group("closed_first").await?,
         closed_although_paid: group("closed_although_paid").await?,
         paid_after_close: group("paid_after_close").await?,

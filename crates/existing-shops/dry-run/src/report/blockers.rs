@@ -56,7 +56,7 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
 /// Returns true if some of the compared orders cause a blocker.
 pub(super) fn has_blocking_orders(comparison: &Comparison) -> bool {
     let is_slow = comparison.direct_delays.is_some_and(|delays| delays.p99_s > SLOW_S);
-    is_slow || !group_blockers(comparison).is_empty()
+    is_slow || !comparison.separations.is_empty() || !group_blockers(comparison).is_empty()
 }
 
 /// Returns a blocker if the dry run has not found all pending orders of the shop.

@@ -21,7 +21,7 @@ pub use self::model::Report;
 pub use self::pending_orders::PendingOrders;
 pub use self::recent_period::{has_order_blockers, period_without_order_blockers};
 pub use self::stock_sample::{SampledChange, StockSample};
-use crate::OrderReader;
+use crate::{OrderReader, spared};
 
 /// Sources and scope of a report.
 #[derive(Clone, Copy)]
@@ -90,6 +90,7 @@ pub async fn report(period: WatchPeriod, request: ReportRequest<'_>) -> Result<R
     report.blockers.extend(stock_blockers);
 
     report.merge(coverage::of_orders(&report, tables));
+    report.merge(spared::evidence(&report.comparison, tables).await);
     if let Some(tables) = tables {
         report.merge(coverage::of_statuses(tables).await);
     }

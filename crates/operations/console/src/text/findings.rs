@@ -264,6 +264,8 @@ texts! {
             ["有订单在本应关闭之后才支付", "延长支付期限、排除这类订单，或接受这部分损失。"];
         Code::OrdersWithoutTimeout => english,
             ["有订单到期时没有超时消息，会延迟关闭", "按 `docs/contract.md` 为每个订单创建超时消息。"];
+        Code::OrdersSpared => english,
+            ["有订单被商城任务跳过，而 Overdue 会关闭它们", "如果商城有意保留这类订单，请将它们排除在待支付订单之外。"];
         Code::OrdersWouldPark => english, ["有订单在正式启用后会需要人工处理", "按 `docs/runbook.md` 排除原因。"];
         Code::OrdersUnanswered => english,
             ["有订单没有得到支付网关的有效响应", "核对支付网关的配置，并确认本机能访问。"];
