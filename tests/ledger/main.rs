@@ -3,11 +3,13 @@
 //! gateway's statements are reconciled.
 //!
 //! - `OVERDUE_LEDGER_MINUTES`: how long each shop sells.
-//! - `OVERDUE_LEDGER_ONLY`: the shops to run, separated by commas. `overdue` stands for the orders in Overdue's tables.
+//! - `OVERDUE_LEDGER_ONLY`: the shops to run, separated by commas. `overdue` stands for the orders in Overdue's tables,
+//!   and `hook` for the shop of `faulty_hook.rs`.
 //! - `OVERDUE_TEST_SEED`: the seed for customers and outages.
 
 mod customers;
 mod detours;
+mod faulty_hook;
 mod interventions;
 mod ledger;
 mod money;
@@ -64,7 +66,7 @@ const COLUMNS: [&str; 15] = [
 ];
 
 fn is_selected(shop: &str) -> bool {
-    let shops = ["overdue", Mall::NAME, Yudao::NAME, Litemall::NAME, Mall4j::NAME];
+    let shops = ["overdue", "hook", Mall::NAME, Yudao::NAME, Litemall::NAME, Mall4j::NAME];
     selected_scenarios("OVERDUE_LEDGER_ONLY", &shops).is_none_or(|selected| selected.contains(&shop))
 }
 
@@ -77,6 +79,9 @@ async fn every_row_of_a_busy_shop_is_exact_after_crashes() {
     // A test of its own would run while the broker is killed.
     if is_selected("overdue") {
         problems.extend(misreported_in_own_tables().await);
+    }
+    if is_selected("hook") {
+        problems.extend(faulty_hook::unlisted_damage(seed).await);
     }
     problems.extend(restore_servers_on_panic(run_shop::<Mall>(seed)).await);
     problems.extend(restore_servers_on_panic(run_shop::<Yudao>(seed)).await);
