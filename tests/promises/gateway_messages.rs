@@ -21,6 +21,7 @@ use crate::money::{
     count_refunds_in_state, gateway_trade_state, start_with_simulator, wait_for_one_refund, wait_for_trade_state,
     world_with_simulator,
 };
+use crate::repairs::run_runbook_section;
 
 /// Starts a worker that uses the simulator's gateways.
 pub(crate) fn start_gateway_worker(world: &World, simulator: &Simulator) -> Roles {
@@ -355,6 +356,19 @@ async fn payments_made_after_an_order_was_marked_as_paid_are_refunded() {
     assert_eq!(found.violations, 1);
     assert_eq!(found.examples.as_slice(), [order.id.to_string()].as_slice());
 
+    // The runbook lists the payment that has lost its refund, also if the order names the later one.
+    let unrefunded = "from payments p where not exists (select from refunds where transaction_id = p.transaction_id)";
+    let last = format!("select transaction_id {unrefunded} order by paid_at desc limit 1");
+    world
+        .execute(&format!("update orders set transaction_id = ({last})"))
+        .await;
+    for _ in 0..2 {
+        run_runbook_section(&world, "An order keeps two payments", order.id.as_str()).await;
+    }
+
+    let kept = format!("select count(*) {unrefunded} and transaction_id in (select transaction_id from orders)");
+    assert_eq!(world.query_i64(&kept).await, 1);
+    assert_eq!(count_refunds_in_state(&world, &order.id, "needs_person").await, 1);
     world.close().await;
 }
 

@@ -6,6 +6,8 @@ use sqlx::AssertSqlSafe;
 use tests::manual::{code_blocks, section, statements};
 use tests::{Stock, World, eventually};
 
+use crate::timers::{arm_after, outbox_count};
+
 /// Returns the CLI commands and SQL statements in a section of the runbook.
 fn commands(heading: &str) -> Vec<String> {
     let mut commands = Vec::new();
@@ -237,5 +239,46 @@ async fn changes_made_with_plain_sql_can_be_repaired() {
     relay.stop().await;
     worker.stop().await;
     world.assert_audit_clean().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn timers_are_moved_cancelled_and_given_their_messages_again() {
+    let world = World::without_broker().await;
+    for name in ["receipt:1", "coupon:1"] {
+        arm_after(&world, name, Duration::from_hours(1)).await;
+    }
+
+    run_runbook_section(&world, "Move or cancel many timers", "").await;
+    let moved = "select count(*) from timers where state = 'armed' and due_at > now() + interval '1 day'";
+    assert_eq!(world.query_i64(moved).await, 1);
+
+    world.execute("delete from outbox").await;
+    run_runbook_section(&world, "Timers were restored, or lost their messages", "").await;
+    assert_eq!(outbox_count(&world).await, 1);
+    assert_eq!(
+        world
+            .query_i64("select count(*) from outbox where order_id = 'receipt:1'")
+            .await,
+        1
+    );
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_session_that_holds_a_lock_is_found() {
+    let world = World::without_broker().await;
+    world.add_stock("tea", 1).await;
+    let order = world.create_order("tea", Duration::from_hours(1)).await;
+    let lock = world.lock_order(&order.id).await;
+
+    let query = commands("A session holds rows locked").remove(0);
+    let sessions = sqlx::raw_sql(AssertSqlSafe(query))
+        .fetch_all(&world.pool)
+        .await
+        .unwrap();
+
+    assert_eq!(sessions.len(), 1);
+    drop(lock);
     world.close().await;
 }

@@ -3,8 +3,9 @@
 use std::process::Stdio;
 
 use serde_json::{Value, json};
-use tests::{ENDPOINT_KEY, EndpointFile, Receiver, World, endpoint, eventually, repository};
+use tests::{ENDPOINT_KEY, EndpointFile, Receiver, World, endpoint, eventually, free_port, repository};
 use tokio::io::AsyncWriteExt;
+use tokio::net::TcpStream;
 use tokio::process::Command;
 
 use crate::webhooks::{publish_closed_events, single_id, start_webhook_process};
@@ -52,6 +53,28 @@ async fn asymmetric_signature_is_verified_with_the_public_key() {
 
     assert_eq!(verify("node", "verify_ed25519.cjs", &delivery).await, "ok");
     assert_eq!(verify("node", "verify_ed25519.cjs", &tampered).await, "rejected");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_example_receiver_prints_a_delivery() {
+    let world = World::new().await;
+    let port = free_port().to_string();
+    let script = repository("examples/python/receive.py");
+    let receiver =
+        world.start_command(world.other_command("python3", &[script.to_str().unwrap(), &port, ENDPOINT_KEY]));
+    eventually("the receiver listens", async || {
+        TcpStream::connect(format!("127.0.0.1:{port}")).await.is_ok()
+    })
+    .await;
+
+    let file = EndpointFile::create(&world, &[endpoint("shop", &format!("http://127.0.0.1:{port}/"), "")]);
+    let process = start_webhook_process(&world, &file, &[]).await;
+    publish_closed_events(&world, single_id("payment-timeout:A.1:2026")).await;
+    receiver.wait_for_log("order.closed").await;
+
+    process.stop().await;
+    receiver.kill().await;
+    world.close().await;
 }
 
 /// Has Overdue deliver an event signed with all three keys, and returns the request as input for the scripts.
