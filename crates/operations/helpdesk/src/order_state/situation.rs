@@ -36,6 +36,8 @@ pub enum Delay {
     GatewayDown,
     /// The shop's hook has failed, or is still running.
     Hook,
+    /// The shop's hook has requested a later call.
+    Postponed,
     /// No obstacle is known.
     Unexplained,
 }
@@ -127,6 +129,7 @@ impl Delay {
             (obstacles.lacks_worker, Self::NoWorker),
             (obstacles.gateway_fault.is_some(), Self::GatewayDown),
             (obstacles.hook_problem.is_some(), Self::Hook),
+            (obstacles.is_postponed, Self::Postponed),
         ];
 
         let first = candidates.into_iter().find(|(applies, _)| *applies);

@@ -95,7 +95,7 @@ impl Step {
                 Delay::Held => Self::ReleaseOldOrders,
                 Delay::GatewayDown => Self::AwaitGateway,
                 Delay::Hook => Self::FixHook,
-                Delay::Parked | Delay::Unexplained => Self::AwaitClose,
+                Delay::Parked | Delay::Postponed | Delay::Unexplained => Self::AwaitClose,
             },
         }
     }

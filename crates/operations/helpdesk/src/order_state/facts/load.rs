@@ -140,6 +140,7 @@ async fn obstacles(client: &Client, id: &OrderId, facts: &OrderFacts) -> Result<
     let parked = parked.into_iter().find(|message| message.state == "held");
 
     let call = HookCalls::new(client.clone()).last(&[id]).await?.remove(id);
+    let is_postponed = call.as_ref().is_some_and(|call| !call.postponed_for.is_zero());
     let running = || OrderError::Unfinished.to_string();
 
     let steps = store::monitoring::order_steps(client, id.as_str(), ROWS_MAX).await?;
@@ -159,6 +160,7 @@ async fn obstacles(client: &Client, id: &OrderId, facts: &OrderFacts) -> Result<
         lacks_worker: !processes.iter().any(|process| process.serves("worker")),
         gateway_fault,
         hook_problem: call.and_then(|call| call.error.or_else(|| call.is_held.then(running))),
+        is_postponed,
         last_attempt: last_attempt.map(|step| format!("{} ({}, {})", step.detail, step.actor, Deadline::at(step.at))),
     })
 }

@@ -157,6 +157,7 @@ pub(crate) struct Obstacles {
     pub(crate) lacks_worker: bool,
     pub(crate) gateway_fault: Option<String>,
     pub(crate) hook_problem: Option<String>,
+    pub(crate) is_postponed: bool,
     pub(crate) last_attempt: Option<String>,
 }
 

@@ -82,6 +82,7 @@ fn overdue(at: Location) -> Vec<Case> {
     let alone = due().with(|facts| facts.obstacles.lacks_worker = true);
     let down = due().with(|facts| facts.obstacles.gateway_fault = Some(String::new()));
     let hooked = due().with(|facts| facts.obstacles.hook_problem = Some(String::new()));
+    let postponed = due().with(|facts| facts.obstacles.is_postponed = true);
     let paused_at = |start| due().with(|facts| facts.context.paused_since = Some(minute(start)));
 
     vec![
@@ -96,6 +97,7 @@ fn overdue(at: Location) -> Vec<Case> {
         (alone, "overdue_no_worker", Step::StartWorker, "interrupted"),
         (down, "overdue_gateway_down", Step::AwaitGateway, "gateway"),
         (hooked, "overdue_hook", Step::FixHook, "not confirmed"),
+        (postponed, "overdue_postponed", Step::AwaitClose, "asked to wait"),
         (due(), "overdue_unexplained", Step::AwaitClose, "ended at 15:10"),
     ]
 }

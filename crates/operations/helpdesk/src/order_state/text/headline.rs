@@ -172,6 +172,7 @@ texts! {
         Delay::NoWorker => " because automatic closing is interrupted", "自动关单已中断，因此订单仍未关闭";
         Delay::GatewayDown => " because calls to its gateway are failing", "支付网关调用失败，因此订单仍未关闭";
         Delay::Hook => " because the shop has not confirmed the close", "商城尚未确认关单，因此订单仍未关闭";
+        Delay::Postponed => " because the shop has asked to wait", "商城要求暂缓关单，因此订单仍未关闭";
         Delay::Unexplained => "", "订单尚未关闭";
     }
 
