@@ -10,8 +10,6 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
 use deadpool::managed::{RecycleError, RecycleResult};
-use deadpool_postgres::ClientWrapper;
-use futures_util::future::BoxFuture;
 use network::tls::Certificates;
 use parking_lot::Mutex;
 use support::reloadable::{Reloadable, Verdict};
@@ -24,7 +22,6 @@ use crate::row_security::{self, POLICY_VERSION, PolicyVersion};
 use crate::session::{self, Purpose, Target};
 use crate::shared_sessions::require_own_session;
 use crate::text_query::{TextQuery, TextRow};
-use crate::tokio_pool::TokioManager;
 use crate::url::{Binding, DatabaseUrl};
 
 /// Expression that is `on` on a standby, and if transactions are read-only by default. libpq examines this setting for
@@ -154,16 +151,17 @@ impl Connector {
             .await
     }
 
-    /// Configures a new session. Fails if a pooler shares it, if its server is not of the required kind, or if tables
-    /// hide rows from it.
-    pub(crate) async fn set_up<C: TextQuery>(
+    /// Opens and configures a session. Fails if a pooler shares it, if its server is not of the required kind, or if
+    /// tables hide rows from it.
+    pub(crate) async fn set_up<C: TextQuery, F: Future<Output = Result<C, AttemptFailure>>>(
         &self,
-        mut connection: C,
         attempt: &Attempt,
+        log_in: impl Fn() -> F,
     ) -> Result<CheckedConnection<C>, AttemptFailure> {
+        let mut connection = log_in().await?;
         if !self.is_external {
             let login = format!("{}@{}/{}", attempt.user, attempt.address, self.database);
-            require_own_session(login, &mut connection, self.open_unchanged(attempt)).await?;
+            require_own_session(login, &mut connection, log_in()).await?;
         }
 
         let rows = connection.query_text(&self.setup_sql).await?;
@@ -198,19 +196,6 @@ impl Connector {
         }
 
         connection.mark_checked()
-    }
-
-    /// Opens a connection without settings. The future is boxed because it calls [`Self::set_up`], which calls this.
-    fn open_unchanged<'a>(&'a self, attempt: &'a Attempt) -> BoxFuture<'a, Result<ClientWrapper, AttemptFailure>> {
-        Box::pin(async move {
-            let connector = Self {
-                is_external: true,
-                ..self.for_reads(Target::Any)
-            };
-
-            let manager = TokioManager::new(connector).map_err(|error| AttemptFailure::temporary(error.to_string()))?;
-            Ok(manager.open(attempt).await?.into_inner())
-        })
     }
 
     /// Returns the first connection that succeeds. Starts at the last successful host, and wraps around.

@@ -136,10 +136,7 @@ impl Driver for SqlxManager {
 
     async fn open(&self, attempt: &Attempt) -> Result<Self::Connection, AttemptFailure> {
         let limit = self.connector.connect_timeout;
-        let connecting = async {
-            let connection = self.connect(attempt).await?;
-            self.connector.set_up(connection, attempt).await
-        };
+        let connecting = self.connector.set_up(attempt, || self.connect(attempt));
 
         tokio::time::timeout(limit, connecting)
             .await

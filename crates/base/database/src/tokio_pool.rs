@@ -116,17 +116,16 @@ impl Driver for TokioManager {
             return Err(AttemptFailure::temporary(reason));
         }
 
-        let connecting = async {
+        let log_in = || async {
             let result = match tls {
                 Some(tls) => open(&self.config(attempt, SslMode::Require), tls.clone()).await,
                 None => open(&self.config(attempt, SslMode::Disable), NoTls).await,
             };
-            let client = result.map_err(|error| attempt_failure(&error))?;
-            self.connector.set_up(client, attempt).await
+            result.map_err(|error| attempt_failure(&error))
         };
 
         let limit = self.connector.connect_timeout;
-        tokio::time::timeout(limit, connecting)
+        tokio::time::timeout(limit, self.connector.set_up(attempt, log_in))
             .await
             .unwrap_or_else(|_| Err(AttemptFailure::timed_out(limit)))
     }
