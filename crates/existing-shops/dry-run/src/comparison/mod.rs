@@ -3,6 +3,7 @@
 
 mod delays;
 mod missed_by_shop;
+mod separation;
 
 use std::time::Duration;
 
@@ -18,8 +19,9 @@ use time::OffsetDateTime;
 pub use self::delays::Delays;
 use self::delays::delays;
 pub use self::missed_by_shop::{CurrencySum, CustomerWaits, MissedByShop};
-pub use crate::spared::Separation;
-use crate::spared::{TraitRow, separations};
+pub use self::separation::Separation;
+pub(crate) use self::separation::Trait;
+use self::separation::{TraitRow, separations};
 
 /// Decisions of the dry run compared with what the shop did.
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]

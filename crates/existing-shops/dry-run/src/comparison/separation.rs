@@ -4,11 +4,9 @@ use std::collections::{HashMap, HashSet};
 
 use postgres_from_row::FromRow;
 
-use super::EXAMPLES_MAX;
-
 /// Overdue order that the shop's job has spared or closed.
 #[derive(Debug, Clone, FromRow)]
-pub(crate) struct TraitRow {
+pub(super) struct TraitRow {
     order_id: String,
     is_spared: bool,
     traits: Vec<i32>,
@@ -17,7 +15,7 @@ pub(crate) struct TraitRow {
 
 /// Property of an order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum Trait {
+pub(crate) enum Trait {
     Hash(i32),
     AmountAbove(i64),
     AmountBelow(i64),
@@ -26,13 +24,13 @@ pub(super) enum Trait {
 /// Trait that sets spared orders apart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Separation {
-    pub(super) common: Trait,
+    pub(crate) common: Trait,
     /// Numbers of spared and of closed orders with the trait.
-    pub(super) spared: u32,
-    pub(super) closed: u32,
-    pub(super) all_closed: u32,
+    pub(crate) spared: u32,
+    pub(crate) closed: u32,
+    pub(crate) all_closed: u32,
     /// Spared orders with the trait.
-    pub(super) examples: Vec<String>,
+    pub(crate) examples: Vec<String>,
 }
 
 /// Probability below which a trait is no coincidence.
@@ -43,6 +41,9 @@ const AMOUNT_TESTS: usize = 2;
 
 /// Spared orders per closed one that a trait needs. Staff may cancel a few orders that the job spares.
 const SPARED_PER_CLOSED_MIN: u32 = 4;
+
+/// Number of orders that a separation names.
+const EXAMPLES_MAX: usize = 3;
 
 /// Number of traits that are reported. Several columns often mark the same orders.
 const SEPARATIONS_MAX: usize = 3;
@@ -55,7 +56,7 @@ struct Tally {
 }
 
 /// Returns the clearest separations, best first.
-pub(crate) fn separations(rows: &[TraitRow]) -> Vec<Separation> {
+pub(super) fn separations(rows: &[TraitRow]) -> Vec<Separation> {
     let closed_amounts = || {
         rows.iter()
             .filter(|row| !row.is_spared)
@@ -178,7 +179,7 @@ mod tests {
 
     /// Returns true for about this percentage of the numbers, differently for each seed.
     fn by_chance(seed: i32, percent: u32) -> impl Fn(i32) -> bool {
-        move |number| super::super::hash(&format!("{seed} {number}")).unsigned_abs() % 100 < percent
+        move |number| fastrand::Rng::with_seed((seed * 1000 + number).unsigned_abs().into()).u32(..100) < percent
     }
 
     fn best(groups: &[Vec<TraitRow>]) -> Option<(Trait, u32, u32)> {

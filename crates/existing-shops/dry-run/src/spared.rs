@@ -1,10 +1,9 @@
 //! Finds the exceptions of the shop's own job: kinds of orders that it leaves open on purpose, and that Overdue would
 //! close. An order is *spared* if it still waits although the job has closed orders that were due no earlier. A job that
-//! loses orders spares some too, so only a trait that sets the spared ones apart is a blocker (`separation`).
+//! loses orders spares some too, so only a trait that sets the spared ones apart is a blocker.
+//! `comparison/separation.rs` finds such traits.
 //!
 //! Traits are recorded when an order is first overdue, because a close changes the row. Only their hashes are stored.
-
-mod separation;
 
 use connector::Connector;
 use order::OrderId;
@@ -13,13 +12,7 @@ use store::StoreError;
 use store::watch::WatchLog;
 use support::finding::{Code, Evidence, Finding};
 
-pub use self::separation::Separation;
-use self::separation::Trait;
-pub(crate) use self::separation::{TraitRow, separations};
-use crate::comparison::Comparison;
-
-/// Number of orders that a finding names.
-const EXAMPLES_MAX: usize = 3;
+use crate::comparison::{Comparison, Separation, Trait};
 
 /// Records the traits of overdue orders. An order whose row cannot be read gets none, so that it is not read again.
 pub(crate) async fn record_traits(tables: &dyn Connector, log: &WatchLog, ids: &[OrderId]) -> Result<(), StoreError> {
