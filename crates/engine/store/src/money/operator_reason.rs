@@ -87,6 +87,12 @@ const RESTORE_STOCK: &str = "\
 const DO_NOT_SHIP: &str = "\
     Do not ship. Cancel the order in the shop or collect the money again, check its stock, then resolve the entry.";
 
+const CHECK_CANCELLATION: &str = "Check that stock, coupons and points have returned once if the order is cancelled, \
+    and otherwise not at all. Then resolve the entry.";
+
+const CHECK_DELIVERY: &str = "Check that goods, points and messages have gone out once if the order is paid, and \
+    otherwise not at all. Then resolve the entry.";
+
 impl OperatorReason {
     /// All reasons.
     pub const ALL: &[Self] = <Self as strum::VariantArray>::VARIANTS;
@@ -211,14 +217,8 @@ impl OperatorReason {
                 "Cancel the order or mark it as paid, and the entry ends. If the payment should pay it, accept that."
             }
             Self::PaidAfterRefund => DO_NOT_SHIP,
-            Self::HookCloseFailed => {
-                "Check that stock, coupons and points have returned once if the order is cancelled, and otherwise \
-                 not at all. Then resolve the entry."
-            }
-            Self::HookPayFailed => {
-                "Check that goods, points and messages have gone out once if the order is paid, and otherwise not at \
-                 all. Then resolve the entry."
-            }
+            Self::HookCloseFailed => CHECK_CANCELLATION,
+            Self::HookPayFailed => CHECK_DELIVERY,
         }
     }
 }
