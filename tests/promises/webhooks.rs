@@ -32,7 +32,9 @@ pub(crate) async fn start_webhook_process(world: &World, file: &EndpointFile, fl
 pub(crate) async fn publish_closed_events(world: &World, ids: impl Iterator<Item = String>) {
     let amqp = world.amqp_client().await;
     for id in ids {
-        let event = json!({ "specversion": "1.0", "id": id, "type": "order.closed", "source": "/overdue", "data": {} });
+        let event = json!({
+            "specversion": "1.0", "id": id, "type": "order.closed", "source": "/overdue", "subject": "1", "data": {}
+        });
         let properties = BasicProperties::default().with_content_type("application/cloudevents+json".into());
         amqp.publish(
             "overdue.events",

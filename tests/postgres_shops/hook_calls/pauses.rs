@@ -100,7 +100,10 @@ async fn a_postponed_payment_is_scheduled_again_and_finally_counts_as_missed() {
     let shop = HookShop::open(1).await;
     shop.edit_file("unqueried_gateways = ['stripe']\n", "");
     shop.execute("insert into attempts values (1, 'pi_1')").await;
+    let register = "insert into gateways (name, trade_nos, rule) values ('stripe', '^pi_', 'pi_')";
+    shop.world.execute(register).await;
     let worker = shop.worker(1);
+    assert_eq!(worker.sync([1]).await.len(), 1);
 
     let payment = worker.pay();
     shop.serve("pay 1", &[], LATER).await;

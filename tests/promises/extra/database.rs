@@ -257,7 +257,8 @@ async fn pgbouncer_is_accepted_only_in_session_mode() {
         let pooler = PgBouncer::start(&world, mode).await;
         let settings = async || {
             let query = "select string_agg(name || '=' || setting, ' ' order by name) from pg_settings";
-            let options = pooler.url.parse::<PgConnectOptions>().unwrap().extra_float_digits(None);
+            let options: PgConnectOptions = pooler.url.parse().unwrap();
+            let options = options.extra_float_digits(None).application_name("shop");
             let mut shop = PgConnection::connect_with(&options).await.unwrap();
             sqlx::raw_sql(query)
                 .fetch_one(&mut shop)

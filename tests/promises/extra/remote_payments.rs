@@ -69,6 +69,7 @@ async fn a_payment_of_an_unknown_trade_goes_to_an_operator_only_after_a_day() {
     assert_eq!(scene.count(for_review).await, 1);
 
     // Loading the order matches the payment to it.
+    scene.world.skip_head_start().await;
     scene.publish_due("a").await;
     scene.wait_for_shop_status("a", "paid").await;
     eventually("the payment needs no review", async || {
