@@ -3,16 +3,17 @@
 use std::path::Path;
 use std::process::Command;
 use std::sync::{Arc, LazyLock};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use data_encoding::BASE64;
-use gateway_clients::{GatewayError, PaymentGateway, VerificationKey, WeChatPay};
+use gateway_clients::{GatewayError, Notification, PaymentGateway, VerificationKey, WeChatPay};
 use gateway_sim::{InjectedFault, PUBLIC_KEY_ID, Signer};
 use http::{Request, Response, StatusCode};
 use order::{CloseOutcome, TradeState};
 use parking_lot::Mutex;
 use signed_http::{Clock, Environment, Nonce, Transport, TransportError, TransportErrorKind};
-use tests::{key_file, keys, simulator, wechat, wechat_settings};
+use tests::{key_file, keys, simulator, wechat, wechat_settings, wechat_v2};
 use time::OffsetDateTime;
 
 use crate::alipay::refund_request;
@@ -328,4 +329,35 @@ async fn new_certificates_are_fetched_and_forged_ones_are_not() {
     let environment = Environment::system(std::time::Duration::from_secs(2)).unwrap();
     let other = WeChatPay::new(settings, environment).unwrap();
     assert!(matches!(other.query("trade-1").await, Err(GatewayError::Protocol(_))));
+}
+
+#[tokio::test]
+async fn each_kind_of_query_and_notification_names_the_payer() {
+    let simulator = simulator().await;
+    let (v3, v2) = (wechat(&simulator), wechat_v2(&simulator, Duration::from_secs(30)));
+    let (single, part) = ("trade-1", "combined:cart-01:trade-2");
+    for trade_no in [single, part] {
+        simulator.ledger().open(trade_no, 1999, "CNY");
+        assert!(simulator.ledger().pay(trade_no));
+    }
+
+    for (client, trade_no, (headers, body)) in [
+        (&v3, single, simulator.notification(single)),
+        (&v3, part, simulator.notification(part)),
+        (&v2, single, simulator.v2_notification(single)),
+    ] {
+        let notified = match client.parse_notification(&headers, &body).await.unwrap() {
+            Notification::Trade { trade, .. } => trade,
+            Notification::Trades(mut parts) => parts.remove(0).trade,
+            other => panic!("{other:?}"),
+        };
+
+        for trade in [notified, client.query(trade_no).await.unwrap()] {
+            assert_eq!(
+                client.payer(&trade).as_deref(),
+                Some("oSimulatedCustomer"),
+                "{trade_no}"
+            );
+        }
+    }
 }

@@ -219,9 +219,9 @@ pub fn gateways_of(main: &Simulator, http: &Simulator, settings: GatewaySettings
     Gateways::new(gateways, settings)
 }
 
-/// Returns the simulator's WeChat Pay, configured with only the APIv2 key.
+/// Returns a client of WeChat Pay that has only the key of API v2.
 #[must_use]
-pub fn wechat_v2_gateways(simulator: &Simulator, settings: GatewaySettings) -> Gateways {
+pub fn wechat_v2(simulator: &Simulator, call_timeout: Duration) -> WeChatPay {
     let v2 = V2Credentials {
         key: API_V2_KEY.into(),
         sign_type: SignType::Md5,
@@ -233,8 +233,14 @@ pub fn wechat_v2_gateways(simulator: &Simulator, settings: GatewaySettings) -> G
         ..wechat_settings(simulator)
     };
 
-    let environment = Environment::system(settings.call_timeout).expect("an HTTP client");
-    let client: Arc<dyn PaymentGateway> = Arc::new(WeChatPay::new(account, environment).expect("valid settings"));
+    let environment = Environment::system(call_timeout).expect("an HTTP client");
+    WeChatPay::new(account, environment).expect("valid settings")
+}
+
+/// Returns the simulator's WeChat Pay, configured with only the APIv2 key.
+#[must_use]
+pub fn wechat_v2_gateways(simulator: &Simulator, settings: GatewaySettings) -> Gateways {
+    let client: Arc<dyn PaymentGateway> = Arc::new(wechat_v2(simulator, settings.call_timeout));
     Gateways::new(HashMap::from([("wechat".to_owned(), client)]), settings)
 }
 
