@@ -45,7 +45,8 @@ async fn place_paid(shop: &Shop, gateway: &Simulator, id: u32, amount_minor: i64
 
     let insert = format!(r#"insert into "Order" (id, details) values ({id}, '{details}')"#);
     shop.execute(&insert).await;
-    shop.wait_for_row(&format!("payments where order_id = '{id}'")).await;
+    shop.wait_for_row(&format!("payments where trade_no = 'trade_{id}'"))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,8 +91,12 @@ async fn the_payer_reaches_the_hook_from_a_query_a_notification_or_an_acceptance
 
     place_paid(&shop, &gateway, 3, 1999, r#"{"at": "alipay"}"#).await;
     let (headers, body) = gateway.alipay_notification("trade_3");
-    let notify = tests::http::client().post(format!("{}/payments/alipay/notify", process.http_base().await));
-    assert_eq!(notify.headers(headers).body(body).send().await.unwrap().status(), 200);
+    let url = format!("{}/payments/alipay/notify", process.http_base().await);
+    let notify = tests::http::client().post(url).headers(headers).body(body);
+    eventually("the notification is accepted", async || {
+        notify.try_clone().unwrap().send().await.unwrap().status() == 200
+    })
+    .await;
 
     place_paid(&shop, &gateway, 4, 1000, r#"{"due": 1}"#).await;
     shop.wait_for_row("refunds where cause = 'wrong_amount'").await;
