@@ -9,7 +9,8 @@ alter table hook_calls
     add column is_order_at_fault boolean not null default false,
     add column postponed_since timestamptz;
 comment on column hook_calls.deadline is 'Deadline of a close. The pauses start over with another deadline or action.';
-comment on column hook_calls.retry_at is 'End of the pause after a call that has failed, or that the hook has postponed.';
+comment on column hook_calls.retry_at is
+    'End of the pause after a call that has failed, or that the hook has postponed.';
 comment on column hook_calls.failures is 'Number of calls that have failed.';
 comment on column hook_calls.is_order_at_fault is 'True if the last call has failed although other orders succeeded.';
 comment on column hook_calls.postponed_since is 'Time at which the hook first postponed the order.';

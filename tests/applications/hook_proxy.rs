@@ -78,7 +78,7 @@ async fn forward(mut stream: TcpStream, mut to_shop: RequestBuilder, calls: Call
     let status = to_shop.body(request.body).send().await.unwrap().status();
     record(&|calls| calls.in_flight -= 1);
 
-    // This fails if Overdue has been killed.
+    // The write fails if Overdue has been killed.
     let response = format!("HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
     let _ = stream.write_all(response.as_bytes()).await;
 }

@@ -50,7 +50,7 @@ impl<'a> Overdue<'a> {
     pub(crate) async fn with_hooks(world: &'a World, shop: &Shop, gateway: &Simulator, hook_url: &str) -> Self {
         let example = shop_file_text(&format!("{}/hook", shop.application.name));
         let hook = Regex::new("(?m)^hook = .*").unwrap();
-        // These shops have no plugin that writes outside the hook's transaction.
+        // The sample shops have no plugin that writes outside the hook's transaction.
         let atomic_hook = format!("hook = {hook_url:?}\natomic = true");
 
         let mut overdue = Self {

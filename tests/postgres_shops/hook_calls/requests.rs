@@ -68,7 +68,8 @@ async fn the_payer_reaches_the_hook_from_a_query_a_notification_or_an_acceptance
         "minutes = 30",
         r#"minutes = "case when details ? 'due' then 0.02 else 30 end"
            cancelled = '''"orderStatus" = 'EXPIRED' '''
-           trades = """select id as order_id, coalesce(details ->> 'at', 'wechat') as gateway, 'trade_' || id as trade_no
+           trades = """select id as order_id, coalesce(details ->> 'at', 'wechat') as gateway,
+                              'trade_' || id as trade_no
                        from "Shop"."Order" where id in (:orders)""""#,
     );
     shop.append_to_file(&format!("[payment]\nhook = '{}'", hook.url()));

@@ -1,6 +1,6 @@
 //! Finds the exceptions of the shop's own job: kinds of orders that it leaves open on purpose, and that Overdue would
-//! close. An order is *spared* if it still waits although the job has closed orders that were due no earlier. A job that
-//! loses orders spares some too, so only a trait that sets the spared ones apart is a blocker.
+//! close. An order is *spared* if it still waits although the job has closed orders that were due no earlier. A job
+//! that loses orders spares some too, so only a trait that sets the spared ones apart is a blocker.
 //! `comparison/separation.rs` finds such traits.
 //!
 //! Traits are recorded when an order is first overdue, because a close changes the row. Only their hashes are stored.

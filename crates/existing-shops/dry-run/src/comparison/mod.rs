@@ -41,7 +41,7 @@ pub struct Comparison {
     pub job_delays: Option<Delays>,
     /// Orders that Overdue would have closed, and that have been pending for longer than the shop's job takes.
     pub never_closed: OrderGroup,
-    /// Those of them that were due no later than an order that the job has closed.
+    /// Orders of `never_closed` that were due no later than an order that the job has closed.
     pub spared: OrderGroup,
     /// Traits that set the spared orders apart from the closed ones.
     #[serde(skip)]

@@ -134,8 +134,8 @@ impl Tally {
     }
 }
 
-/// Returns the logarithm of the probability that a random choice of as many orders has at most as many closed ones.
-/// This is Fisher's exact test.
+/// Returns the logarithm of the probability that a random choice of as many orders has at most as many closed ones
+/// (Fisher's exact test).
 fn ln_chance(with_trait: Tally, all: Tally) -> f64 {
     let size = with_trait.sum();
     let fewest_closed = size.saturating_sub(all.spared);

@@ -137,8 +137,8 @@ texts! {
         "The shop had marked the ended order as paid, and has now cancelled it",
         "商城曾将已结束的订单标记为已支付，现在又取消了它";
     hook_close_failed:
-        "A call of the shop's hook to cancel the order failed or was not confirmed, so its changes may be incomplete or \
-         repeated",
+        "A call of the shop's hook to cancel the order failed or was not confirmed, so its changes may be incomplete \
+         or repeated",
         "调用商城钩子取消订单时出错或未得到确认，相关变更可能不完整或被重复执行";
     hook_pay_failed:
         "A call of the shop's hook to record the payment failed or was not confirmed, so its changes may be incomplete \

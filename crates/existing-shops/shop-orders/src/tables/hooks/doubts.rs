@@ -19,7 +19,7 @@ pub(super) fn report_if(response: &HookResponse, is_atomic: bool) -> Option<Repo
     match failure.reach {
         Reach::Nowhere => None,
         Reach::Code if !is_atomic => Some(ReportIf::Always),
-        // This error should have left the order unchanged.
+        // A rejected request, or an error of an atomic hook, should have left the order unchanged.
         Reach::Code | Reach::Server => Some(ReportIf::Ended),
     }
 }

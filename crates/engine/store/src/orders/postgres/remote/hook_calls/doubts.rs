@@ -1,6 +1,6 @@
-//! Calls that may have left their order half changed (`unconfirmed_calls`). The order's row cannot show that: a hook may
-//! save the status and fail before it delivers, or return the stock and fail before it saves the status. Each such order
-//! gets an entry for an operator.
+//! Calls that may have left their order half changed (`unconfirmed_calls`). The order's row cannot show that: a hook
+//! may save the status and fail before it delivers, or return the stock and fail before it saves the status. Each such
+//! order gets an entry for an operator.
 
 use postgres_from_row::FromRow;
 

@@ -4,8 +4,8 @@
 -- $1: maximum number of calls.
 with due as materialized (
     select u.*, o.amount_minor, o.currency, 'hook_' || action || '_failed' as cause,
-           o.status is not null and report_if in ('always', case o.status when 'pending' then 'waiting' else 'ended' end)
-               as is_reported
+           o.status is not null
+               and report_if in ('always', case o.status when 'pending' then 'waiting' else 'ended' end) as is_reported
     from (select * from unconfirmed_calls where report_at <= statement_timestamp()
           order by report_at limit $1 for update skip locked) u
     left join lateral (select status::text, amount_minor, currency
