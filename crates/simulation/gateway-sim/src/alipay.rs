@@ -23,7 +23,7 @@ use crate::keys::is_signed_by;
 use crate::ledger::NewTrade;
 use crate::message::{Format, Recipient, Reply, SimRequest, Subject};
 use crate::shared::Shared;
-use crate::{ALIPAY_APP_ID, Call, Gateway, InjectedFault, State, TradeEntry};
+use crate::{Call, Gateway, InjectedFault, State, TradeEntry};
 
 /// Maximum difference between the timestamp of a request and the current time.
 const SKEW_MAX: time::Duration = time::Duration::minutes(10);
@@ -40,8 +40,7 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest) -> Option<Reply
         return Some(Reply::new(405, Vec::new()));
     }
 
-    let mut form = parse_form(request.uri.query().unwrap_or_default());
-    form.extend(parse_form(std::str::from_utf8(&request.body).unwrap_or_default()));
+    let form = form_of(request);
     let method = form.get("method").cloned().unwrap_or_default();
     if let Err(sub_code) = authenticate(state, &form) {
         return Some(reply(state, &form, &error_node(INVALID_ARGUMENTS, sub_code), &[]));
@@ -250,10 +249,21 @@ fn query_refund(state: &Shared, trade_no: &str, refund_no: &str) -> Value {
     }
 }
 
+/// Returns the application that a request claims to come from.
+pub(crate) fn application(request: &SimRequest) -> String {
+    parameter(&form_of(request), "app_id").to_owned()
+}
+
+fn form_of(request: &SimRequest) -> Form {
+    let mut form = parse_form(request.uri.query().unwrap_or_default());
+    form.extend(parse_form(std::str::from_utf8(&request.body).unwrap_or_default()));
+    form
+}
+
 /// Checks the common parameters and the signature of a request. The error is Alipay's `sub_code`.
 fn authenticate(state: &Shared, form: &Form) -> Result<(), &'static str> {
     let get = |name: &str| parameter(form, name);
-    if get("app_id") != ALIPAY_APP_ID {
+    if get("app_id") != state.merchant.alipay_app_id {
         return Err("isv.invalid-app-id");
     }
 

@@ -15,11 +15,15 @@ use rustls_pki_types::pem::PemObject;
 use x509_cert::Certificate;
 use x509_cert::der::Decode;
 
+use crate::merchant::Merchant;
+
 /// Directory with the keys of merchant and platform. The simulator reads each private key from `NAME.der`, and other
 /// programs read the PEM files `NAME.key`, `NAME.pub` and `NAME.crt`.
 #[derive(Debug, Clone)]
 pub struct Keys {
     directory: PathBuf,
+    /// End of the names of the keys that each merchant has its own of.
+    suffix: &'static str,
 }
 
 /// Key with which the platform signs.
@@ -55,7 +59,7 @@ struct BuiltInKey {
     certificate: Option<&'static [u8]>,
 }
 
-const BUILT_IN_KEYS: [BuiltInKey; 5] = [
+const BUILT_IN_KEYS: [BuiltInKey; 9] = [
     BuiltInKey {
         name: "merchant",
         private_key: include_bytes!("../keys/merchant.der"),
@@ -74,6 +78,26 @@ const BUILT_IN_KEYS: [BuiltInKey; 5] = [
     BuiltInKey {
         name: "platform-public",
         private_key: include_bytes!("../keys/platform-public.der"),
+        certificate: None,
+    },
+    BuiltInKey {
+        name: "merchant-2",
+        private_key: include_bytes!("../keys/merchant-2.der"),
+        certificate: None,
+    },
+    BuiltInKey {
+        name: "platform-public-2",
+        private_key: include_bytes!("../keys/platform-public-2.der"),
+        certificate: None,
+    },
+    BuiltInKey {
+        name: "merchant-3",
+        private_key: include_bytes!("../keys/merchant-3.der"),
+        certificate: None,
+    },
+    BuiltInKey {
+        name: "platform-public-3",
+        private_key: include_bytes!("../keys/platform-public-3.der"),
         certificate: None,
     },
     BuiltInKey {
@@ -129,6 +153,7 @@ impl Keys {
 
         let keys = Self {
             directory: directory.to_owned(),
+            suffix: "",
         };
         for key in &BUILT_IN_KEYS {
             keys.write_missing(key)?;
@@ -141,6 +166,14 @@ impl Keys {
         }
 
         Ok(keys)
+    }
+
+    /// Returns the keys of another merchant in the same directory.
+    pub(crate) fn of(&self, merchant: &Merchant) -> Self {
+        Self {
+            directory: self.directory.clone(),
+            suffix: merchant.key_suffix,
+        }
     }
 
     fn write_missing(&self, key: &BuiltInKey) -> anyhow::Result<()> {
@@ -285,7 +318,10 @@ impl Keys {
     }
 
     fn file(&self, name: &str, extension: &str) -> PathBuf {
-        self.directory.join(format!("{name}.{extension}"))
+        let is_per_merchant = ["merchant", Signer::PublicKey.name()].contains(&name);
+        let suffix = if is_per_merchant { self.suffix } else { "" };
+
+        self.directory.join(format!("{name}{suffix}.{extension}"))
     }
 }
 

@@ -14,6 +14,8 @@ mod hooks;
 mod injection;
 mod keys;
 mod ledger;
+mod merchant;
+mod merchants;
 mod message;
 mod notifier;
 mod server;
@@ -24,18 +26,21 @@ mod statement;
 mod stripe;
 mod stripe_entry;
 mod tls;
+mod variables;
 mod wechat;
 
 pub use fault::{Call, InjectedFault};
 pub use hooks::HookCounts;
 pub use keys::{Keys, Signer};
 pub use ledger::{Gateway, Ledger, RefundEntry, State, TradeEntry};
+pub use merchant::Merchant;
 pub use shared::Statistics;
 pub use simulator::Simulator;
 pub use statement::statement_day;
 pub use stripe_entry::{StripeEntry, StripeStage, stripe_charge_id, stripe_intent_id};
+pub use variables::named_account;
 
-/// Number of the simulated merchant.
+/// Number of the first simulated merchant, to whom the following IDs and keys belong too.
 pub const MCHID: &str = "1900009191";
 /// Application that the trades belong to.
 pub const APPID: &str = "wxd678efh567hg6787";

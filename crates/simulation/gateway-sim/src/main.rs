@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, ValueEnum};
-use overdue_gateway_sim::{Keys, PUBLIC_KEY_ID, Signer, Simulator};
+use overdue_gateway_sim::{Keys, Signer, Simulator, named_account};
 
 /// Simulates payment gateways on this machine. Prints the settings with which `overdue` uses them, and serves on
 /// 127.0.0.1 until it is stopped.
@@ -34,6 +34,10 @@ struct Settings {
     /// Signing mode of the Alipay application
     #[arg(long, value_enum, default_value_t = Alipay::Keys, value_name = "MODE")]
     alipay: Alipay,
+    /// Also serve a merchant with its own keys and ledger, as the accounts wechat:NAME, alipay:NAME and stripe:NAME;
+    /// may be given twice
+    #[arg(long, value_name = "NAME")]
+    account: Vec<String>,
     /// Stop when standard input is closed, together with the program that started the simulator
     #[arg(long)]
     with_parent: bool,
@@ -70,6 +74,19 @@ async fn main() -> anyhow::Result<()> {
     for (name, value) in variables(&simulator, &settings) {
         writeln!(out, "export {name}='{value}'")?;
     }
+
+    let mut others = Vec::new();
+    for account in &settings.account {
+        let merchant = simulator.add_merchant(account)?;
+        merchant.set_delay(settings.delay);
+        merchant.send_notifications();
+
+        for (name, value) in named_account(account, &variables(&merchant, &settings)) {
+            writeln!(out, "export {name}='{value}'")?;
+        }
+        others.push(merchant);
+    }
+
     writeln!(out, "# serving")?;
     out.flush()?;
 
@@ -84,14 +101,7 @@ async fn main() -> anyhow::Result<()> {
 
 /// Returns the environment variables for the chosen credentials, each name once.
 fn variables(simulator: &Simulator, settings: &Settings) -> Vec<(&'static str, String)> {
-    let mut v3 = simulator.wechat_v3_settings();
-    if settings.wechat_public_key {
-        let file = simulator.keys().public_key_file(Signer::PublicKey);
-        v3.retain(|(name, _)| *name != "OVERDUE_WECHAT_CERTIFICATE_FILES");
-        v3.push(("OVERDUE_WECHAT_PUBLIC_KEY_FILE", file.display().to_string()));
-        v3.push(("OVERDUE_WECHAT_PUBLIC_KEY_ID", PUBLIC_KEY_ID.to_owned()));
-    }
-
+    let v3 = simulator.wechat_v3_settings();
     let mut variables = match settings.wechat {
         Wechat::V3 => v3,
         Wechat::V2 => simulator.wechat_v2_settings(),
@@ -99,8 +109,8 @@ fn variables(simulator: &Simulator, settings: &Settings) -> Vec<(&'static str, S
         Wechat::Both => [simulator.wechat_v2_settings(), v3].concat(),
     };
     variables.extend(match settings.alipay {
-        Alipay::Keys => simulator.alipay_key_settings(),
-        Alipay::Certificates => simulator.alipay_certificate_settings(),
+        Alipay::Certificates if simulator.merchant().has_certificates() => simulator.alipay_certificate_settings(),
+        Alipay::Keys | Alipay::Certificates => simulator.alipay_key_settings(),
     });
     variables.extend(simulator.stripe_settings());
     variables.extend(simulator.service_settings());

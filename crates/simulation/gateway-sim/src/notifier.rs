@@ -126,7 +126,7 @@ fn encode(state: &Shared, notification: &Notification) -> anyhow::Result<(Header
             Ok(match format {
                 Format::WechatV2 | Format::WechatV2Hmac => v2::refund_notification(state, refund_no),
                 Format::WechatV3 => v3::refund_notification(state, refund_no),
-                Format::Stripe => stripe::events::refund_notification(&state.ledger, refund_no),
+                Format::Stripe => stripe::events::refund_notification(state, refund_no),
                 Format::Alipay | Format::Http => encode_trade(state, &refund.trade_no, format),
             })
         }
@@ -139,7 +139,7 @@ fn encode_trade(state: &Shared, trade_no: &str, format: Format) -> (HeaderMap, V
         Format::WechatV2Hmac => v2::notification(state, trade_no, SignType::HmacSha256),
         Format::WechatV3 => v3::notification(state, trade_no),
         Format::Alipay => alipay::notification(state, trade_no, Encoding::Utf8),
-        Format::Stripe => stripe::events::notification(&state.ledger, trade_no),
+        Format::Stripe => stripe::events::notification(state, trade_no),
         Format::Http => service::notification(state, trade_no),
     }
 }

@@ -15,15 +15,15 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
 
+use crate::merchants::Merchants;
 use crate::message::{Connection, Reply, SimRequest};
-use crate::shared::Shared;
 use crate::{alipay, control, service, stripe, tls, wechat};
 
 /// Maximum size of a request in bytes.
 const REQUEST_BYTES_MAX: usize = 64 * 1024;
 
 /// Serves connections until the task is aborted.
-pub(crate) async fn serve(listener: TcpListener, acceptor: TlsAcceptor, state: Arc<Shared>) {
+pub(crate) async fn serve(listener: TcpListener, acceptor: TlsAcceptor, merchants: Arc<Merchants>) {
     // The set closes all connections when the simulator is dropped.
     let mut connections = tokio::task::JoinSet::new();
 
@@ -31,30 +31,30 @@ pub(crate) async fn serve(listener: TcpListener, acceptor: TlsAcceptor, state: A
         tokio::select! {
             accepted = listener.accept() => {
                 let Ok((stream, _)) = accepted else { continue };
-                connections.spawn(accept_connection(stream, acceptor.clone(), Arc::clone(&state)));
+                connections.spawn(accept_connection(stream, acceptor.clone(), Arc::clone(&merchants)));
             }
             Some(_) = connections.join_next() => {}
         }
     }
 }
 
-async fn accept_connection(stream: TcpStream, acceptor: TlsAcceptor, state: Arc<Shared>) {
+async fn accept_connection(stream: TcpStream, acceptor: TlsAcceptor, merchants: Arc<Merchants>) {
     let _ = stream.set_nodelay(true);
 
     if !tls::starts_with_handshake(&stream).await {
-        serve_http(stream, Connection::default(), state).await;
+        serve_http(stream, Connection::default(), merchants).await;
     } else if let Ok(stream) = acceptor.accept(stream).await {
         let (_, session) = stream.get_ref();
         let connection = Connection {
             is_tls: true,
             has_client_certificate: session.peer_certificates().is_some(),
         };
-        serve_http(stream, connection, state).await;
+        serve_http(stream, connection, merchants).await;
     }
 }
 
-async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin, connection: Connection, state: Arc<Shared>) {
-    let service = service_fn(move |request| handle(request, connection, Arc::clone(&state)));
+async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin, connection: Connection, merchants: Arc<Merchants>) {
+    let service = service_fn(move |request| handle(request, connection, Arc::clone(&merchants)));
     let _ = http1::Builder::new()
         .serve_connection(TokioIo::new(stream), service)
         .await;
@@ -64,7 +64,7 @@ async fn serve_http(stream: impl AsyncRead + AsyncWrite + Unpin, connection: Con
 async fn handle(
     request: Request<Incoming>,
     connection: Connection,
-    state: Arc<Shared>,
+    merchants: Arc<Merchants>,
 ) -> Result<Response<UnsyncBoxBody<Bytes, Infallible>>, std::io::Error> {
     let connection_reset = || std::io::Error::from(std::io::ErrorKind::ConnectionReset);
 
@@ -91,6 +91,7 @@ async fn handle(
         .map(|segment| percent_decode_str(segment).decode_utf8_lossy().into_owned())
         .collect();
     let path: Vec<&str> = path.iter().map(String::as_str).collect();
+    let (state, path) = merchants.select(&request, &path);
 
     let reply = match path.as_slice() {
         ["sim", rest @ ..] => Some(control::handle(&state, &request, rest).await),

@@ -1,6 +1,7 @@
 //! State that all parts of the simulator share: ledger, keys, and the settings that apply to every call.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ use crate::alipay_certificates::{Certificates, Mode};
 use crate::downloads::Downloads;
 use crate::hooks::Hooks;
 use crate::ledger::Version;
+use crate::merchant::Merchant;
 use crate::message::Reply;
 use crate::{InjectedFault, Keys, Ledger, Signer};
 
@@ -26,11 +28,13 @@ pub struct Statistics {
     pub in_flight_max: u64,
 }
 
-/// State of a simulator, shared by its connections.
+/// State of one merchant, shared by the connections.
 pub(crate) struct Shared {
-    pub(crate) ledger: Ledger,
+    pub(crate) merchant: &'static Merchant,
+    pub(crate) ledger: Arc<Ledger>,
     pub(crate) hooks: Hooks,
-    pub(crate) downloads: Downloads,
+    /// Files of all merchants, because a download need not name one.
+    pub(crate) downloads: Arc<Downloads>,
     pub(crate) keys: Keys,
     pub(crate) alipay_certificates: Certificates,
     pub(crate) merchant_public_key: Vec<u8>,
@@ -69,7 +73,12 @@ pub(crate) struct Settings {
 }
 
 impl Shared {
-    pub(crate) fn new(keys: Keys) -> anyhow::Result<Self> {
+    pub(crate) fn new(
+        merchant: &'static Merchant,
+        keys: Keys,
+        ledger: Arc<Ledger>,
+        downloads: Arc<Downloads>,
+    ) -> anyhow::Result<Self> {
         let mut signers = HashMap::new();
         for signer in [
             Signer::Certificate1,
@@ -81,15 +90,20 @@ impl Shared {
         }
 
         Ok(Self {
-            ledger: Ledger::default(),
+            merchant,
+            ledger,
             hooks: Hooks::default(),
-            downloads: Downloads::default(),
+            downloads,
             merchant_public_key: keys.merchant_public_key()?,
             alipay_certificates: Certificates::load(&keys)?,
             keys,
             signers,
             settings: Mutex::new(Settings {
-                signer: Signer::Certificate1,
+                signer: if merchant.has_certificates() {
+                    Signer::Certificate1
+                } else {
+                    Signer::PublicKey
+                },
                 alipay_mode: Mode::Keys,
                 delay: Duration::ZERO,
                 outage: None,

@@ -1,12 +1,12 @@
 //! Handle with which tests and programs start and control the simulator.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
 use http::HeaderMap;
+use parking_lot::RwLock;
 use serde_json::Value;
 use time::Date;
 use tokio::net::TcpListener;
@@ -15,45 +15,88 @@ use tokio::task::JoinHandle;
 
 use crate::alipay::Encoding;
 use crate::alipay_certificates::Mode;
+use crate::merchant::MERCHANTS;
+use crate::merchants::Merchants;
 use crate::message::Notification;
 use crate::shared::{Shared, Statistics};
 use crate::wechat::v2::SignType;
 use crate::{
-    ALIPAY_APP_ID, API_V2_KEY, API_V3_KEY, APPID, Gateway, HookCounts, InjectedFault, Keys, Ledger, MCHID,
-    MERCHANT_SERIAL, SERVICE_KEY, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_WEBHOOK_SECRET, Signer, alipay, notifier, server,
-    service, statement, stripe, tls, wechat,
+    Gateway, HookCounts, InjectedFault, Keys, Ledger, Merchant, Signer, alipay, notifier, server, service, statement,
+    stripe, tls, wechat,
 };
 
-/// Simulated gateway, which serves on 127.0.0.1 until it is dropped.
+/// Simulated gateway as one merchant sees it. It serves on 127.0.0.1 until the value from [`Self::start`] is dropped.
 pub struct Simulator {
     address: SocketAddr,
     shared: Arc<Shared>,
+    merchants: Arc<Merchants>,
     outbox: UnboundedSender<Notification>,
-    tasks: [JoinHandle<()>; 2],
+    tasks: Vec<JoinHandle<()>>,
 }
 
 impl Simulator {
     /// Starts serving on this port of 127.0.0.1; 0 chooses a free one.
     pub async fn start(port: u16, keys: Keys) -> anyhow::Result<Self> {
         let acceptor = tls::acceptor(&keys)?;
-        let shared = Arc::new(Shared::new(keys)?);
+        let shared = Arc::new(Shared::new(&MERCHANTS[0], keys, Arc::default(), Arc::default())?);
         let listener = TcpListener::bind(("127.0.0.1", port))
             .await
             .with_context(|| format!("port {port}"))?;
-        let address = listener.local_addr()?;
 
+        let merchants = Arc::new(Merchants {
+            first: Arc::clone(&shared),
+            named: RwLock::default(),
+        });
+        let mut simulator = Self::with_notifier(listener.local_addr()?, shared, Arc::clone(&merchants));
+
+        simulator
+            .tasks
+            .push(tokio::spawn(server::serve(listener, acceptor, merchants)));
+        Ok(simulator)
+    }
+
+    /// Serves a further merchant on the same port, with its own keys, ledger and faults. Its control routes begin with
+    /// `/sim/accounts/{name}`.
+    pub fn add_merchant(&self, name: &str) -> anyhow::Result<Self> {
+        self.add(name, Arc::default())
+    }
+
+    /// As [`Self::add_merchant`], but with this ledger, like a second Alipay application that finds the trades of the
+    /// first.
+    pub fn add_application(&self, name: &str) -> anyhow::Result<Self> {
+        self.add(name, Arc::clone(&self.shared.ledger))
+    }
+
+    fn add(&self, name: &str, ledger: Arc<Ledger>) -> anyhow::Result<Self> {
+        let mut named = self.merchants.named.write();
+        let merchant = MERCHANTS
+            .get(named.len() + 1)
+            .with_context(|| format!("the simulator has keys for {} merchants", MERCHANTS.len()))?;
+
+        let downloads = Arc::clone(&self.shared.downloads);
+        let shared = Arc::new(Shared::new(merchant, self.keys().of(merchant), ledger, downloads)?);
+        named.push((name.to_owned(), Arc::clone(&shared)));
+
+        Ok(Self::with_notifier(self.address, shared, Arc::clone(&self.merchants)))
+    }
+
+    fn with_notifier(address: SocketAddr, shared: Arc<Shared>, merchants: Arc<Merchants>) -> Self {
         let (outbox, queue) = unbounded_channel();
-        let tasks = [
-            tokio::spawn(server::serve(listener, acceptor, Arc::clone(&shared))),
-            tokio::spawn(notifier::run(queue, Arc::clone(&shared))),
-        ];
+        let notifier = tokio::spawn(notifier::run(queue, Arc::clone(&shared)));
 
-        Ok(Self {
+        Self {
             address,
             shared,
+            merchants,
             outbox,
-            tasks,
-        })
+            tasks: vec![notifier],
+        }
+    }
+
+    /// Returns the IDs and secrets of the merchant.
+    #[must_use]
+    pub fn merchant(&self) -> &'static Merchant {
+        self.shared.merchant
     }
 
     /// Returns the URL of WeChat Pay's and Stripe's APIs.
@@ -80,115 +123,6 @@ impl Simulator {
         format!("http://{}/alipay/gateway.do", self.address)
     }
 
-    /// Returns the settings with which `overdue` uses all gateways but Stripe, as environment variables.
-    #[must_use]
-    pub fn settings(&self) -> Vec<(&'static str, String)> {
-        [
-            self.wechat_v3_settings(),
-            self.alipay_key_settings(),
-            self.service_settings(),
-        ]
-        .concat()
-    }
-
-    /// Returns the settings for WeChat Pay v3.
-    #[must_use]
-    pub fn wechat_v3_settings(&self) -> Vec<(&'static str, String)> {
-        let keys = self.keys();
-        vec![
-            ("OVERDUE_WECHAT_BASE_URL", self.url()),
-            ("OVERDUE_WECHAT_MCHID", MCHID.to_owned()),
-            ("OVERDUE_WECHAT_APPID", APPID.to_owned()),
-            ("OVERDUE_WECHAT_SERIAL_NO", MERCHANT_SERIAL.to_owned()),
-            ("OVERDUE_WECHAT_PRIVATE_KEY_FILE", path_string(keys.merchant_key_file())),
-            ("OVERDUE_WECHAT_API_V3_KEY", API_V3_KEY.to_owned()),
-            (
-                "OVERDUE_WECHAT_CERTIFICATE_FILES",
-                path_string(keys.certificate_file(Signer::Certificate1)),
-            ),
-            ("OVERDUE_WECHAT_MIN_CLOSE_AGE", "0s".to_owned()),
-        ]
-    }
-
-    /// Returns the settings for WeChat Pay v2, including the client certificate for refunds.
-    #[must_use]
-    pub fn wechat_v2_settings(&self) -> Vec<(&'static str, String)> {
-        let keys = self.keys();
-        vec![
-            ("OVERDUE_WECHAT_BASE_URL", self.tls_url()),
-            ("OVERDUE_CA_FILE", path_string(keys.ca_file())),
-            ("OVERDUE_WECHAT_MCHID", MCHID.to_owned()),
-            ("OVERDUE_WECHAT_APPID", APPID.to_owned()),
-            ("OVERDUE_WECHAT_API_V2_KEY", API_V2_KEY.to_owned()),
-            (
-                "OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE",
-                path_string(keys.merchant_p12_file()),
-            ),
-            ("OVERDUE_WECHAT_MIN_CLOSE_AGE", "0s".to_owned()),
-        ]
-    }
-
-    /// Returns the settings for Alipay's key mode.
-    #[must_use]
-    pub fn alipay_key_settings(&self) -> Vec<(&'static str, String)> {
-        let keys = self.keys();
-        vec![
-            ("OVERDUE_ALIPAY_APP_ID", ALIPAY_APP_ID.to_owned()),
-            ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", path_string(keys.merchant_key_file())),
-            (
-                "OVERDUE_ALIPAY_PUBLIC_KEY_FILE",
-                path_string(keys.public_key_file(Signer::PublicKey)),
-            ),
-            ("OVERDUE_ALIPAY_BASE_URL", self.alipay_url()),
-        ]
-    }
-
-    /// Returns the settings for Alipay's certificate mode.
-    #[must_use]
-    pub fn alipay_certificate_settings(&self) -> Vec<(&'static str, String)> {
-        let keys = self.keys();
-        vec![
-            ("OVERDUE_ALIPAY_APP_ID", ALIPAY_APP_ID.to_owned()),
-            ("OVERDUE_ALIPAY_PRIVATE_KEY_FILE", path_string(keys.merchant_key_file())),
-            (
-                "OVERDUE_ALIPAY_APP_CERTIFICATE_FILE",
-                path_string(keys.alipay_app_certificate_file()),
-            ),
-            (
-                "OVERDUE_ALIPAY_CERTIFICATE_FILE",
-                path_string(keys.alipay_certificate_file()),
-            ),
-            (
-                "OVERDUE_ALIPAY_ROOT_CERTIFICATE_FILE",
-                path_string(keys.alipay_root_certificate_file()),
-            ),
-            ("OVERDUE_ALIPAY_BASE_URL", self.alipay_url()),
-        ]
-    }
-
-    /// Returns the settings for Stripe, without a rate limit.
-    #[must_use]
-    pub fn stripe_settings(&self) -> Vec<(&'static str, String)> {
-        vec![
-            ("OVERDUE_STRIPE_BASE_URL", self.url()),
-            ("OVERDUE_STRIPE_KEY", STRIPE_KEY.to_owned()),
-            ("OVERDUE_STRIPE_ACCOUNT", STRIPE_ACCOUNT.to_owned()),
-            ("OVERDUE_STRIPE_WEBHOOK_SECRET", STRIPE_WEBHOOK_SECRET.to_owned()),
-            ("OVERDUE_STRIPE_CALLS_PER_SECOND_MAX", "0".to_owned()),
-        ]
-    }
-
-    /// Returns the settings for the signed HTTP contract.
-    #[must_use]
-    pub fn service_settings(&self) -> Vec<(&'static str, String)> {
-        let (key_id, secret) = SERVICE_KEY;
-        vec![
-            ("OVERDUE_HTTP_GATEWAY_URL", self.service_url()),
-            ("OVERDUE_HTTP_GATEWAY_KEY_ID", key_id.to_owned()),
-            ("OVERDUE_HTTP_GATEWAY_SECRET", secret.to_owned()),
-        ]
-    }
-
     /// Returns the ledger, which has the true state of trades and refunds.
     #[must_use]
     pub fn ledger(&self) -> &Ledger {
@@ -211,6 +145,10 @@ impl Simulator {
     #[must_use]
     pub fn events(&self) -> UnboundedReceiver<Value> {
         self.shared.hooks.events()
+    }
+
+    pub(crate) fn signer(&self) -> Signer {
+        self.shared.settings.lock().signer
     }
 
     /// Signs all further responses and notifications of WeChat Pay v3 with this key.
@@ -308,13 +246,13 @@ impl Simulator {
     /// Returns Stripe's latest event about a trade, or about a session's PaymentIntent: headers and body.
     #[must_use]
     pub fn stripe_notification(&self, trade_no: &str) -> (HeaderMap, Vec<u8>) {
-        stripe::events::notification(self.ledger(), trade_no)
+        stripe::events::notification(&self.shared, trade_no)
     }
 
     /// Returns Stripe's event about a refund in its current state: headers and body.
     #[must_use]
     pub fn stripe_refund_notification(&self, refund_no: &str) -> (HeaderMap, Vec<u8>) {
-        stripe::events::refund_notification(self.ledger(), refund_no)
+        stripe::events::refund_notification(&self.shared, refund_no)
     }
 
     /// Returns a notification of the signed HTTP contract about a trade in its current state: headers and body.
@@ -328,8 +266,4 @@ impl Drop for Simulator {
     fn drop(&mut self) {
         self.tasks.iter().for_each(JoinHandle::abort);
     }
-}
-
-fn path_string(path: PathBuf) -> String {
-    path.display().to_string()
 }

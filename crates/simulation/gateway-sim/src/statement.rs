@@ -58,7 +58,7 @@ pub(crate) fn file(state: &Shared, gateway: Gateway, day: Date) -> Result<Vec<u8
     let rows = rows::of_day(&state.ledger, gateway, day);
     match gateway {
         _ if rows.is_empty() => Err(Unavailable::Empty),
-        Gateway::Wechat => Ok(wechat::file(&rows, &faults)),
+        Gateway::Wechat => Ok(wechat::file(state.merchant, &rows, &faults)),
         Gateway::Alipay => Ok(alipay::archive(day, &rows, &faults)?),
         Gateway::Stripe | Gateway::Http => Err(Unavailable::Empty),
     }

@@ -26,7 +26,7 @@ use crate::shared::Shared;
 
 /// Returns the response to a call. `path` has the segments after `/v1`. `None` closes the connection.
 pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
-    let request = match ApiRequest::authenticate(&state.ledger, request) {
+    let request = match ApiRequest::authenticate(state, request) {
         Ok(request) => request,
         Err(error) => return Some(error.reply()),
     };

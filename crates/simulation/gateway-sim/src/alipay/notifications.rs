@@ -6,10 +6,10 @@ use time::OffsetDateTime;
 
 use super::BUYER_ID;
 use super::form::{Form, join_pairs, status, text_to_sign};
+use crate::State;
 use crate::formats::{format_beijing_time, format_yuan};
 use crate::keys::sign;
 use crate::shared::{Shared, header_map};
-use crate::{ALIPAY_APP_ID, State};
 
 /// Chinese character in the subject, so that a body differs between GBK and UTF-8.
 const TEA: char = '\u{8336}';
@@ -58,7 +58,10 @@ fn unsigned_form(state: &Shared, trade_no: &str, encoding: Encoding) -> Form {
         ("notify_type", "trade_status_sync".to_owned()),
         ("notify_id", uuid::Uuid::now_v7().simple().to_string()),
         ("notify_time", format_beijing_time(OffsetDateTime::now_utc())),
-        ("app_id", application.unwrap_or_else(|| ALIPAY_APP_ID.to_owned())),
+        (
+            "app_id",
+            application.unwrap_or_else(|| state.merchant.alipay_app_id.to_owned()),
+        ),
         ("charset", encoding.charset().to_owned()),
         ("subject", format!("tea & cakes {TEA}")),
         ("passback_params", String::new()),

@@ -2,7 +2,7 @@
 
 use super::rows::{Row, join, settled, voucher};
 use crate::formats::{format_beijing_time, format_yuan};
-use crate::{APPID, InjectedFault, MCHID};
+use crate::{InjectedFault, Merchant};
 
 const HEADER: &str = "\u{feff}交易时间,公众账号ID,商户号,特约商户号,设备号,微信订单号,商户订单号,用户标识,\
     交易类型,交易状态,付款银行,货币种类,应结订单金额,代金券金额,微信退款单号,商户退款单号,退款金额,充值券退款金额,\
@@ -11,13 +11,13 @@ const SUMMARY_HEADER: &str =
     "总交易单数,应结订单总金额,退款总金额,充值券退款总金额,手续费总金额,订单总金额,申请退款总金额";
 
 /// Returns the file, in UTF-8 with a byte-order mark.
-pub(super) fn file(rows: &[Row], faults: &[InjectedFault]) -> Vec<u8> {
-    let lines = rows.iter().map(line).collect();
+pub(super) fn file(merchant: &Merchant, rows: &[Row], faults: &[InjectedFault]) -> Vec<u8> {
+    let lines = rows.iter().map(|row| line(merchant, row)).collect();
 
     join(HEADER.to_owned(), lines, summary(rows), faults).into_bytes()
 }
 
-fn line(row: &Row) -> String {
+fn line(merchant: &Merchant, row: &Row) -> String {
     let (state, refund_id, refund_no, refund_type, refund_status) = match &row.refund {
         None => ("SUCCESS", "0".to_owned(), "0", "", ""),
         Some((no, refund)) => (
@@ -31,8 +31,8 @@ fn line(row: &Row) -> String {
 
     with_backticks(&[
         &format_beijing_time(row.at),
-        row.trade.application.as_deref().unwrap_or(APPID),
-        MCHID,
+        merchant.application(row.trade.application.as_deref()),
+        merchant.mchid,
         "0",
         "",
         row.trade.transaction_id.as_deref().unwrap_or_default(),

@@ -7,16 +7,17 @@ use serde_json::{Value, json};
 use time::OffsetDateTime;
 
 use super::objects;
-use crate::shared::header_map;
+use crate::shared::{Shared, header_map};
 use crate::stripe_entry::trade_no_of;
-use crate::{Ledger, STRIPE_WEBHOOK_SECRET, State, StripeStage, TradeEntry};
+use crate::{Ledger, State, StripeStage, TradeEntry};
 
 /// Returns the latest event of a session or a PaymentIntent, including a session's PaymentIntent. An ID that is not in
 /// the ledger is reported as a successful PaymentIntent.
-pub(crate) fn notification(ledger: &Ledger, id: &str) -> (HeaderMap, Vec<u8>) {
+pub(crate) fn notification(state: &Shared, id: &str) -> (HeaderMap, Vec<u8>) {
     let trade_no = trade_no_of(id);
-    let Some(trade) = ledger.trade(&trade_no) else {
+    let Some(trade) = state.ledger.trade(&trade_no) else {
         return signed_event(
+            state,
             "payment_intent.succeeded",
             json!({ "id": id, "object": "payment_intent" }),
         );
@@ -25,28 +26,29 @@ pub(crate) fn notification(ledger: &Ledger, id: &str) -> (HeaderMap, Vec<u8>) {
     if trade.refunded_minor() > 0
         && let Some(charge) = objects::charge(&trade_no, &trade)
     {
-        return signed_event("charge.refunded", charge);
+        return signed_event(state, "charge.refunded", charge);
     }
 
     if id.starts_with("cs_")
         && let Some(kind) = session_event(&trade)
     {
-        return signed_event(kind, objects::session(&trade_no, &trade));
+        return signed_event(state, kind, objects::session(&trade_no, &trade));
     }
 
-    signed_event(intent_event(&trade), objects::intent(&trade_no, &trade))
+    signed_event(state, intent_event(&trade), objects::intent(&trade_no, &trade))
 }
 
 /// Returns the event for a refund in its current state.
-pub(crate) fn refund_notification(ledger: &Ledger, refund_no: &str) -> (HeaderMap, Vec<u8>) {
-    let refund = refund_object(ledger, refund_no).unwrap_or_else(|| json!({ "id": refund_no, "object": "refund" }));
+pub(crate) fn refund_notification(state: &Shared, refund_no: &str) -> (HeaderMap, Vec<u8>) {
+    let refund =
+        refund_object(&state.ledger, refund_no).unwrap_or_else(|| json!({ "id": refund_no, "object": "refund" }));
     let kind = if refund["status"] == "failed" {
         "refund.failed"
     } else {
         "refund.updated"
     };
 
-    signed_event(kind, refund)
+    signed_event(state, kind, refund)
 }
 
 /// Returns the type of a session's latest event, or `None` if only its PaymentIntent has changed.
@@ -85,7 +87,7 @@ fn refund_object(ledger: &Ledger, refund_no: &str) -> Option<Value> {
     Some(objects::refund(trade, refund, details))
 }
 
-fn signed_event(kind: &str, mut object: Value) -> (HeaderMap, Vec<u8>) {
+fn signed_event(state: &Shared, kind: &str, mut object: Value) -> (HeaderMap, Vec<u8>) {
     objects::collapse(&mut object, &[]);
     let now = OffsetDateTime::now_utc().unix_timestamp();
     let event = json!({
@@ -99,7 +101,7 @@ fn signed_event(kind: &str, mut object: Value) -> (HeaderMap, Vec<u8>) {
     });
 
     let body = format!("{event:#}");
-    let key = hmac::Key::new(hmac::HMAC_SHA256, STRIPE_WEBHOOK_SECRET.as_bytes());
+    let key = hmac::Key::new(hmac::HMAC_SHA256, state.merchant.stripe_webhook_secret.as_bytes());
     let signature = HEXLOWER.encode(hmac::sign(&key, format!("{now}.{body}").as_bytes()).as_ref());
 
     let headers = [

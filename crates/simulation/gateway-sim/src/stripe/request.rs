@@ -6,14 +6,15 @@ use super::error::ApiError;
 use super::form::Form;
 use super::objects;
 use crate::message::SimRequest;
+use crate::shared::Shared;
 use crate::stripe_entry::{is_stripe, trade_no_of};
 use crate::{
-    InjectedFault, Ledger, STRIPE_ACCOUNT, STRIPE_KEY, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY, State, StripeStage,
-    TradeEntry,
+    InjectedFault, Ledger, Merchant, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY, State, StripeStage, TradeEntry,
 };
 
 /// Call with a valid key.
 pub(super) struct ApiRequest<'a> {
+    merchant: &'static Merchant,
     pub(super) ledger: &'a Ledger,
     pub(super) http: &'a SimRequest,
     pub(super) key: &'a str,
@@ -22,12 +23,12 @@ pub(super) struct ApiRequest<'a> {
 }
 
 impl<'a> ApiRequest<'a> {
-    pub(super) fn authenticate(ledger: &'a Ledger, http: &'a SimRequest) -> Result<Self, ApiError> {
+    pub(super) fn authenticate(state: &'a Shared, http: &'a SimRequest) -> Result<Self, ApiError> {
         let key = http
             .header("authorization")
             .and_then(|header| header.strip_prefix("Bearer "))
             .ok_or_else(|| ApiError::new(401, "You did not provide an API key."))?;
-        if ![STRIPE_KEY, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY].contains(&key) {
+        if ![state.merchant.stripe_key, STRIPE_LIVE_KEY, STRIPE_OTHER_ACCOUNT_KEY].contains(&key) {
             return Err(ApiError::new(401, format!("Invalid API Key provided: {key:.8}****")));
         }
 
@@ -37,7 +38,8 @@ impl<'a> ApiRequest<'a> {
         }
 
         Ok(Self {
-            ledger,
+            merchant: state.merchant,
+            ledger: &state.ledger,
             http,
             key,
             form: Form::parse(http),
@@ -50,7 +52,7 @@ impl<'a> ApiRequest<'a> {
         if self.key == STRIPE_OTHER_ACCOUNT_KEY {
             "acct_other"
         } else {
-            STRIPE_ACCOUNT
+            self.merchant.stripe_account
         }
     }
 
@@ -70,7 +72,7 @@ impl<'a> ApiRequest<'a> {
 
     /// Opens a trade under a new ID with this prefix, and returns the ID.
     pub(super) fn open(&self, prefix: &str, amount_minor: i64, currency: &str) -> Result<String, ApiError> {
-        if self.key != STRIPE_KEY {
+        if self.key != self.merchant.stripe_key {
             return Err(ApiError::new(
                 403,
                 "The simulator creates objects only for the test key of its own account.",
@@ -106,7 +108,7 @@ impl<'a> ApiRequest<'a> {
     pub(super) fn trade_numbers(&self) -> Vec<String> {
         let mut numbers: Vec<String> = self.ledger.entries().trades.keys().cloned().collect();
 
-        numbers.retain(|no| self.key == STRIPE_KEY && is_stripe(no));
+        numbers.retain(|no| self.key == self.merchant.stripe_key && is_stripe(no));
         numbers.sort_unstable_by(|a, b| b.cmp(a));
         numbers
     }
@@ -153,7 +155,7 @@ impl<'a> ApiRequest<'a> {
     fn check_visible(&self, kind: &str, id: &str, exists: bool) -> Result<(), ApiError> {
         let is_found = exists && !self.has_fault(&InjectedFault::NotExist);
         let hint = match self.key {
-            STRIPE_KEY if is_found => return Ok(()),
+            key if is_found && key == self.merchant.stripe_key => return Ok(()),
             STRIPE_LIVE_KEY if is_found => {
                 "; a similar object exists in test mode, but a live mode key was used to make this request."
             }

@@ -8,14 +8,14 @@ use serde_json::Value;
 use crate::ledger::Version;
 use crate::message::Reply;
 use crate::shared::Shared;
-use crate::{APPID, Call, InjectedFault, TradeEntry, injection};
+use crate::{Call, InjectedFault, TradeEntry, injection};
 
 /// Behaviour in which the versions of the API differ.
 pub(super) trait Api {
     const VERSION: Version;
 
-    /// Returns true if the call finds trades of this application.
-    fn covers_application(&self, appid: &str) -> bool;
+    /// Returns true if the call finds trades of this application. `None` means the merchant's first.
+    fn covers_application(&self, appid: Option<&str>) -> bool;
 
     /// Returns the error for a trade that the call does not find.
     fn not_found(call: Call) -> CallResult;
@@ -103,5 +103,5 @@ pub(super) async fn attempt<A: Api>(
 /// applications, so the simulator takes the case that is hardest for clients.
 pub(super) fn is_visible<A: Api>(api: &A, trade: &TradeEntry) -> bool {
     trade.only_version.is_none_or(|version| version == A::VERSION)
-        && api.covers_application(trade.application.as_deref().unwrap_or(APPID))
+        && api.covers_application(trade.application.as_deref())
 }

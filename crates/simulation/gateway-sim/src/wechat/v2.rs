@@ -19,7 +19,7 @@ use crate::formats::TIME;
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
 use crate::shared::{Shared, header_map};
-use crate::{API_V2_KEY, APPID, Call, Gateway, InjectedFault, RefundEntry, State, TradeEntry};
+use crate::{Call, Gateway, InjectedFault, RefundEntry, State, TradeEntry};
 
 const PAYMENT_TIME: StaticFormatDescription = format_description!("[year][month][day][hour][minute][second]");
 
@@ -48,10 +48,15 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
         // "Malformed XML."
         return Some(rejection("XML格式错误"));
     };
-    match Caller::authenticate(&fields) {
+    match Caller::authenticate(state.merchant, &fields) {
         Ok(caller) => route(state, &caller, &fields, path).await,
         Err(message) => Some(rejection(message)),
     }
+}
+
+/// Returns the merchant that a request claims to come from.
+pub(crate) fn mchid(request: &SimRequest) -> Option<String> {
+    Some(Fields::parse(&request.body)?.get("mch_id").to_owned())
 }
 
 async fn route(state: &Shared, caller: &Caller<'_>, request: &Fields, path: &[&str]) -> Option<Reply> {
@@ -231,7 +236,8 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, sign_type: SignType) 
     result["out_trade_no"] = json!(trade_no);
 
     let caller = Caller {
-        appid: application(trade.as_ref()),
+        merchant: state.merchant,
+        appid: application(state, trade.as_ref()),
         sign_type,
     };
     with_headers(&caller.signed(&result, &[]))
@@ -241,14 +247,14 @@ pub(crate) fn notification(state: &Shared, trade_no: &str, sign_type: SignType) 
 pub(crate) fn refund_notification(state: &Shared, refund_no: &str) -> (HeaderMap, Vec<u8>) {
     let refund = state.ledger.refunds().remove(refund_no);
     let trade = refund.as_ref().and_then(|refund| state.ledger.trade(&refund.trade_no));
-    let mut fields = envelope(application(trade.as_ref()));
+    let mut fields = envelope(state.merchant, application(state, trade.as_ref()));
 
     if let Some((refund, trade)) = refund.zip(trade) {
         let outcome = json!({ "refund_status": refund_status(&refund), "success_time": refund_time(&refund) });
         let info = Fields::default()
             .with(&describe_refund(refund_no, &refund, &trade))
             .with(&outcome);
-        fields.set("req_info", &info.encrypt(API_V2_KEY));
+        fields.set("req_info", &info.encrypt(state.merchant.api_v2_key));
     }
 
     with_headers(&fields)
@@ -306,8 +312,10 @@ fn refund_time(refund: &RefundEntry) -> Option<String> {
     format_beijing_time(refund.accepted_at, TIME)
 }
 
-fn application(trade: Option<&TradeEntry>) -> &str {
-    trade.and_then(|trade| trade.application.as_deref()).unwrap_or(APPID)
+fn application<'a>(state: &Shared, trade: Option<&'a TradeEntry>) -> &'a str {
+    state
+        .merchant
+        .application(trade.and_then(|trade| trade.application.as_deref()))
 }
 
 fn with_headers(fields: &Fields) -> (HeaderMap, Vec<u8>) {

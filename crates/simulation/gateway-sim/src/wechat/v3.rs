@@ -14,7 +14,7 @@ use super::{OPENID, RefundRequest, queried_trade, start_refund, state_name};
 use crate::ledger::{NewTrade, Version};
 use crate::message::{Format, Recipient, Reply, SimRequest};
 use crate::shared::{Shared, header_map};
-use crate::{APPID, Call, Gateway, InjectedFault, MCHID, RefundEntry, Signer, State, TradeEntry};
+use crate::{Call, Gateway, InjectedFault, RefundEntry, Signer, State, TradeEntry};
 
 /// Returns the response to a call. `None` closes the connection.
 pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) -> Option<Reply> {
@@ -29,14 +29,14 @@ pub(crate) async fn handle(state: &Shared, request: &SimRequest, path: &[&str]) 
         (Method::GET, ["v3", "certificates"]) => Some(list_certificates(state)),
         (Method::POST, ["v3", "pay", "transactions", "native"]) => Some(create(state, &body)),
         (Method::GET, ["v3", "pay", "transactions", "out-trade-no", trade_no]) => {
-            if request.uri.query() != Some(&format!("mchid={MCHID}")) {
+            if request.uri.query() != Some(&format!("mchid={}", state.merchant.mchid)) {
                 return Some(signed_error(state, 400, "PARAM_ERROR", "mchid", &[]));
             }
             let work = |faults: &[InjectedFault]| query(state, trade_no, faults);
             attempt(state, &V3, trade_no, "query", Call::Query, work).await
         }
         (Method::POST, ["v3", "pay", "transactions", "out-trade-no", trade_no, "close"]) => {
-            if text("mchid") != MCHID {
+            if text("mchid") != state.merchant.mchid {
                 return Some(signed_error(state, 400, "PARAM_ERROR", "mchid", &[]));
             }
             let work = |faults: &[InjectedFault]| close(state, trade_no, faults);
@@ -85,7 +85,7 @@ struct V3;
 impl Api for V3 {
     const VERSION: Version = Version::V3;
 
-    fn covers_application(&self, _appid: &str) -> bool {
+    fn covers_application(&self, _appid: Option<&str>) -> bool {
         true
     }
 
@@ -127,7 +127,7 @@ fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> CallResult
         return CallResult::Error(404, "ORDER_NOT_EXIST");
     };
 
-    let mut body = transaction(trade_no, &trade);
+    let mut body = transaction(state, trade_no, &trade);
     for fault in faults {
         match fault {
             InjectedFault::UserPaying => body["trade_state"] = json!("USERPAYING"),
@@ -146,13 +146,15 @@ fn query(state: &Shared, trade_no: &str, faults: &[InjectedFault]) -> CallResult
 /// not find them.
 fn combined_payment(state: &Shared, combined: &str) -> Option<Value> {
     let parts = state.ledger.parts_of(combined);
-    let appid = parts.values().next()?.application.as_deref().unwrap_or(APPID);
+    let appid = state
+        .merchant
+        .application(parts.values().next()?.application.as_deref());
 
     let mut sub_orders = Vec::new();
     let mut payer = None;
     for (key, trade) in &parts {
         let own_no = key.rsplit(':').next().unwrap_or_default();
-        let mut part = transaction(own_no, trade);
+        let mut part = transaction(state, own_no, trade);
         part["amount"] = json!({ "total_amount": trade.amount_minor, "currency": trade.currency });
         if let Some(fields) = part.as_object_mut() {
             fields.remove("appid");
@@ -163,7 +165,7 @@ fn combined_payment(state: &Shared, combined: &str) -> Option<Value> {
 
     Some(json!({
         "combine_appid": appid,
-        "combine_mchid": MCHID,
+        "combine_mchid": state.merchant.mchid,
         "combine_out_trade_no": combined,
         "combine_payer_info": payer,
         "sub_orders": sub_orders,
@@ -184,7 +186,7 @@ fn close_combined(state: &Shared, combined: &str, body: &Value, faults: &[Inject
     let mut named_parts = 0;
     for sub_order in body["sub_orders"].as_array().into_iter().flatten() {
         let own_no = sub_order["out_trade_no"].as_str().unwrap_or_default();
-        if sub_order["mchid"] == MCHID && parts.contains_key(&format!("combined:{combined}:{own_no}")) {
+        if sub_order["mchid"] == state.merchant.mchid && parts.contains_key(&format!("combined:{combined}:{own_no}")) {
             named_parts += 1;
         }
     }
@@ -249,10 +251,10 @@ fn describe_refund(state: &Shared, refund_no: &str, refund: Option<RefundEntry>)
     CallResult::Success(200, Some(body))
 }
 
-fn transaction(trade_no: &str, trade: &TradeEntry) -> Value {
+fn transaction(state: &Shared, trade_no: &str, trade: &TradeEntry) -> Value {
     let mut body = json!({
-        "mchid": MCHID,
-        "appid": trade.application.as_deref().unwrap_or(APPID),
+        "mchid": state.merchant.mchid,
+        "appid": state.merchant.application(trade.application.as_deref()),
         "out_trade_no": trade_no,
         "trade_state": state_name(trade),
         "trade_state_desc": "simulated",
@@ -278,7 +280,7 @@ fn list_certificates(state: &Shared) -> Reply {
     let entry = |signer: Signer| {
         let pem = std::fs::read(state.keys.certificate_file(signer)).unwrap_or_default();
         let (serial, _) = state.signer(signer);
-        json!({ "serial_no": serial, "encrypt_certificate": encrypted(&pem, "certificate") })
+        json!({ "serial_no": serial, "encrypt_certificate": encrypted(state, &pem, "certificate") })
     };
     let body = json!({ "data": [entry(Signer::Certificate1), entry(Signer::Certificate2)] });
 
@@ -294,7 +296,7 @@ pub(crate) fn notification(state: &Shared, trade_no: &str) -> (HeaderMap, Vec<u8
         None => state
             .ledger
             .trade(trade_no)
-            .map_or(Value::Null, |trade| transaction(trade_no, &trade)),
+            .map_or(Value::Null, |trade| transaction(state, trade_no, &trade)),
     };
 
     envelope(state, "TRANSACTION.SUCCESS", "transaction", &resource)
@@ -304,7 +306,7 @@ pub(crate) fn refund_notification(state: &Shared, refund_no: &str) -> (HeaderMap
     let refunds = state.ledger.refunds();
     let resource = refunds.get(refund_no).map_or(Value::Null, |refund| {
         json!({
-            "mchid": MCHID,
+            "mchid": state.merchant.mchid,
             "out_trade_no": refund.trade_no,
             "out_refund_no": refund_no,
             "refund_status": refund.status,
@@ -321,7 +323,7 @@ fn envelope(state: &Shared, event_type: &str, associated_data: &str, resource: &
         "create_time": rfc3339(OffsetDateTime::now_utc()),
         "event_type": event_type,
         "resource_type": "encrypt-resource",
-        "resource": encrypted(resource.to_string().as_bytes(), associated_data),
+        "resource": encrypted(state, resource.to_string().as_bytes(), associated_data),
     });
 
     let reply = signed(state, 200, Some(body), &[]);

@@ -7,18 +7,19 @@ use crate::ledger::Version;
 use crate::message::Reply;
 use crate::shared::Shared;
 use crate::wechat::attempt::{Api, CallResult};
-use crate::{API_V2_KEY, APPID, Call, InjectedFault, MCHID, MINI_PROGRAM_APPID};
+use crate::{Call, InjectedFault, Merchant};
 
 /// Application and algorithm of an authenticated request, which its response uses too.
 pub(super) struct Caller<'a> {
+    pub(super) merchant: &'a Merchant,
     pub(super) appid: &'a str,
     pub(super) sign_type: SignType,
 }
 
 impl<'a> Caller<'a> {
     /// Checks the common fields and the signature. The error is the gateway's `return_msg`, which is in Chinese.
-    pub(super) fn authenticate(request: &'a Fields) -> Result<Self, &'static str> {
-        if request.get("mch_id") != MCHID {
+    pub(super) fn authenticate(merchant: &'a Merchant, request: &'a Fields) -> Result<Self, &'static str> {
+        if request.get("mch_id") != merchant.mchid {
             // "Malformed mch_id."
             return Err("mch_id参数格式错误");
         }
@@ -33,23 +34,27 @@ impl<'a> Caller<'a> {
             // "Malformed sign_type."
             _ => return Err("sign_type参数格式错误"),
         };
-        if request.get("sign") != request.signature(sign_type, API_V2_KEY) {
+        if request.get("sign") != request.signature(sign_type, merchant.api_v2_key) {
             // "Wrong signature."
             return Err("签名错误");
         }
 
         let appid = request.get("appid");
-        if ![APPID, MINI_PROGRAM_APPID].contains(&appid) {
+        if !merchant.appids.contains(&appid) {
             // "appid and mch_id do not match."
             return Err("appid和mch_id不匹配");
         }
 
-        Ok(Self { appid, sign_type })
+        Ok(Self {
+            merchant,
+            appid,
+            sign_type,
+        })
     }
 
     /// Adds the common fields to a result and signs it, with the planned defects.
     pub(super) fn signed(&self, result: &Value, faults: &[InjectedFault]) -> Fields {
-        let mut fields = envelope(self.appid)
+        let mut fields = envelope(self.merchant, self.appid)
             .with(&json!({ "result_code": "SUCCESS" }))
             .with(result);
 
@@ -62,7 +67,7 @@ impl<'a> Caller<'a> {
         let key = if faults.iter().any(breaks_signature) {
             "another key"
         } else {
-            API_V2_KEY
+            self.merchant.api_v2_key
         };
         if !faults.contains(&InjectedFault::Unsigned) {
             fields.set("sign", &fields.signature(self.sign_type, key));
@@ -75,8 +80,8 @@ impl<'a> Caller<'a> {
 impl Api for Caller<'_> {
     const VERSION: Version = Version::V2;
 
-    fn covers_application(&self, appid: &str) -> bool {
-        self.appid == appid
+    fn covers_application(&self, appid: Option<&str>) -> bool {
+        self.appid == self.merchant.application(appid)
     }
 
     fn not_found(call: Call) -> CallResult {
@@ -107,9 +112,11 @@ impl Api for Caller<'_> {
 }
 
 /// Returns the fields that responses and notifications have in common.
-pub(super) fn envelope(appid: &str) -> Fields {
+pub(super) fn envelope(merchant: &Merchant, appid: &str) -> Fields {
     let nonce = uuid::Uuid::now_v7().simple().to_string();
-    Fields::default().with(&json!({ "return_code": "SUCCESS", "appid": appid, "mch_id": MCHID, "nonce_str": nonce }))
+    let fields = json!({ "return_code": "SUCCESS", "appid": appid, "mch_id": merchant.mchid, "nonce_str": nonce });
+
+    Fields::default().with(&fields)
 }
 
 /// Returns the unsigned response to a request that is malformed or not authentic.

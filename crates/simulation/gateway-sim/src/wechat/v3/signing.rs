@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use crate::keys::{is_signed_by, sign};
 use crate::message::{Reply, SimRequest};
 use crate::shared::Shared;
-use crate::{API_V3_KEY, InjectedFault, MCHID, MERCHANT_SERIAL, Signer};
+use crate::{InjectedFault, MERCHANT_SERIAL, Signer};
 
 /// Maximum difference in seconds between a request's timestamp and the current time.
 const SKEW_MAX_S: u64 = 300;
@@ -17,12 +17,12 @@ const SKEW_MAX_S: u64 = 300;
 const STALE_AGE_S: i64 = 600;
 
 /// Returns data encrypted with the API v3 key, as the JSON object in which notifications and certificates carry it.
-pub(super) fn encrypted(plain: &[u8], associated_data: &str) -> Value {
+pub(super) fn encrypted(state: &Shared, plain: &[u8], associated_data: &str) -> Value {
     // The last twelve digits of the UUID are random.
     let nonce = &uuid::Uuid::now_v7().simple().to_string()[20..32];
     let mut data = plain.to_vec();
 
-    let key = UnboundKey::new(&AES_256_GCM, API_V3_KEY.as_bytes()).map(LessSafeKey::new);
+    let key = UnboundKey::new(&AES_256_GCM, state.merchant.api_v3_key.as_bytes()).map(LessSafeKey::new);
     let nonce_bytes = Nonce::try_assume_unique_for_key(nonce.as_bytes());
     // No step fails, because the key has 32 bytes and the nonce 12.
     if let (Ok(key), Ok(nonce)) = (key, nonce_bytes) {
@@ -101,7 +101,7 @@ pub(super) fn check_signature(state: &Shared, request: &SimRequest) -> Result<()
             .ok_or("a field is missing")
     };
 
-    if field("mchid")? != MCHID || field("serial_no")? != MERCHANT_SERIAL {
+    if field("mchid")? != state.merchant.mchid || field("serial_no")? != MERCHANT_SERIAL {
         return Err("another merchant");
     }
 
