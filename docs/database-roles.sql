@@ -31,7 +31,7 @@ grant execute on function overdue_event, overdue_is_id, overdue_items, overdue_o
 grant execute on function overdue_decide_payment, overdue_payment_rules, overdue_payment_outcome, overdue_joint_amount, overdue_next_recheck,
     overdue_transaction_key, overdue_transaction_named, overdue_trades_under_way, overdue_shop_status to overdue_worker, overdue_operator;
 grant execute on function overdue_next_early_query, overdue_recordable_at, overdue_head_start_end, overdue_missed_trades, overdue_trade_key,
-    overdue_payment_facts, overdue_is_for_workers, overdue_query_by_workers, overdue_query_by_sweep
+    overdue_payment_facts, overdue_is_for_workers, overdue_query_by_workers, overdue_query_by_sweep, overdue_provider
     to overdue_worker, overdue_operator;
 grant execute on function overdue_add_notice, overdue_end_entry, overdue_revise_entry, overdue_reduce_entry,
     overdue_pass_to_shop, overdue_reopen_entry, overdue_refund_entry, overdue_retry_refund, overdue_schedule_step,

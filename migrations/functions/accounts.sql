@@ -1,6 +1,7 @@
 -- Accounts at payment gateways, and the trades that belong to them.
 --
 -- An account that was replaced keeps its open trades as a gateway named `gateway@account`. In all functions, `named` is a gateway's name.
+-- A named account (`gateway:name`) is never replaced, because a new one simply gets another name.
 -- While the setting `overdue.keeps_attempt` is on, triggers store rows of `payments` as they are, without checking or adding any. A
 -- function that turns the setting on saves the previous value in `kept`, and restores it afterwards.
 
@@ -149,7 +150,7 @@ $$;
 -- name of the account as a gateway.
 create or replace function overdue_give_up_account(named text) returns text language plpgsql security definer as $$
 declare
-    apart constant text := case when strpos(named, '@') > 0 then named else overdue_replace_account(named) end;
+    apart constant text := case when named ~ '[@:]' then named else overdue_replace_account(named) end;
 begin
     update gateways set is_gone = true where name = apart;
     perform overdue_stop_refunds(array[apart], 'its account at the gateway is gone');
@@ -164,9 +165,9 @@ begin
     if not exists (select from watch_mode where ended_at is null and is_first) and exists (select from overdue_open_trades(named)) then
         return false;
     end if;
-    delete from gateways where name = named and replaced_at is not null;
+    delete from gateways where name = named and (replaced_at is not null or (strpos(named, ':') > 0 and not is_default));
     if not found then
-        update gateways set account = null, owner = null, may_change_until = null where name = named;
+        update gateways set account = null, owner = null, may_change_until = null, is_gone = false where name = named;
     end if;
     return found;
 end

@@ -49,7 +49,7 @@ create or replace function overdue_payment_past(wanted_order text, gateway_name 
 returns table (decision text, is_of_old_order boolean) language sql stable as $$
     select (select min(r.resolution) from refunds r
             where r.trade_no = trade and r.transaction_id = wanted_transaction and r.kind <> 'notice'
-              and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1)
+              and overdue_provider(r.gateway) = overdue_provider(gateway_name)
               and r.resolution in ('accepted', 'resolved')),
            exists (
                select

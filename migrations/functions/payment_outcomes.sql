@@ -59,6 +59,12 @@ returns table (others_minor bigint) language sql stable as $$
     where p.trade_no = trade and p.gateway = gateway_name and p.order_id <> wanted_order collate "C"
 $$;
 
+-- Returns the provider of a gateway: `alipay` for `alipay`, `alipay:app` and `alipay@application 1`. A transaction ID
+-- is one payment at all accounts of a provider, whereas a trade number is unique only within one account.
+create or replace function overdue_provider(gateway text) returns text language sql immutable as $$
+    select split_part(split_part(gateway, '@', 1), ':', 1)
+$$;
+
 -- Returns a transaction ID as `received_payments` stores it: empty if it is missing, or too long for an index.
 create or replace function overdue_transaction_key(transaction_id text) returns text language sql immutable as $$
     select case when octet_length(transaction_id) <= 255 then transaction_id else '' end
@@ -133,6 +139,15 @@ returns table (outcome text, reason text, refund_minor bigint) language sql stab
         union all
         select 7, 'duplicate', null, null from entries where resolution = 'matched' and wanted_transaction = ''
         union all
+        -- Another account has reported the same transaction, and has its decision.
+        select 7, 'duplicate', null, null from received_payments m
+        where m.trade_no = trade and m.transaction_id = nullif(wanted_transaction, '') and m.gateway <> gateway_name
+          and overdue_provider(m.gateway) = overdue_provider(gateway_name) and m.outcome <> 'duplicate'
+          and not exists (select from credited) and not exists (select from received where decide_by is not null)
+          and not exists (select from refunds r
+                          where r.trade_no = trade and r.gateway = m.gateway and r.resolution = 'matched'
+                            and m.outcome = 'operator')
+        union all
         select 8, 'applied', 'recorded_by_shop', null from paid_orders, applied where transaction_id is null
         union all
         select 9, 'left_to_shop', 'cancelled_after_payment', null from credited c, applied
@@ -147,7 +162,7 @@ $$;
 -- Returns the value that distinguishes the payments of one transaction. The trades of a combined payment at WeChat Pay
 -- can share a transaction, and statements list them without their prefix. At Stripe, one payment has several numbers.
 create or replace function overdue_trade_key(gateway text, trade_no text) returns text language sql immutable as $$
-    select case gateway
+    select case overdue_provider(gateway)
         when 'stripe' then ''
         when 'wechat' then regexp_replace(trade_no, '^combined:[^:]*:', '')
         else trade_no
@@ -156,4 +171,4 @@ $$;
 
 -- These functions have only the privileges of their caller.
 grant execute on function overdue_payment_rules, overdue_decide_payment, overdue_joint_amount, overdue_payment_outcome,
-    overdue_transaction_key, overdue_transaction_named, overdue_trade_key to public;
+    overdue_transaction_key, overdue_transaction_named, overdue_trade_key, overdue_provider to public;

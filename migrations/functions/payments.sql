@@ -184,8 +184,9 @@ $$;
 -- other_order: order of another trade that it pays.
 -- is_partly_returned: a part of it was refunded by hand, according to an earlier report of the gateway (`went_back`). Alipay's answers to
 -- queries do not show that, so an operator decides.
--- is_refunded: it is refunded or disputed, also under the gateway's name from before its account was replaced (`gateway@account`).
+-- is_refunded: it is refunded or disputed.
 --
+-- All accounts of the provider count, named and replaced ones too.
 -- The entry or refund of a joint payment is stored under only one of its orders, so it is also looked up by the trade.
 --
 -- PostgreSQL inlines this function, because it has no settings. It therefore reads the snapshot of the calling statement.
@@ -193,33 +194,37 @@ create or replace function overdue_transaction_use(
     wanted_order text, gateway_name text, trade text, wanted_transaction text, is_combined boolean)
 returns table (is_counted boolean, other_order text, is_partly_returned boolean, is_refunded boolean) language sql stable as $$
     select counted.is_counted,
-           -- Two queries, one per index.
+           -- Two queries, one per index. A payment service may reuse the IDs of the one that it has replaced.
            case when not counted.is_counted then coalesce(
                (select p.order_id from payments p
-                where p.transaction_id = wanted_transaction and p.gateway = gateway_name and not p.combined
+                where p.transaction_id = wanted_transaction and not p.combined
+                  and overdue_provider(p.gateway) = overdue_provider(gateway_name)
+                  and (p.gateway = gateway_name or overdue_provider(gateway_name) <> 'http')
                   and p.order_id <> wanted_order limit 1),
                (select p.order_id from payments p
-                where p.transaction_id = wanted_transaction and p.gateway = gateway_name and p.combined and not is_combined
+                where p.transaction_id = wanted_transaction and p.combined and not is_combined
+                  and overdue_provider(p.gateway) = overdue_provider(gateway_name)
+                  and (p.gateway = gateway_name or overdue_provider(gateway_name) <> 'http')
                   and p.order_id <> wanted_order limit 1)
            ) end,
            exists (select from refunds r
                    where r.order_id = wanted_order and r.transaction_id = wanted_transaction and r.went_back
-                     and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1)
+                     and overdue_provider(r.gateway) = overdue_provider(gateway_name)
                      and r.kind = 'unmatched' and r.resolution is distinct from 'accepted' offset 0)
            or exists (select from refunds r
                       where r.trade_no = trade and r.transaction_id = wanted_transaction and r.went_back
-                        and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1)
+                        and overdue_provider(r.gateway) = overdue_provider(gateway_name)
                         and r.kind in ('unmatched', 'disputed') and r.resolution is distinct from 'accepted' offset 0),
            exists (select from refunds r
                    where r.order_id = wanted_order and r.transaction_id = wanted_transaction
-                     and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1)
+                     and overdue_provider(r.gateway) = overdue_provider(gateway_name)
                      and r.kind in ('refund', 'disputed') and r.resolution is distinct from 'accepted' offset 0)
            or exists (select from refunds r
                       where r.trade_no = trade and r.transaction_id = wanted_transaction and r.kind = 'refund'
-                        and split_part(r.gateway, '@', 1) = split_part(gateway_name, '@', 1) offset 0)
+                        and overdue_provider(r.gateway) = overdue_provider(gateway_name) offset 0)
     from (select exists (select from payments p
                          where p.order_id = wanted_order and p.transaction_id = wanted_transaction
-                           and split_part(p.gateway, '@', 1) = split_part(gateway_name, '@', 1)
+                           and overdue_provider(p.gateway) = overdue_provider(gateway_name)
                            and (p.gateway, p.trade_no) <> (gateway_name, trade) offset 0) as is_counted
           offset 0) counted
 $$;
@@ -231,7 +236,8 @@ grant execute on function overdue_transaction_use to public;
 create or replace function overdue_trades_under_way(wanted_order text) returns table (trade_no text) language sql stable as $$
     select p.trade_no from payments p
     where p.order_id = wanted_order collate "C" and (p.state = 'open' and p.under_way_at > statement_timestamp() - interval '13 hours') is true
-      and not exists (select from received_payments m where m.trade_no = p.trade_no offset 0)
+      and not exists (select from received_payments m
+                      where m.trade_no = p.trade_no and m.gateway = split_part(p.gateway, '@', 1) offset 0)
     offset 0
 $$;
 grant execute on function overdue_trades_under_way to public;
@@ -247,7 +253,8 @@ returns table (trade_no text) language sql stable as $$
     where p.order_id = wanted_order collate "C"
       and case when m.outcome is null then m.reason = 'missed_by_shop' else exists (
           select from refunds r
-          where r.trade_no = p.trade_no and (r.cause = 'missed_by_shop' and r.state = 'needs_person') is true
+          where r.trade_no = p.trade_no and split_part(r.gateway, '@', 1) = split_part(p.gateway, '@', 1)
+            and (r.cause = 'missed_by_shop' and r.state = 'needs_person') is true
           offset 0) end
     offset 0
 $$;

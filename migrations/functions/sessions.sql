@@ -17,7 +17,8 @@ begin
                               'overdue_decide_payment', 'overdue_joint_amount', 'overdue_payment_rules', 'overdue_transaction_key',
                               'overdue_trades_under_way', 'overdue_entry_reason', 'overdue_missed_trades',
                               'overdue_trade_key', 'overdue_deadline', 'overdue_payment_facts', 'overdue_payment_past',
-                              'overdue_is_for_workers', 'overdue_query_by_workers', 'overdue_query_by_sweep')
+                              'overdue_is_for_workers', 'overdue_query_by_workers', 'overdue_query_by_sweep',
+                              'overdue_provider')
           and coalesce('search_path=' || path <> all (proconfig), true)
     loop
         execute format('alter function %s set search_path = %s', f, path);

@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_hours(1);
 const SETTLE_REVIVED: &str = "select overdue_settle_revived(200)";
 
 /// Functions that have no search path, because they name no table or must stay inlinable.
-const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 23] = [
+const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 24] = [
     "overdue_caller",
     "overdue_deadline",
     "overdue_decide_payment",
@@ -30,6 +30,7 @@ const FUNCTIONS_WITHOUT_SEARCH_PATH: [&str; 23] = [
     "overdue_payment_facts",
     "overdue_payment_past",
     "overdue_payment_rules",
+    "overdue_provider",
     "overdue_query_by_sweep",
     "overdue_query_by_workers",
     "overdue_refuse_copy",

@@ -354,5 +354,17 @@ async fn agreement_spans_no_missing_day_and_no_open_difference() {
         world.execute(change).await;
         assert_eq!(coverage().await, (status, [-1, 0]), "{change}");
     }
+
+    // A new account has no day until the next one begins.
+    world
+        .execute("update statement_days set ends_at = now(); insert into gateways (name) values ('wechat:app')")
+        .await;
+    for (age, status) in [("1 day", StatementStatus::On), ("3 days", StatementStatus::Behind)] {
+        world
+            .execute(&format!("update gateways set registered_at = now() - interval '{age}'"))
+            .await;
+        let found = store::reconciliation::statement_status(&client, "wechat:app").await;
+        assert_eq!(found.unwrap(), status, "{age}");
+    }
     world.close().await;
 }

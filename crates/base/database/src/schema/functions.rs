@@ -8,7 +8,7 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 19;
+const REVISION: i64 = 20;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
@@ -111,6 +111,7 @@ mod tests {
         "43c9a27427de24e3",
         "d2fd6bd0ce1e9aad",
         "2dbba82e251e3884",
+        "79796da810de515a",
     ];
 
     #[test]

@@ -20,7 +20,9 @@ lateral (
            coalesce(array_agg(trade_no) filter (where is_unpaid), '{}') as unpaid_trade_nos
     from (select split_part(p.gateway, '@', 1) as gateway, p.trade_no,
                  p.state = 'paid' or (p.state = 'open' and p.under_way_at is not null)
-                     or exists (select from received_payments r where r.trade_no = p.trade_no offset 0) as is_paid,
+                     or exists (select from received_payments r
+                                where r.trade_no = p.trade_no and r.gateway = split_part(p.gateway, '@', 1)
+                                offset 0) as is_paid,
                  p.state = 'closed' or p.not_found_at is not null as is_unpaid
           from payments p
           where p.order_id = paid.id and p.gateway <> 'none') trade

@@ -1,9 +1,10 @@
 -- Subquery that returns the handling of the difference `s`, or null if it has none. `s` has the columns `kind`,
 -- `reference`, `gateway`, `trade_no` and `trade_key` of `statement_differences`. Only a payment is identified by its
--- gateway and trade, too.
+-- provider and trade, too.
 with entries as (
     select * from refunds r
-    where s.kind = 'payment' and r.transaction_id = s.reference and split_part(r.gateway, '@', 1) = s.gateway
+    where s.kind = 'payment' and r.transaction_id = s.reference
+      and overdue_provider(r.gateway) = overdue_provider(s.gateway)
       and overdue_trade_key(s.gateway, r.trade_no) = s.trade_key
     union all
     -- An incomplete report has no transaction ID.
@@ -40,17 +41,18 @@ evidence (place, handling) as (
     where resolution in ('accepted', 'resolved')
     union all
     select 4, 'in_progress' from received_payments m
-    where s.kind = 'payment' and (m.trade_no, m.gateway, m.transaction_id) = (s.trade_no, s.gateway, s.reference)
-      and (m.decide_by is not null) is true
+    where s.kind = 'payment' and (m.trade_no, m.transaction_id) = (s.trade_no, s.reference)
+      and overdue_provider(m.gateway) = overdue_provider(s.gateway) and (m.decide_by is not null) is true
     union all
     -- The entry has ended, and may have been pruned. No operator has decided about one that was matched.
     select 6, case when exists (select from entries where resolution = 'matched') then 'explained' else 'resolved' end
     from statement_differences d
     where (d.reference, d.kind, d.trade_key) = (s.reference, s.kind, s.trade_key)
-      and (d.gateway = s.gateway or s.kind <> 'payment')
+      and (overdue_provider(d.gateway) = overdue_provider(s.gateway) or s.kind <> 'payment')
     union all
     select 7, 'explained' from unknown_payments u
-    where s.kind = 'payment' and (u.transaction_id, u.gateway) = (s.reference, s.gateway)
+    where s.kind = 'payment' and u.transaction_id = s.reference
+      and overdue_provider(u.gateway) = overdue_provider(s.gateway)
       and overdue_trade_key(u.gateway, u.trade_no) = s.trade_key and (u.dismissed_at is not null) is true
 )
 

@@ -14,17 +14,21 @@ use crate::sql::array_of;
 /// Condition that Overdue has no other record of the payment `u`. A late notification can add one at any time.
 pub const IS_UNKNOWN: &str = "
     not exists (select from received_payments m
-                where (m.trade_no, m.gateway, m.transaction_id) = (u.trade_no, u.gateway, u.transaction_id) offset 0)
+                where (m.trade_no, m.transaction_id) = (u.trade_no, u.transaction_id)
+                  and overdue_provider(m.gateway) = overdue_provider(u.gateway) offset 0)
     and not exists (select from payments p
-                    where p.transaction_id = u.transaction_id and split_part(p.gateway, '@', 1) = u.gateway
+                    where p.transaction_id = u.transaction_id
+                      and overdue_provider(p.gateway) = overdue_provider(u.gateway)
                       and overdue_trade_key(u.gateway, p.trade_no) = overdue_trade_key(u.gateway, u.trade_no)
                       -- Each kind has its own index.
                       and (p.combined or not p.combined) offset 0)
     and not exists (select from refunds r
-                    where r.transaction_id = u.transaction_id and split_part(r.gateway, '@', 1) = u.gateway
+                    where r.transaction_id = u.transaction_id
+                      and overdue_provider(r.gateway) = overdue_provider(u.gateway)
                       and overdue_trade_key(u.gateway, r.trade_no) = overdue_trade_key(u.gateway, u.trade_no) offset 0)
     and not exists (select from statement_differences d
-                    where (d.reference, d.kind, d.gateway) = (u.transaction_id, 'payment', u.gateway)
+                    where (d.reference, d.kind) = (u.transaction_id, 'payment')
+                      and overdue_provider(d.gateway) = overdue_provider(u.gateway)
                       and d.trade_key = overdue_trade_key(u.gateway, u.trade_no) offset 0)";
 
 /// Unknown payments of a database.

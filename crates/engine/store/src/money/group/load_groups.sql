@@ -97,7 +97,7 @@ payments_of_group as (
             -- The excluded entries only mean that the decision was delayed. A notice may be filed under any order.
             'replaces_entry', exists (
                 select from refunds e
-                where e.trade_no = k.trade_no
+                where e.trade_no = k.trade_no and overdue_provider(e.gateway) = overdue_provider(k.gateway)
                   and (e.cause = 'joint_in_statement'
                        or ((e.transaction_id, e.resolution) = (k.transaction_key, 'matched')
                            and e.cause not in ('undecided', 'unknown_order', 'invalid_report'))) offset 0)) end) as json
@@ -139,7 +139,8 @@ orders_of_group as (
         'has_unqueried_trade', exists (
             select from trades t
             where t.order_id = members.id and t.state = 'open' and t.not_found_at is null and t.under_way_at is null
-              and t.trade_no not in (select trade_no from known))) as json
+              and (t.trade_no, split_part(t.gateway, '@', 1)) not in (select trade_no, gateway_name from known)
+        )) as json
     from members cross join book
     left join lateral (select coalesce(status::text, '') collate "default" as status, amount_minor, currency,
                               transaction_id::text collate "default"

@@ -7,7 +7,8 @@ from (
            p.prepay = 'created' or p.seen_at is not null or p.state = 'paid' as is_confirmed,
            case when p.prepay <> 'none' and p.not_found_at is null and isfinite(p.created_at) then p.created_at end
                as attempted_at,
-           p.trade_no in (select trade_no from overdue_trades_under_way($1)) as is_under_way,
+           p.under_way_at is not null
+               and p.trade_no in (select trade_no from overdue_trades_under_way($1)) as is_under_way,
            -- Overdue also closes the rows of accounts that it cannot query, which proves nothing.
            exists (select from gateways g where g.name = p.gateway and not g.is_gone) and case p.state
                when 'closed' then coalesce(p.seen_at, p.not_found_at, p.payable_until) is not null

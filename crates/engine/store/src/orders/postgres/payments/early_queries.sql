@@ -36,7 +36,9 @@ found as materialized (
                       -- A joint payment has paid another of its orders. If both were decided at once, the outcome of
                       -- this one may be stored, although its entry has ended.
                       or (o.is_pending and (outcome = 'applied' or m.reason = 'missed_by_shop' and exists (
-                          select from refunds r where r.trade_no = due.trade_no and r.resolution = 'matched' offset 0)))
+                          select from refunds r
+                          where r.trade_no = due.trade_no and split_part(r.gateway, '@', 1) = m.gateway
+                            and r.resolution = 'matched' offset 0)))
                       or exists (select from overdue_missed_trades(due.order_id))) as recordable_at
         from received_payments m
         where m.trade_no = due.trade_no and m.gateway = split_part($1, '@', 1)) m

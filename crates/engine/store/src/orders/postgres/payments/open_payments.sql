@@ -32,7 +32,7 @@ found as materialized (
     select due.*, o.id is null as has_no_order, o.status::text as status, d.deadline as payment_deadline,
            (due.under_way_at is not null and o.payment_deadline <= clock_timestamp()) is true as is_under_way,
            exists (select from received_payments m
-                   where m.trade_no = due.trade_no
+                   where m.trade_no = due.trade_no and m.gateway = split_part(due.gateway, '@', 1)
                      and (m.decide_by < statement_timestamp() + interval '2 minutes') is true
                    offset 0) as is_undecided,
            case when o.status::text = 'pending' and due.prepay <> 'none' and not due.is_early

@@ -22,8 +22,10 @@ from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bigint[], $6::te
 -- A later report about a recorded payment has only the amount that is left after refunds.
 where not exists (select from payments p
                   where p.trade_no = report.trade_no
-                    and split_part(p.gateway, '@', 1) = split_part(report.gateway, '@', 1)
-                    and p.transaction_id = coalesce(report.transaction_id, p.transaction_id) offset 0)
+                    and overdue_provider(p.gateway) = overdue_provider(report.gateway)
+                    and p.transaction_id = coalesce(report.transaction_id, case
+                        when split_part(p.gateway, '@', 1) = split_part(report.gateway, '@', 1)
+                        then p.transaction_id end) offset 0)
 order by 1, 2, 3
 -- A repeated report can only bring the time limit for the decision forward.
 on conflict (trade_no, gateway, transaction_id) do update

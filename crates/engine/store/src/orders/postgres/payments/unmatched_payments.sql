@@ -33,10 +33,10 @@ facts as materialized (
            case
                when exists (select from (select * from payments where order_id = u.id
                                          union all select * from payments where trade_no = u.trade_no offset 0) p
-                            where split_part(p.gateway, '@', 1) = u.gateway_name
+                            where overdue_provider(p.gateway) = overdue_provider(u.gateway)
                               and p.transaction_id = u.transaction_id)
                  or exists (select from refunds r
-                            where r.trade_no = u.trade_no and split_part(r.gateway, '@', 1) = u.gateway_name
+                            where r.trade_no = u.trade_no and overdue_provider(r.gateway) = overdue_provider(u.gateway)
                               and r.transaction_id = u.transaction_id and r.kind <> 'unmatched'
                               and r.cause <> 'resolved_but_waiting' offset 0) then 'settled'
                when exists (select from refunds r

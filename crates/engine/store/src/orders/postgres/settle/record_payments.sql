@@ -301,7 +301,11 @@ matched as (
     set state = 'succeeded', resolution = 'matched', succeeded_at = clock_timestamp(), updated_at = clock_timestamp(),
         problem = concat_ws('; ', r.problem, 'resolved: the payment ' || j.transaction_id || ' is on record')
     from effective j
-    where r.trade_no = j.trade_no and r.gateway = j.gateway and (r.state = 'needs_person') is true
+    where r.trade_no = j.trade_no and (r.state = 'needs_person') is true
+      -- Another account of the provider may have reported the same transaction.
+      and (r.gateway = j.gateway
+           or (r.transaction_id, overdue_provider(r.gateway)) = (j.transaction_id, overdue_provider(j.gateway))
+               and split_part(r.gateway, '@', 1) <> split_part(j.gateway, '@', 1) and j.history <> 'settled')
       and r.kind = 'unmatched' and j.is_final and not r.went_back
       -- A repeated report decides nothing, so it must not end an entry that was reopened after its acceptance.
       and (j.history <> 'settled' or r.obstacle is null)
