@@ -129,6 +129,7 @@ async fn an_order_of_the_default_gateway_does_not_close_without_being_loaded() {
     world.add_stock("tea", 10).await;
     let accounts = vec!["a".to_owned()];
     let gateway = GatewayEntry {
+        merchants: Vec::new(),
         name: "wechat".to_owned(),
         accounts,
         trade_numbers: None,

@@ -171,6 +171,7 @@ async fn the_doctor_reports_settings_for_a_different_merchant() {
     let world = World::new().await;
     let client = world.client(1, Purpose::Shop);
     let entry = GatewayEntry {
+        merchants: Vec::new(),
         name: "wechat".to_owned(),
         accounts: vec!["another merchant".to_owned()],
         trade_numbers: None,

@@ -139,6 +139,7 @@ async fn conflicting_gateway_settings_of_two_processes_are_detected() {
     let world = World::without_broker().await;
     let client = world.client(1, Purpose::Shop);
     let entry = |account: &str| GatewayEntry {
+        merchants: Vec::new(),
         name: "wechat".to_owned(),
         accounts: vec![account.to_owned()],
         trade_numbers: None,

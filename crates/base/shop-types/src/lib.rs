@@ -4,13 +4,15 @@
 mod gateway_name;
 mod listing;
 mod payments;
+mod provider;
 mod shop_order;
 mod shop_status;
 mod shop_view;
 
-pub use self::gateway_name::GatewayName;
+pub use self::gateway_name::{GatewayName, configured_gateways};
 pub use self::listing::{CreationRange, Listing};
 pub use self::payments::{MissedPayment, PayerId, PaymentAttempt, Recording, Trade};
+pub use self::provider::Provider;
 pub use self::shop_order::{OrderTimes, Revision, RowFacts, Safeguards, ShopOrder};
 pub use self::shop_status::ShopStatus;
 pub use self::shop_view::{ShopRecord, ShopView};

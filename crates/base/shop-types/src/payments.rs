@@ -5,8 +5,7 @@ use std::fmt;
 use order::{OrderId, Prepay};
 use time::OffsetDateTime;
 
-/// Gateway name that stands for no gateway.
-const NO_GATEWAY: &str = "none";
+use crate::gateway_name::GatewayName;
 
 /// Trade at a payment gateway, by which a customer may pay an order.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]
@@ -21,13 +20,13 @@ impl Trade {
     /// Returns false for the trade of a [placeholder](PaymentAttempt::without_gateway).
     #[must_use]
     pub fn has_gateway(&self) -> bool {
-        self.gateway != NO_GATEWAY
+        self.gateway != GatewayName::NONE
     }
 
     /// Returns the gateway's name as the shop has it, without the suffix `@account` of a replaced merchant account.
     #[must_use]
     pub fn gateway_without_account(&self) -> &str {
-        self.gateway.split_once('@').map_or(&self.gateway, |(name, _)| name)
+        GatewayName(&self.gateway).current()
     }
 }
 
@@ -57,7 +56,7 @@ impl PaymentAttempt {
     #[must_use]
     pub fn without_gateway(id: &OrderId) -> Self {
         Self::of(Trade {
-            gateway: NO_GATEWAY.to_owned(),
+            gateway: GatewayName::NONE.to_owned(),
             trade_no: id.to_string(),
         })
     }

@@ -27,6 +27,7 @@
 //! - `collate "C"` and `collate "default"` select the indexes of Overdue's tables and of a shop's tables, respectively.
 //! - `order_book` has a single row (`is_only`) with facts about the deployment.
 //! - `split_part(gateway, '@', 1)` is a gateway's name without the suffix of a replaced merchant account.
+//!   `overdue_provider` also drops the name of an account. It is for transaction IDs, never for trade numbers alone.
 
 pub mod check;
 pub mod deployment_identity;

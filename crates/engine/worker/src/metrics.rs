@@ -1,6 +1,7 @@
 //! Prometheus metrics of this crate. The macro `metrics_table!` (`metrics/table.rs`) turns each line of the first table
 //! into a field and a registered metric of the same name.
 
+mod account_counts;
 mod close_lateness;
 mod outcome_counts;
 mod recovery_counts;
@@ -17,6 +18,8 @@ use prometheus_client::registry::{Registry, Unit};
 use store::monitoring::Lateness;
 use strum::VariantArray;
 
+pub(crate) use self::account_counts::AccountCounts;
+use self::account_counts::AccountFamilies;
 use self::close_lateness::CloseLateness;
 use self::outcome_counts::OutcomeCounts;
 use self::recovery_counts::RecoveryCounts;
@@ -64,6 +67,7 @@ metrics_table! {
         pub(crate) close_lateness: CloseLateness = CloseLateness::default(),
         pub(crate) timer_lateness: TimerLateness = TimerLateness::default(),
         pub(crate) recoveries: RecoveryCounts = RecoveryCounts::default(),
+        pub(crate) accounts: AccountFamilies = AccountFamilies::default(),
         order_outcomes: OutcomeCounts = OutcomeCounts::new(order_outcomes()),
         timer_outcomes: OutcomeCounts = OutcomeCounts::new(TIMER_OUTCOMES),
     }
@@ -94,6 +98,7 @@ impl WorkerMetrics {
     pub fn register(&self, registry: &mut Registry) {
         self.register_table(registry);
         self.recoveries.register(registry);
+        self.accounts.register(registry);
 
         let help = "Orders per batch";
         registry.register("batch_orders", help, self.batch_orders.clone());

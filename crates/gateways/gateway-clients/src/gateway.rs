@@ -36,6 +36,12 @@ pub trait PaymentGateway: Send + Sync {
         vec![self.account()]
     }
 
+    /// Returns the merchants or applications that this client serves, none of which may have a second gateway name.
+    /// [`Self::account`] begins with the first.
+    fn merchants(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Returns the properties that change how the worker uses this gateway.
     fn capabilities(&self) -> Capabilities {
         Capabilities::default()

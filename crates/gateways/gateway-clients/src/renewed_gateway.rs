@@ -12,6 +12,7 @@ use async_trait::async_trait;
 use gateway_statements::{Period, RowSender, Schedule, Summary};
 use http::HeaderMap;
 use order::{CloseOutcome, Trade};
+use shop_types::GatewayName;
 use support::finding::Evidence;
 use support::reloadable::{ReloadOptions, Reloadable, Verdict};
 
@@ -24,6 +25,8 @@ type Gateway = Arc<dyn PaymentGateway>;
 
 /// Wrapper around the client of a gateway. `files` are its key files, and `build` creates a new client from them.
 pub struct RenewedGateway {
+    /// Name of the gateway, for the variables in messages.
+    name: String,
     files: Vec<PathBuf>,
     keys: Reloadable<Keys>,
     build: Box<dyn Fn() -> Option<Gateway> + Send + Sync>,
@@ -55,10 +58,24 @@ impl RenewedGateway {
         let keys = Reloadable::with_options(Keys { gateway, contents }, options);
 
         Self {
+            name: String::new(),
             files,
             keys,
             build: Box::new(build),
         }
+    }
+
+    /// Makes messages name the variables of this gateway, which differ for a named account.
+    #[must_use]
+    pub fn named(self, name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            ..self
+        }
+    }
+
+    fn name_own_variables(&self, message: &mut String) {
+        *message = GatewayName(&self.name).with_own_variables(message);
     }
 
     fn current(&self) -> Gateway {
@@ -82,9 +99,15 @@ impl RenewedGateway {
             })
         };
 
-        self.keys
+        let mut result = self
+            .keys
             .call(|keys| send(Arc::clone(&keys.gateway)), verdict, read)
-            .await
+            .await;
+
+        if let Some(message) = result.as_mut().err().and_then(E::advice_mut) {
+            self.name_own_variables(message);
+        }
+        result
     }
 }
 
@@ -131,6 +154,10 @@ impl PaymentGateway for RenewedGateway {
 
     fn accounts(&self) -> Vec<String> {
         self.current().accounts()
+    }
+
+    fn merchants(&self) -> Vec<String> {
+        self.current().merchants()
     }
 
     fn capabilities(&self) -> Capabilities {
@@ -212,7 +239,13 @@ impl PaymentGateway for RenewedGateway {
     }
 
     async fn check_other_credentials(&self) -> Evidence {
-        self.current().check_other_credentials().await
+        let mut evidence = self.current().check_other_credentials().await;
+
+        for finding in evidence.failed.iter_mut().chain(&mut evidence.not_verified) {
+            self.name_own_variables(&mut finding.problem);
+            self.name_own_variables(&mut finding.advice);
+        }
+        evidence
     }
 
     fn acknowledgement(&self, notification: &[u8]) -> Acknowledgement {

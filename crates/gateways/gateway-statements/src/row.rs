@@ -11,8 +11,11 @@ pub type RowSender = tokio::sync::mpsc::Sender<Vec<Row>>;
 /// Payment that has succeeded, or a refund that has not failed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
-    /// Name of the gateway, such as `wechat`.
+    /// Name of the gateway. A statement has that of the plain account, such as `wechat`.
     pub gateway: String,
+    /// Merchant number at WeChat Pay, if a file has it.
+    #[serde(skip)]
+    pub merchant: Option<u64>,
     /// Number of the trade. A refund repeats that of its payment.
     pub trade_no: String,
     /// Gateway's own number of the payment, as a query reports it. A refund repeats that of its payment.

@@ -1,5 +1,7 @@
 //! The extent of a statement, and the times at which a gateway offers it.
 
+use std::collections::BTreeSet;
+
 use time::{Duration, UtcOffset};
 
 use crate::period::Period;
@@ -7,8 +9,10 @@ use crate::period::Period;
 /// Description of a statement that was read to its end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Summary {
-    /// Name of the gateway, such as `wechat`.
+    /// Name of the gateway. A statement has that of the plain account, such as `wechat`.
     pub gateway: String,
+    /// Values of [`Row::merchant`](crate::Row::merchant) in a file. Empty for a download.
+    pub merchants: BTreeSet<Option<u64>>,
     /// Times of which the statement has every row. A file that states no period covers the days on which it has rows.
     pub periods: Vec<Period>,
     /// Kinds of rows that the statement lists.

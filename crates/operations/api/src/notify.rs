@@ -68,6 +68,12 @@ fn acknowledge(service: &OrderService, gateway: &str, notification: &[u8]) -> Re
 fn problem(service: &OrderService, gateway: &str, error: &NotificationError) -> Problem {
     match error {
         NotificationError::UnknownGateway(_) => {
+            // Anyone can choose the name, so all unknown ones share a rate limit, and only the log has the others.
+            if let Some(more) = service.warnings.lets_through("unknown gateway") {
+                let configured = service.gateways.names().join(", ");
+                tracing::warn!(gateway, configured, more, "a notification names an unknown gateway");
+            }
+
             Problem::new(ProblemKind::UnknownGateway, error.to_string()).with_status_404()
         }
         NotificationError::Rejected(fault) => {

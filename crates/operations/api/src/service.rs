@@ -8,6 +8,7 @@ use http::HeaderMap;
 use order::OrderId;
 use order_actions::{Deadlines, Decisions};
 use shop::{OrderError, PgConnection};
+use shop_types::{GatewayName, configured_gateways};
 use store::mode::Mode;
 use store::sql::WATCHING;
 use trace::Throttle;
@@ -116,8 +117,10 @@ impl OrderService {
 
     /// Returns an error if the order cannot be paid under this trade number. `none` means no gateway.
     pub(crate) fn check_gateway(&self, gateway: &str, id: &OrderId, trade_no: &str) -> Result<(), Problem> {
-        if gateway != "none" && !self.gateways.names().iter().any(|name| name == gateway) {
-            let detail = format!("the payment gateway {gateway} is not configured");
+        let names = self.gateways.names();
+        if gateway != GatewayName::NONE && !names.iter().any(|name| name == gateway) {
+            let configured = configured_gateways(&names);
+            let detail = format!("the payment gateway {gateway} is not configured ({configured})");
             return Err(Problem::new(ProblemKind::UnknownGateway, detail));
         }
 

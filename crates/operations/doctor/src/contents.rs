@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use database::{Client, SqlxConnection};
 use order::Deadline;
-use shop_types::GatewayName;
+use shop_types::configured_gateways;
 use store::StoreError;
 use store::money::gateways::GatewayConflict;
 use store::monitoring::Processes;
@@ -311,10 +311,10 @@ async fn parked_messages(client: &Client) -> Result<Vec<Finding>, DoctorError> {
 
 async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Result<Vec<Finding>, DoctorError> {
     let mut findings = Vec::new();
-    let default = deployment.default_gateway.map(GatewayName::as_str);
-    for conflict in store::money::gateways::gateway_conflicts(client, &deployment.gateways.entries(), default).await? {
+    let entries = deployment.gateways.entries();
+    for conflict in store::money::gateways::gateway_conflicts(client, &entries, deployment.default_gateway).await? {
         let part = match &conflict {
-            GatewayConflict::Account { name, .. } => name,
+            GatewayConflict::Account { name, .. } | GatewayConflict::Duplicate { name, .. } => name,
             GatewayConflict::Default { .. } => "default",
             GatewayConflict::Copy { .. } => "copy",
         };
@@ -325,13 +325,24 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         );
     }
 
+    for name in store::money::gateways::unregistered_previous_accounts(client, &entries).await? {
+        findings.push(Finding::new(
+            Code::SettingIgnored,
+            format!("previous account {name}"),
+            "is not registered, so no worker queries it",
+            "remove its settings OVERDUE_PREVIOUS_…; if customers still pay there, make it a named account \
+             (docs/accounts.md)",
+        ));
+    }
+
     for (gateway, orders) in store::money::gateways::unknown_gateways(client).await? {
         let orders = counted_as(
             orders,
             "order past its deadline waits",
             "orders past their deadline wait",
         );
-        let problem = format!("{orders} for it, but no process has ever had its settings");
+        let configured = configured_gateways(&store::money::gateways_in_use(client).await?);
+        let problem = format!("{orders} for it, but no process has ever had its settings ({configured})");
         let advice = "add its settings to the workers, or correct the name of the gateway in the orders' payments";
         findings.push(Finding::new(
             Code::GatewayUnknown,

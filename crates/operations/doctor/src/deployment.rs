@@ -6,7 +6,6 @@ use std::time::Duration;
 use connector::Connector;
 use database::{Client, DatabaseError, DatabaseUrl, PoolSettings, Purpose, SqlxConnection, SqlxPool};
 use shop_orders::ShopService;
-use shop_types::GatewayName;
 use store::money::LatePaymentRule;
 use store::orders::OrderStore;
 use store::orders::order_location::OrderLocation;
@@ -25,7 +24,7 @@ pub struct Deployment<'a> {
     /// The configured payment gateways.
     pub gateways: &'a Gateways,
     /// Gateway of orders without a row in `payments`, if this process configures one.
-    pub default_gateway: Option<GatewayName>,
+    pub default_gateway: Option<&'a str>,
     /// True if a file of webhook endpoints is configured.
     pub has_endpoints: bool,
     /// True if reminders are configured.

@@ -3,6 +3,7 @@
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, ToSpan as _, ZonedDateTime};
+use shop_types::{GatewayName, Provider};
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
 
@@ -97,17 +98,23 @@ impl Locale {
             .to_string()
     }
 
-    /// Returns the name under which customers know a gateway. A replaced account has that of its gateway.
+    /// Returns the name under which customers know a gateway, followed by that of a named account. A replaced account
+    /// has the name of its gateway.
     #[must_use]
-    pub fn gateway<'a>(&self, name: &'a str) -> &'a str {
+    pub fn gateway(&self, name: &str) -> String {
         let texts = Texts::of(self.language);
 
-        match name.split('@').next() {
-            Some("alipay") => texts.alipay(),
-            Some("wechat") => texts.wechat(),
-            Some("stripe") => "Stripe",
-            Some("http") => texts.payment_service(),
-            _ => name,
+        let provider = match GatewayName(name).provider() {
+            Some(Provider::Alipay) => texts.alipay(),
+            Some(Provider::Wechat) => texts.wechat(),
+            Some(Provider::Stripe) => "Stripe",
+            Some(Provider::Http) => texts.payment_service(),
+            None => name,
+        };
+
+        match GatewayName(name).account() {
+            Some(account) => texts.named_account(provider, account),
+            None => provider.to_owned(),
         }
     }
 
@@ -141,6 +148,7 @@ fn timestamp(at: OffsetDateTime) -> Timestamp {
 texts! {
     alipay: "Alipay", "支付宝";
     wechat: "WeChat Pay", "微信支付";
+    named_account(provider, account): "{provider} ({account})", "{provider}（{account}）";
     payment_service: "the payment service", "支付服务";
 }
 

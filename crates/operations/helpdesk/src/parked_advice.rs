@@ -3,7 +3,7 @@
 
 use database::Client;
 use order::ParkReason;
-use shop_types::GatewayName;
+use shop_types::{GatewayName, Provider};
 use store::StoreError;
 use store::mode::Mode;
 use store::orders::order_location::OrderLocation;
@@ -16,18 +16,20 @@ use crate::texts;
 pub struct ParkedAdvice {
     /// `None` if the location is unknown.
     location: Option<OrderLocation>,
-    has_wechat: bool,
+    /// Gateways in use at WeChat Pay.
+    at_wechat: Vec<String>,
     is_dry_run: bool,
 }
 
 impl ParkedAdvice {
     /// Reads the registered order location and gateways.
     pub async fn load(client: &Client) -> Result<Self, StoreError> {
-        let gateways = store::money::gateways_in_use(client).await?;
+        let mut at_wechat = store::money::gateways_in_use(client).await?;
+        at_wechat.retain(|name| GatewayName(name).provider() == Some(Provider::Wechat));
 
         Ok(Self {
             location: store::orders::order_location::registered_order_location(client).await?,
-            has_wechat: gateways.iter().any(|name| name == GatewayName::Wechat.as_str()),
+            at_wechat,
             is_dry_run: Mode::of(client).await? == Mode::Watching,
         })
     }
@@ -51,8 +53,10 @@ impl ParkedAdvice {
             texts.advice(reason, has_shop_file, has_service)
         };
 
-        if reason == ParkReason::PaymentMismatch && self.has_wechat {
-            return texts.or_other_application(advice);
+        if reason == ParkReason::PaymentMismatch && !self.at_wechat.is_empty() {
+            let variable = |name: &String| GatewayName(name).with_own_variables("OVERDUE_WECHAT_APPID");
+            let variables: Vec<_> = self.at_wechat.iter().map(variable).collect();
+            return texts.or_other_application(advice, variables.join(" / "));
         }
         advice.to_owned()
     }
@@ -63,10 +67,10 @@ texts! {
         "A gateway has a payment that does not match its order; the message's detail has the difference. During the \
          dry run, settle it in the shop or at the gateway.",
         "支付网关有一笔与订单不符的付款，差异见消息详情。试运行期间，请在商城或支付网关处理。";
-    or_other_application(advice):
+    or_other_application(advice, variable):
         "{advice} If it was made at WeChat Pay through an application that is not configured, add that to \
-         OVERDUE_WECHAT_APPID of every process instead, then requeue.",
-        "{advice}如果这是通过未配置的应用完成的微信支付，请改为在所有进程的 `OVERDUE_WECHAT_APPID` 中加入该应用，\
+         {variable} of every process instead, then requeue.",
+        "{advice}如果这是通过未配置的应用完成的微信支付，请改为在所有进程的 `{variable}` 中加入该应用，\
          然后重新投递。";
 
     advice(reason: ParkReason, has_shop_file: bool, has_service: bool) -> &'static str {
@@ -208,7 +212,7 @@ mod tests {
     fn all_advice(location: OrderLocation, has_wechat: bool, language: Language) -> String {
         let advice = ParkedAdvice {
             location: Some(location),
-            has_wechat,
+            at_wechat: Vec::from_iter(has_wechat.then(|| "wechat".to_owned())),
             is_dry_run: false,
         };
         ParkReason::ALL.map(|reason| advice.text(reason, language)).join("\n")

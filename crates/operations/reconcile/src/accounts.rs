@@ -5,6 +5,7 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use gateway_clients::{GatewayError, Refund, RefundRequest, StatementError, TradeReport};
 use gateway_statements::{Period, RowSender, Schedule, Summary};
+use shop_types::GatewayName;
 use worker::{AccountReader, Gateways};
 
 use crate::inputs::Account;
@@ -23,7 +24,7 @@ struct GatewayAccount(AccountReader);
 #[async_trait]
 impl Account for GatewayAccount {
     fn gateway(&self) -> &str {
-        store::money::gateways::gateway_of(self.0.name())
+        GatewayName(self.0.name()).current()
     }
 
     fn name(&self) -> &str {

@@ -14,6 +14,14 @@ pub enum ReconcileError {
         /// Cause.
         error: gateway_statements::FileError,
     },
+    /// It is unclear which account a file belongs to.
+    #[error("{}: the statement {problem}", path.display())]
+    Account {
+        /// Path as it was given.
+        path: PathBuf,
+        /// Cause and advice.
+        problem: String,
+    },
     /// The shop's database cannot be read.
     #[error(transparent)]
     Shop(#[from] connector::ConnectorError),

@@ -14,7 +14,7 @@ mod spool;
 mod stored_records;
 
 pub use accounts::accounts;
-pub use compare::{Progress, Reconciliation, Statements};
+pub use compare::{FileAccounts, Progress, Reconciliation, Statements};
 pub use daily::{DailyReconciliation, DayResult, StatementDays, assign_payment};
 
 pub use error::ReconcileError;

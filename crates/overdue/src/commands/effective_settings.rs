@@ -1,5 +1,7 @@
 //! `overdue settings`: prints the effective settings and their sources, without secrets.
 
+use std::collections::BTreeSet;
+
 use clap::{Arg, Command};
 use runtime::run;
 use serde::Serialize;
@@ -34,13 +36,19 @@ struct Setting {
 
 /// Prints the settings. `program` is the definition of the whole command line.
 pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Result<(), Failure> {
-    let program = <run::Args as clap::Args>::augment_args(program);
+    let installed = invocation.defaults();
+    let variables = env::current();
+
+    let names: BTreeSet<_> = [&invocation.flags, &variables, &installed]
+        .into_iter()
+        .flat_map(Variables::keys)
+        .collect();
+    let program = settings::with_accounts(<run::Args as clap::Args>::augment_args(program), names);
     let arguments: Vec<(&str, &Arg)> = program
         .get_arguments()
         .filter_map(|argument| Some((env::name_of(argument)?, argument)))
         .collect();
 
-    let installed = invocation.defaults();
     let defaults = if args.all {
         default_values(&arguments)
     } else {
@@ -50,7 +58,7 @@ pub(crate) fn run(args: &Args, invocation: &Invocation, program: Command) -> Res
     // In order of precedence.
     let sources = [
         ("flag", &invocation.flags),
-        ("variable", &env::current()),
+        ("variable", &variables),
         (&invocation.folder.display().to_string(), &installed),
         ("default", &defaults),
     ];

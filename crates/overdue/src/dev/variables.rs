@@ -99,7 +99,7 @@ pub(super) fn restart_without_inherited() -> Failure {
 
 /// Returns the arguments of `overdue run` that have a variable, with its name.
 fn run_settings() -> Vec<(String, Arg)> {
-    let command = run::Args::augment_args(Command::new("run"));
+    let command = settings::with_given_accounts(run::Args::augment_args(Command::new("run")));
     let with_variable = |argument: &Arg| Some((env::name_of(argument)?.to_owned(), argument.clone()));
     command.get_arguments().filter_map(with_variable).collect()
 }

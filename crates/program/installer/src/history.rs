@@ -5,7 +5,7 @@ use database::Client;
 use runtime::gateways::gateways;
 use runtime::order_location::OrderLocation;
 use settings::failure::Failure;
-use settings::{GatewayName, RoleSettings, env};
+use settings::{RoleSettings, env};
 use store::StoreError;
 use store::mode::{Mode, WatchPeriod};
 use store::registered_services::ServiceKind;
@@ -89,7 +89,7 @@ impl History {
         }
 
         let gateways = gateways(&settings.gateways)?.entries();
-        let default = settings.gateways.default.map(GatewayName::as_str);
+        let default = settings.gateways.default.as_deref();
         let conflicts = store::money::gateways::lasting_gateway_conflicts(&self.client, &gateways, default).await?;
         Ok(conflicts.first().map(ToString::to_string))
     }

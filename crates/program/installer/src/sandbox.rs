@@ -24,6 +24,7 @@ const OTHERS_ENTER: u32 = 0o001;
 /// Returns the files that these settings name. Fails if the services could not read one.
 pub(crate) fn readable_files(variables: &Variables) -> Result<Vec<PathBuf>, Failure> {
     let command = CaSettings::augment_args(run::Args::augment_args(Command::new("run")));
+    let command = settings::with_accounts(command, variables.keys());
     let mut files = Vec::new();
 
     for argument in command.get_arguments().filter(|argument| env::is_path(argument)) {

@@ -98,7 +98,7 @@ pub(crate) async fn examine_in_parts(
         database_url: scope.database.url()?,
         statement_timeout: scope.database.statement_timeout.0,
         gateways: &gateways,
-        default_gateway: scope.gateways.default,
+        default_gateway: scope.gateways.default.as_deref(),
         has_endpoints: scope.webhooks.webhooks.is_some(),
         has_reminders: !scope.reminders.remind_before.is_empty(),
         has_retention: scope.retention.keep_orders.is_some(),

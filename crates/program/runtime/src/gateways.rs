@@ -8,11 +8,11 @@ use database::Client;
 use gateway_clients::config::{build_alipay, build_stripe, build_wechat};
 use gateway_clients::{Alipay, PaymentGateway, RenewedGateway, SignedHttp, SignedHttpSettings, Stripe, WeChatPay};
 use settings::failure::Failure;
-use settings::{
-    AccountSettings, GatewayName, GatewaySettings, HttpGatewaySettings, env, service_url, with_previous_names,
-};
+use settings::{AccountSettings, GatewaySettings, HttpGatewaySettings, env, service_url, with_previous_names};
+use shop_types::{GatewayName, Provider};
 use signed_http::Environment;
 use store::mode::Mode;
+use store::money::gateways::duplicate_among;
 use worker::Gateways;
 
 /// HTTP client that the gateways share, and the timeout for gateways that need a separate client.
@@ -22,12 +22,20 @@ struct Http {
     call_timeout: Duration,
 }
 
+/// Set of variables from which an account's settings come.
+#[derive(Clone, Copy)]
+enum Variant<'a> {
+    Plain,
+    Named(&'a str),
+    Previous,
+}
+
 /// Client of an account, with the name of its gateway.
 type NamedGateway = (String, Arc<dyn PaymentGateway>);
 
 /// Returns the client of one gateway, or `None` if it has no settings.
 fn build(
-    name: GatewayName,
+    provider: Provider,
     settings: &AccountSettings,
     http: &Http,
 ) -> Result<Option<Arc<dyn PaymentGateway>>, Failure> {
@@ -36,14 +44,14 @@ fn build(
         wechat, alipay, stripe, ..
     } = settings;
 
-    Ok(match name {
-        GatewayName::Wechat if wechat.is_set() => {
+    Ok(match provider {
+        Provider::Wechat if wechat.is_set() => {
             Some(shared(build_wechat(&wechat.config()?, environment, http.call_timeout)?))
         }
-        GatewayName::Alipay if alipay.is_set() => Some(shared(build_alipay(&alipay.config()?, environment)?)),
-        GatewayName::Stripe if stripe.is_set() => Some(shared(build_stripe(&stripe.config()?, environment)?)),
-        GatewayName::Http => signed_http(&settings.http, environment)?.map(shared),
-        GatewayName::None | GatewayName::Wechat | GatewayName::Alipay | GatewayName::Stripe => None,
+        Provider::Alipay if alipay.is_set() => Some(shared(build_alipay(&alipay.config()?, environment)?)),
+        Provider::Stripe if stripe.is_set() => Some(shared(build_stripe(&stripe.config()?, environment)?)),
+        Provider::Http => signed_http(&settings.http, environment)?.map(shared),
+        Provider::Wechat | Provider::Alipay | Provider::Stripe => None,
     })
 }
 
@@ -58,8 +66,9 @@ pub fn gateways(settings: &GatewaySettings) -> Result<Gateways, Failure> {
 
 /// Returns the gateways that have settings, for a process in this mode.
 pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gateways, Failure> {
-    if let Some(default) = settings.default {
-        default.check_as_default().map_err(Failure::settings)?;
+    let default = settings.default.as_deref().filter(|name| *name != GatewayName::NONE);
+    if let Some(default) = default {
+        GatewayName(default).check_as_default().map_err(Failure::settings)?;
     }
 
     let call_timeout = settings.calls.gateway_call_timeout.0;
@@ -70,17 +79,16 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
 
     // `current` are the merchant accounts in use. `previous` are accounts that they have replaced, which are still
     // queried about their own open trades.
-    let current: HashMap<_, _> = accounts(&settings.accounts, &http)?.into_iter().collect();
-    let previous = accounts(&settings.previous.0, &http)
-        .map_err(|failure| Failure::settings(with_previous_names(&failure.to_string())))?;
+    let mut current = HashMap::from_iter(accounts(&settings.accounts, Variant::Plain, &http)?);
+    for (account, settings) in &settings.named.0 {
+        current.extend(accounts(settings, Variant::Named(account), &http)?);
+    }
+    let previous = accounts(&settings.previous.0, Variant::Previous, &http)?;
 
-    if let Some(default) = settings.default.filter(|name| *name != GatewayName::None)
-        && !current.contains_key(default.as_str())
-    {
+    if let Some(default) = default.filter(|name| !current.contains_key(*name)) {
         return Err(Failure::settings(format!(
-            "--gateway (OVERDUE_GATEWAY) is {}, but the settings of that gateway are not given; see `overdue run \
-             --help`",
-            default.as_str()
+            "--gateway (OVERDUE_GATEWAY) is {default}, but the settings of that gateway are not given; see `overdue \
+             run --help`"
         )));
     }
 
@@ -88,7 +96,12 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
         is_watching: mode == Mode::Watching,
         ..settings.calls.worker_settings()?
     };
-    Ok(Gateways::with_previous(current, previous, calls))
+    let gateways = Gateways::with_previous(current, previous, calls);
+
+    match duplicate_among(&gateways.entries()) {
+        Some(conflict) => Err(Failure::settings(conflict)),
+        None => Ok(gateways),
+    }
 }
 
 /// Returns clients for the accounts that processes have registered. A command with other settings must not register
@@ -106,20 +119,28 @@ pub async fn registered_gateways(settings: &GatewaySettings, client: &Client) ->
 
 /// Returns a client for each account that has settings, with the name of its gateway. Each client is wrapped in a
 /// `RenewedGateway`, which builds it again when its key files change.
-fn accounts(settings: &AccountSettings, http: &Http) -> Result<Vec<NamedGateway>, Failure> {
+fn accounts(settings: &AccountSettings, variant: Variant<'_>, http: &Http) -> Result<Vec<NamedGateway>, Failure> {
     let mut accounts = Vec::new();
-    for name in GatewayName::supported() {
-        let Some(gateway) = build(name, settings, http)? else {
-            continue;
+    for provider in Provider::ALL {
+        let name = match variant {
+            Variant::Named(account) => GatewayName::named(provider, account),
+            Variant::Plain | Variant::Previous => provider.as_str().to_owned(),
         };
+
+        let built = build(provider, settings, http).map_err(|failure| match variant {
+            Variant::Plain => failure,
+            Variant::Named(_) => Failure::settings(GatewayName(&name).with_own_variables(&failure.to_string())),
+            Variant::Previous => Failure::settings(with_previous_names(&failure.to_string())),
+        });
+        let Some(gateway) = built? else { continue };
 
         let files = settings.files();
         let settings = settings.clone();
         let http = http.clone();
-        let rebuild = move || build(name, &settings, &http).ok().flatten();
+        let rebuild = move || build(provider, &settings, &http).ok().flatten();
 
-        let gateway = RenewedGateway::new(gateway, files, rebuild);
-        accounts.push((name.as_str().to_owned(), shared(gateway)));
+        let gateway = RenewedGateway::new(gateway, files, rebuild).named(&name);
+        accounts.push((name, shared(gateway)));
     }
 
     Ok(accounts)
@@ -134,11 +155,18 @@ pub(crate) async fn register_gateways(
     client: &Client,
     takes_any_order: bool,
 ) -> Result<(), Failure> {
-    let default = settings.default.map(GatewayName::as_str);
-    let conflicts = store::money::gateways::register_gateways(client, &gateways.entries(), default).await?;
+    let entries = gateways.entries();
+    let conflicts = store::money::gateways::register_gateways(client, &entries, settings.default.as_deref()).await?;
     if !conflicts.is_empty() {
         let messages: Vec<String> = conflicts.iter().map(ToString::to_string).collect();
         return Err(Failure::settings(messages.join("; ")));
+    }
+
+    for account in store::money::gateways::unregistered_previous_accounts(client, &entries).await? {
+        tracing::warn!(
+            account,
+            "a previous account is not registered, so it is never queried; see docs/accounts.md"
+        );
     }
 
     let registered = store::money::gateways::registered_gateways(client).await?;
@@ -195,11 +223,11 @@ pub fn signed_http_settings(settings: &HttpGatewaySettings) -> Result<Option<Sig
 }
 
 /// Checks the form of a trade number, as far as this is possible without the settings of the gateway.
-pub fn check_trade_no(name: GatewayName, trade_no: &str) -> Result<(), String> {
-    match name {
-        GatewayName::Wechat => WeChatPay::check_trade_no(trade_no),
-        GatewayName::Alipay => Alipay::check_trade_no(trade_no),
-        GatewayName::Stripe => Stripe::check_trade_no(trade_no),
-        GatewayName::None | GatewayName::Http => Ok(()),
+pub fn check_trade_no(gateway: &str, trade_no: &str) -> Result<(), String> {
+    match GatewayName(gateway).provider() {
+        Some(Provider::Wechat) => WeChatPay::check_trade_no(trade_no),
+        Some(Provider::Alipay) => Alipay::check_trade_no(trade_no),
+        Some(Provider::Stripe) => Stripe::check_trade_no(trade_no),
+        Some(Provider::Http) | None => Ok(()),
     }
 }

@@ -16,6 +16,8 @@ use url::Url;
 
 use crate::env::{self, OVERDUE_LOG_FORMAT};
 use crate::failure::Failure;
+use crate::flags::{parse_flags, parse_flags_of};
+use crate::named_accounts::{with_accounts, with_given_accounts};
 
 /// Parses the command line of this process, or prints the error and exits. The error names the variable if a value came
 /// from one.
@@ -33,18 +35,10 @@ pub fn parse_command_line<T: CommandFactory + FromArgMatches>() -> CommandLine<T
     })
 }
 
-/// Parses settings from these flags and the defaults only, ignoring the environment.
-pub(crate) fn parse_flags<T: Args>(flags: Vec<OsString>) -> Result<T, Error> {
-    let matches = T::augment_args(Command::new("settings").no_binary_name(true))
-        .mut_args(|argument| argument.env(Resettable::Reset))
-        .try_get_matches_from(flags)?;
-
-    T::from_arg_matches(&matches)
-}
-
 /// Parses settings from these variables instead of those of the process.
 pub fn from_variables<T: Args>(variables: &BTreeMap<String, String>) -> Result<T, Failure> {
-    let mut command = T::augment_args(Command::new("settings"));
+    let unbuilt = with_accounts(T::augment_args(Command::new("settings")), variables.keys());
+    let mut command = unbuilt.clone();
     command.build();
 
     let mut flags = Vec::new();
@@ -64,7 +58,7 @@ pub fn from_variables<T: Args>(variables: &BTreeMap<String, String>) -> Result<T
         }
     }
 
-    parse_flags(flags).map_err(|error| Failure::settings(message_of(&with_variable(error, &sources))))
+    parse_flags_of(unbuilt, flags).map_err(|error| Failure::settings(message_of(&with_variable(error, &sources))))
 }
 
 /// Returns the text of an error without clap's prefix.
@@ -114,7 +108,7 @@ pub struct CommandLine<T> {
 }
 
 fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<CommandLine<T>, Error> {
-    let mut original = T::command();
+    let mut original = with_given_accounts(T::command());
     let mut command = with_trimmed_variables(original.clone(), &|name| var_os(name));
 
     // clap completes the names of values only when the command is built, and errors use those names.

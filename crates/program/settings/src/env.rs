@@ -181,14 +181,14 @@ variables! {
 
 // Payment gateways
 variables! {
-    /// Payment gateway of orders that have no row in the table `payments`: none, wechat, alipay or http. Must be the
-    /// same for all processes; may be omitted once a process has registered it.
+    /// Payment gateway of orders that have no row in the table `payments`: none, wechat, alipay, http, or a named
+    /// account such as wechat:app. Must be the same for all processes; may be omitted once a process has registered it.
     OVERDUE_GATEWAY,
     /// Sweep: compare each day's statements with the orders, and report differences to an operator.
     OVERDUE_RECONCILE,
-    /// Maximum number of concurrent calls to one gateway, per process.
+    /// Maximum number of concurrent calls to one account at a gateway, per process.
     OVERDUE_GATEWAY_CALLS_IN_FLIGHT_MAX,
-    /// Maximum number of calls per second to one gateway, per process; 0: unlimited.
+    /// Maximum number of calls per second to one account at a gateway, per process; 0: unlimited.
     OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX,
     /// Time that a call to a gateway may take.
     OVERDUE_GATEWAY_CALL_TIMEOUT,

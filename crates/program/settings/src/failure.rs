@@ -328,7 +328,7 @@ impl From<CheckError> for Failure {
 impl From<ReconcileError> for Failure {
     fn from(error: ReconcileError) -> Self {
         match error {
-            ReconcileError::File { .. } => Self::settings(escape(&error.to_string())),
+            ReconcileError::File { .. } | ReconcileError::Account { .. } => Self::settings(escape(&error.to_string())),
             ReconcileError::Shop(error) => error.into(),
             ReconcileError::Store(error) => error.into(),
             ReconcileError::TemporaryFile(_) => Self::other(error),

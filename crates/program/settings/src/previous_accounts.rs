@@ -2,12 +2,10 @@
 //! accounts. Their flags and variables are generated from those of `AccountSettings` by adding `previous`:
 //! `--previous-wechat-mchid`, `OVERDUE_PREVIOUS_WECHAT_MCHID`.
 
-use std::ffi::OsString;
-
 use clap::{Arg, ArgMatches, Args, Command, Error, FromArgMatches};
 
-use crate::command_line::parse_flags;
 use crate::env::{PREFIX, PREVIOUS_PREFIX};
+use crate::flags::{flags_with_values, parse_flags};
 use crate::gateway_accounts::AccountSettings;
 
 /// Settings of the previous accounts. A trade that was opened under a previous account is queried with that account
@@ -54,14 +52,10 @@ impl FromArgMatches for PreviousAccounts {
     /// Rebuilds the `--previous-…` values as flags without that prefix, and parses these with the parser of
     /// `AccountSettings`.
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, Error> {
-        let mut flags: Vec<OsString> = Vec::new();
-        for argument in account_arguments().get_arguments() {
-            for value in matches.get_raw(&previous_id(argument)).into_iter().flatten() {
-                let mut flag = OsString::from(format!("--{}=", argument.get_long().unwrap_or_default()));
-                flag.push(value);
-                flags.push(flag);
-            }
-        }
+        let flags = account_arguments()
+            .get_arguments()
+            .flat_map(|argument| flags_with_values(argument, matches, &previous_id(argument)))
+            .collect();
 
         parse_flags(flags).map(Self)
     }

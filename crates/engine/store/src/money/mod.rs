@@ -29,7 +29,7 @@ pub use self::follow_ups::{FollowUps, Recheck};
 pub use self::late_payment_rule::{LatePaymentRule, RuleOrigin};
 pub use self::operator_reason::OperatorReason;
 pub use self::outcomes::{CurrentOutcome, PaymentStatus, payments_of_order};
-pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders};
+pub use self::paid_orders::{PaidOrder, gateways_in_use, recent_paid_orders, watched_orders_without_payment};
 pub use self::payment_list::{ListedPayment, PaymentFilter, PaymentListSummary, list_payments};
 pub use self::refund_record::{
     EntryDetail, RecordDetail, RecordStatus, RecordTimes, RefundDetail, RefundKind, RefundRecord, Resolution, records,

@@ -2,11 +2,14 @@
 
 use database::Client;
 use postgres_from_row::FromRow;
+use shop_types::GatewayName;
 use time::OffsetDateTime;
 
 use crate::StoreError;
 use crate::mode::Mode;
-use crate::money::gateways::{gateway_of, registered_gateways};
+use crate::money::gateways::registered_gateways;
+
+const IN_WATCH: &str = include_str!("paid_orders_in_watch.sql");
 
 /// Order that the shop has marked as paid.
 #[derive(Debug, Clone, PartialEq, Eq, FromRow)]
@@ -34,11 +37,24 @@ pub async fn recent_paid_orders(
     since: OffsetDateTime,
     orders_max: i64,
 ) -> Result<Vec<PaidOrder>, StoreError> {
-    let find = match mode {
-        Mode::Closing => include_str!("paid_orders.sql"),
-        Mode::Watching => include_str!("paid_orders_in_watch.sql"),
+    let orders = match mode {
+        Mode::Closing => {
+            client
+                .query_as(include_str!("paid_orders.sql"), &[&since, &orders_max])
+                .await
+        }
+        Mode::Watching => client.query_as(IN_WATCH, &[&since, &orders_max, &false]).await,
     };
-    Ok(client.query_as(find, &[&since, &orders_max]).await?)
+    Ok(orders?)
+}
+
+/// As [`recent_paid_orders`] during a dry run, but only those whose gateways have responded without a payment.
+pub async fn watched_orders_without_payment(
+    client: &Client,
+    since: OffsetDateTime,
+    orders_max: i64,
+) -> Result<Vec<PaidOrder>, StoreError> {
+    Ok(client.query_as(IN_WATCH, &[&since, &orders_max, &true]).await?)
 }
 
 /// Returns the gateways that take new trades, which are those that should have recent payments.
@@ -46,7 +62,7 @@ pub async fn gateways_in_use(client: &Client) -> Result<Vec<String>, StoreError>
     Ok(registered_gateways(client)
         .await?
         .into_iter()
-        .filter(|gateway| gateway.account.is_some() && gateway_of(&gateway.name) == gateway.name)
+        .filter(|gateway| gateway.account.is_some() && !gateway.is_gone && !GatewayName(&gateway.name).is_replaced())
         .map(|gateway| gateway.name)
         .collect())
 }

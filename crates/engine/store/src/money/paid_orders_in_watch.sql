@@ -3,10 +3,13 @@
 --
 -- $1: earliest deadline.
 -- $2: maximum number of orders.
+-- $3: true selects only the orders that have a response without a payment.
 with paid as materialized (
-    select order_id, gateway, ended_at from watched_orders
+    select order_id, gateway, ended_at from watched_orders w
     where status = 'paid' and not is_refunded and problem_kind is null and (gateway is not null or under_way_at is null)
       and payment_deadline >= $1
+      and (not $3::boolean or gateway is null and exists (
+          select from watched_trades t where t.order_id = w.order_id and t.answered_at >= w.ended_at))
     order by payment_deadline desc
     limit $2
 )

@@ -41,6 +41,22 @@ impl Trades {
         order_ids(&self.client.query(find, &[&gateway, &trade_numbers]).await?, "order_id")
     }
 
+    /// Returns true if another account of the provider has reported this payment, and this one has not.
+    pub async fn is_received_elsewhere(
+        &self,
+        gateway: &str,
+        trade_no: &str,
+        transaction_id: &str,
+    ) -> Result<bool, StoreError> {
+        let find = "select bool_and(gateway <> split_part($1, '@', 1)) is true from received_payments
+                    where (trade_no, transaction_id) = ($2, $3) and overdue_provider(gateway) = overdue_provider($1)";
+
+        Ok(self
+            .client
+            .query_value(find, &[&gateway, &trade_no, &transaction_id])
+            .await?)
+    }
+
     /// Reopens trades that are recorded as closed, because their gateway indicates a payment. That includes the
     /// other trades of their orders that the gateway has, which may be the same payment under another number.
     pub async fn reopen(&self, gateway: &str, trade_numbers: &[String]) -> Result<(), StoreError> {

@@ -3,7 +3,7 @@
 use database::{Client, Transaction};
 use postgres_from_row::FromRow;
 use serde::Serialize;
-use shop_types::GatewayName;
+use shop_types::Provider;
 use support::plural::counted;
 use time::Date;
 
@@ -111,7 +111,7 @@ impl Day {
 
 /// Returns the state of the daily reconciliation at a gateway.
 pub async fn statement_status(client: &Client, gateway: &str) -> Result<StatementStatus, StoreError> {
-    if gateway == GatewayName::Http.as_str() {
+    if gateway == Provider::Http.as_str() {
         return Ok(StatementStatus::Unsupported);
     }
     if Mode::of(client).await? == Mode::Watching {

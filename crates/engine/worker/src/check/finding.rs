@@ -3,6 +3,7 @@
 use order::{PaymentState, RetryReason, Verdict};
 use shop_types::ShopStatus;
 use store::orders::LoadedOrder;
+use store::orders::RecordedTrade;
 use store::orders::order_checks::CheckedPayment;
 
 use crate::gateway::trade_response::{TradeResponse, older_payment};
@@ -105,8 +106,11 @@ impl Finding {
                 Self::not_credited("the order meets no condition of the shop file")
             }
             ShopStatus::Pending | ShopStatus::Unclassified => {
-                let is_open = |trade_no: &str| order.facts.payable().any(|trade| trade.trade_no == trade_no);
-                if self.payment == CheckedPayment::Unpaid && received.any(|trade| is_open(&trade.trade_no)) {
+                let is_open = |paid: &RecordedTrade| {
+                    let mut trades = order.facts.payable();
+                    trades.any(|trade| trade.gateway == paid.gateway && trade.trade_no == paid.trade_no)
+                };
+                if self.payment == CheckedPayment::Unpaid && received.any(is_open) {
                     return Self::unknown("the gateway has reported the trade both as paid and as unpaid");
                 }
                 self

@@ -24,8 +24,8 @@ pub(crate) struct CircuitBreaker {
     gateway: String,
     /// Name of the kind of call.
     call: &'static str,
-    /// Metric that counts the open circuit breakers of the process.
-    open_count: Gauge,
+    /// Metrics that count the open circuit breakers of the process, and those of the account.
+    open_counts: [Gauge; 2],
     state: Mutex<State>,
     last_calls: Mutex<LastCalls>,
 }
@@ -110,13 +110,19 @@ const PROBES: Policy = Policy {
 };
 
 impl CircuitBreaker {
-    pub(crate) fn new(gateway: &str, call: &'static str, open_count: Gauge) -> Self {
+    pub(crate) fn new(gateway: &str, call: &'static str, open_counts: [Gauge; 2]) -> Self {
         Self {
             gateway: gateway.to_owned(),
             call,
-            open_count,
+            open_counts,
             state: Mutex::new(State::Closed(Closed::default())),
             last_calls: Mutex::default(),
+        }
+    }
+
+    fn count_open(&self, change: i64) {
+        for count in &self.open_counts {
+            count.inc_by(change);
         }
     }
 
@@ -172,7 +178,7 @@ impl CircuitBreaker {
                     );
                     let suspects = std::mem::take(&mut closed.suspects);
                     *state = State::Open(Open::new(error, suspects));
-                    self.open_count.inc();
+                    self.count_open(1);
                 }
                 !is_unauthenticated
             }
@@ -193,7 +199,7 @@ impl CircuitBreaker {
             }
             (State::Open(_), _) => {
                 tracing::info!(gateway, call, "the payment gateway responds again");
-                self.open_count.dec();
+                self.count_open(-1);
                 *state = State::Closed(Closed::default());
                 true
             }
@@ -274,7 +280,7 @@ impl LastCalls {
 impl Drop for CircuitBreaker {
     fn drop(&mut self) {
         if matches!(*self.state.lock(), State::Open(_)) {
-            self.open_count.dec();
+            self.count_open(-1);
         }
     }
 }

@@ -1,11 +1,12 @@
-//! One payment can appear under several trades of an order if the gateway issues the trade numbers, as Stripe does:
-//! once per merchant account, or as both a checkout and its transaction. This file keeps one of them.
+//! One payment can appear under several trades of an order. If the gateway issues the trade numbers, as Stripe does, it
+//! appears once per merchant account, or as both a checkout and its transaction. Two Alipay applications of one
+//! merchant may both report it. This file keeps one of the trades.
 //!
 //! The input is the responses for all trades of one order. A duplicate gets the verdict `Unpaid`, so that it is
 //! recorded as closed. No gateway is called.
 
 use order::Verdict;
-use store::money::gateways::gateway_of;
+use shop_types::GatewayName;
 
 use super::trade_response::{Observations, TradeResponse};
 
@@ -17,6 +18,41 @@ pub(crate) fn close_duplicates(responses: &mut [TradeResponse]) {
             keep_one_number(responses, index);
         }
     }
+
+    for index in 0..responses.len() {
+        if belongs_to_other_account(&responses[index], responses) {
+            dismiss(&mut responses[index]);
+        }
+    }
+}
+
+/// Returns true if the payment of this response is decided under another account of its provider.
+///
+/// A payment stays with the account under which it was received, and otherwise goes to the first by name. If a race has
+/// stored it under both, neither trade is dismissed, and the order store counts it once.
+fn belongs_to_other_account(response: &TradeResponse, all: &[TradeResponse]) -> bool {
+    let Some(transaction_id) = transaction_of(response) else {
+        return false;
+    };
+    let gateway = &response.query.payment.gateway;
+    let is_sibling = |other: &str| GatewayName(gateway).is_sibling(other);
+
+    let received = response.query.received.iter();
+    let mut accounts = received
+        .filter(|trade| trade.transaction_id.as_ref() == Some(&transaction_id))
+        .peekable();
+    if accounts.peek().is_some() {
+        return accounts.all(|trade| is_sibling(&trade.gateway));
+    }
+
+    all.iter().any(|other| {
+        let other_gateway = &other.query.payment.gateway;
+        other_gateway < gateway && is_sibling(other_gateway) && transaction_of(other).as_ref() == Some(&transaction_id)
+    })
+}
+
+fn transaction_of(response: &TradeResponse) -> Option<String> {
+    response.received_payment()?.money.transaction_id
 }
 
 /// Dismisses the copies of the trade at `index` that other merchant accounts did not find. After a change of account, a
@@ -26,7 +62,9 @@ fn dismiss_at_other_accounts(responses: &mut [TradeResponse], index: usize) {
 
     for response in responses.iter_mut().filter(|response| !response.exists) {
         let trade = &response.query.payment;
-        if trade.trade_no == found.trade_no && gateway_of(&trade.gateway) == gateway_of(&found.gateway) {
+        if trade.trade_no == found.trade_no
+            && GatewayName(&trade.gateway).current() == GatewayName(&found.gateway).current()
+        {
             dismiss(response);
         }
     }
@@ -39,10 +77,7 @@ fn dismiss_at_other_accounts(responses: &mut [TradeResponse], index: usize) {
 fn keep_one_number(responses: &mut [TradeResponse], index: usize) {
     let response = responses[index].clone();
     let trade = &response.query.payment;
-    let Some(transaction_id) = response
-        .received_payment()
-        .and_then(|payment| payment.money.transaction_id)
-    else {
+    let Some(transaction_id) = transaction_of(&response) else {
         return;
     };
 

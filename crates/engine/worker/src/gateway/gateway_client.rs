@@ -18,7 +18,7 @@ use super::gateway_settings::GatewaySettings;
 use super::permits::Permits;
 use super::rate_limit::RateLimit;
 use super::urgency::{LateCloses, Urgency};
-use crate::metrics::WorkerMetrics;
+use crate::metrics::{AccountCounts, WorkerMetrics};
 
 /// `GatewayClient` makes all calls to one gateway. It limits simultaneous calls and calls per second, and makes none
 /// while the gateway is unavailable.
@@ -41,6 +41,7 @@ pub(crate) struct GatewayClient {
     /// Circuit breakers in the order of [`CallKind`].
     circuit_breakers: Vec<CircuitBreaker>,
     metrics: WorkerMetrics,
+    counts: AccountCounts,
     step_log: StepLog,
 }
 
@@ -92,8 +93,9 @@ impl GatewayClient {
         let permits = Permits::new(settings.calls_in_flight_max, rate);
         let poll_every = rate.map_or(SPARE_POLL, |rate| SPARE_POLL.min(Duration::from_secs(1) / rate.get()));
 
-        let circuit_breaker =
-            |kind: &CallKind| CircuitBreaker::new(name, kind.into(), metrics.gateway_circuits_open.clone());
+        let counts = metrics.accounts.of(name);
+        let open_counts = [metrics.gateway_circuits_open.clone(), counts.circuits_open.clone()];
+        let circuit_breaker = |kind: &CallKind| CircuitBreaker::new(name, kind.into(), open_counts.clone());
         Self {
             name: name.to_owned(),
             gateway,
@@ -112,6 +114,7 @@ impl GatewayClient {
             next_spare_call: Instant::now().into(),
             circuit_breakers: CallKind::VARIANTS.iter().map(circuit_breaker).collect(),
             metrics,
+            counts,
             step_log,
         }
     }
@@ -193,6 +196,7 @@ impl GatewayClient {
         call: impl Future<Output = Result<T, GatewayError>>,
     ) -> Result<T, GatewayError> {
         self.metrics.gateway_calls.inc();
+        self.counts.calls.inc();
         let in_flight = self.metrics.start_gateway_call();
         let limit = self.settings.call_timeout;
         let result = tokio::time::timeout(limit, call).await;
@@ -202,7 +206,8 @@ impl GatewayClient {
         let result = result.unwrap_or_else(|_| Err(timeout()));
         if let Err(error) = &result {
             self.metrics.gateway_faults.inc();
-            tracing::debug!(kind = error.kind(), fault = %error, "a call to the payment gateway failed");
+            self.counts.faults.inc();
+            tracing::debug!(gateway = self.name, kind = error.kind(), fault = %error, "a call to the payment gateway failed");
         }
         result
     }
@@ -210,7 +215,11 @@ impl GatewayClient {
     pub(super) fn record_for_rate_limit(&self, error: Option<&GatewayError>) {
         if let Some(pause) = self.rate_limit.record(error) {
             let pause_ms = pause.as_millis();
-            tracing::warn!(pause_ms, "the payment gateway limits requests; all calls to it pause");
+            tracing::warn!(
+                gateway = self.name,
+                pause_ms,
+                "the payment gateway limits requests; all calls to it pause"
+            );
         }
     }
 

@@ -5,8 +5,9 @@ use std::time::Duration;
 use gateway_clients::PaymentGateway;
 use order::{ParkReason, Verdict};
 use parking_lot::RwLock;
+use shop_types::{GatewayName, configured_gateways};
 use store::deployment_identity::DeploymentIdentity;
-use store::money::gateways::{GatewayEntry, RegisteredGateway, gateway_of, replaced_gateway};
+use store::money::gateways::{GatewayEntry, RegisteredGateway};
 use store::monitoring::{CircuitState, StepLog};
 
 use super::account_reader::AccountReader;
@@ -17,8 +18,8 @@ use crate::metrics::WorkerMetrics;
 /// Payment gateways of this process. Clones share them.
 ///
 /// A trade must be queried at the merchant account where it started. In the table `payments`, the present account has
-/// the gateway's name, such as `wechat`, and a replaced one is named `wechat@account`. The table `gateways` registers
-/// the account of each name, and may change while the process runs; see [`Gateways::assign`].
+/// the gateway's name, such as `wechat` or `wechat:app`, and a replaced one is named `wechat@account`. The table
+/// `gateways` registers the account of each name, and may change while the process runs; see [`Gateways::assign`].
 #[derive(Clone)]
 pub struct Gateways {
     accounts: Arc<Vec<Account>>,
@@ -30,7 +31,7 @@ pub struct Gateways {
 
 /// Account at a gateway for which this process has settings.
 struct Account {
-    /// Name of the gateway, without that of the account.
+    /// Name of the gateway, without the suffix of a replaced account.
     gateway: String,
     client: Arc<dyn PaymentGateway>,
     /// True if the account only serves trades that started there, and another one takes the new trades.
@@ -85,6 +86,8 @@ impl Gateways {
             });
         }
 
+        accounts.sort_by(|one, other| one.gateway.cmp(&other.gateway));
+
         let gateways = Self {
             accounts: Arc::new(accounts),
             routes: Arc::default(),
@@ -112,7 +115,7 @@ impl Gateways {
             is_assigned: true,
         };
         // Clients of replaced accounts (`gateway@account`) stay only if the loop finds them registered.
-        routes.clients.retain(|name, _| gateway_of(name) == name);
+        routes.clients.retain(|name, _| !GatewayName(name).is_replaced());
 
         for gateway in registered {
             let Some(registered_account) = &gateway.account else {
@@ -146,8 +149,9 @@ impl Gateways {
     }
 
     fn account(&self, name: &str, registered: &String) -> Option<&Account> {
-        let is_this =
-            |account: &&Account| account.gateway == gateway_of(name) && account.client.accounts().contains(registered);
+        let is_this = |account: &&Account| {
+            account.gateway == GatewayName(name).current() && account.client.accounts().contains(registered)
+        };
         self.accounts.iter().find(is_this)
     }
 
@@ -170,22 +174,13 @@ impl Gateways {
         self.routes.read().clients.keys().cloned().collect()
     }
 
-    /// Returns the gateway name and bare client of each account, for checks that must bypass the circuit breakers.
+    /// Returns the bare client of each account, sorted by gateway, for checks that must bypass the circuit breakers.
+    /// A previous account has the name that it gets when it is replaced.
     #[must_use]
     pub fn account_clients(&self) -> Vec<(String, Arc<dyn PaymentGateway>)> {
         self.accounts
             .iter()
-            .map(|account| (account.gateway.clone(), Arc::clone(&account.client)))
-            .collect()
-    }
-
-    /// As [`Gateways::account_clients`], without the previous accounts.
-    #[must_use]
-    pub fn present_clients(&self) -> Vec<(String, Arc<dyn PaymentGateway>)> {
-        self.accounts
-            .iter()
-            .filter(|account| !account.is_previous)
-            .map(|account| (account.gateway.clone(), Arc::clone(&account.client)))
+            .map(|account| (account.entry().name, Arc::clone(&account.client)))
             .collect()
     }
 
@@ -268,7 +263,8 @@ impl Gateways {
         }
 
         self.client(gateway).ok_or_else(|| {
-            let reason = format!("the payment gateway {gateway} is not configured in this process");
+            let configured = configured_gateways(&self.names());
+            let reason = format!("the payment gateway {gateway} is not configured in this process ({configured})");
             Verdict::Held(reason)
         })
     }
@@ -279,7 +275,18 @@ impl Gateways {
             .read()
             .clients
             .values()
-            .filter(|client| gateway_of(&client.name) == gateway)
+            .filter(|client| GatewayName(&client.name).current() == gateway)
+            .cloned()
+            .collect()
+    }
+
+    /// Returns the clients of the other gateways at the same provider.
+    pub(crate) fn siblings_of(&self, gateway: &str) -> Vec<Arc<GatewayClient>> {
+        self.routes
+            .read()
+            .clients
+            .values()
+            .filter(|client| GatewayName(gateway).is_sibling(&client.name))
             .cloned()
             .collect()
     }
@@ -302,7 +309,7 @@ impl Account {
     fn entry(&self) -> GatewayEntry {
         let accounts = self.client.accounts();
         let name = match accounts.first() {
-            Some(account) if self.is_previous => replaced_gateway(&self.gateway, account),
+            Some(account) if self.is_previous => GatewayName(&self.gateway).replaced(account),
             _ => self.gateway.clone(),
         };
         let trade_numbers = self
@@ -314,6 +321,7 @@ impl Account {
             name,
             trade_numbers,
             currencies: self.client.currencies().map(str::to_owned),
+            merchants: self.client.merchants(),
             accounts,
         }
     }

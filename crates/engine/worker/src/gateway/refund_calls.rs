@@ -7,7 +7,7 @@
 
 use gateway_clients::{GatewayError, Refund, RefundRequest, RefundState, legacy_refund_no, refund_no};
 use order::{OrderId, Trade, TradeState};
-use store::money::gateways::gateway_of;
+use shop_types::GatewayName;
 
 use super::gateway_client::{CallError, CallKind, GatewayClient};
 
@@ -141,7 +141,7 @@ async fn query(client: &GatewayClient, request: &RefundRequest) -> Result<Refund
 
 /// Returns a copy of the request with the current number.
 fn with_current_number(client: &GatewayClient, request: &RefundRequest, order: &OrderId) -> RefundRequest {
-    let refund_no = refund_no(order, gateway_of(&client.name), &request.transaction_id);
+    let refund_no = refund_no(order, GatewayName(&client.name).plain(), &request.transaction_id);
     RefundRequest {
         refund_no,
         ..request.clone()

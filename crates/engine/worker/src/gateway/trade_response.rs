@@ -8,8 +8,8 @@ use order::{
     Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt,
     ReportedPayment, TradeState, Verdict,
 };
+use shop_types::GatewayName;
 use shop_types::PayerId;
-use store::money::gateways::gateway_of;
 use store::orders::{
     Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, RecordedTrade, TradeClose, TradeFinding, TradeNote,
     UnmatchedPayment,
@@ -377,7 +377,7 @@ pub(crate) fn payment_of(id: &OrderId, gateway: &str, trade_no: &str, receipt: R
         id: id.clone(),
         gateway: gateway.to_owned(),
         trade_no: trade_no.to_owned(),
-        refund_no: refund_no(id, gateway_of(gateway), &receipt.transaction_id),
+        refund_no: refund_no(id, GatewayName(gateway).plain(), &receipt.transaction_id),
         receipt,
         payer: None,
         is_accepted: false,

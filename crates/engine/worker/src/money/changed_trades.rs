@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use order::{Attempts, OrderId, RetryReason};
+use shop_types::GatewayName;
 use store::money::Trades;
-use store::money::gateways::gateway_of;
 use store::monitoring::OrderStep;
 use store::orders::Actor;
 use tokio_util::sync::CancellationToken;
@@ -49,7 +49,7 @@ impl ChangedTrades {
         may_be_paid: bool,
     ) -> Result<NotificationOutcome, NotificationError> {
         let arrived = Instant::now();
-        let gateway = gateway_of(&client.name);
+        let gateway = GatewayName(&client.name).current();
         if may_be_paid {
             self.trades.reopen(gateway, trade_numbers).await?;
         }

@@ -1,7 +1,7 @@
 //! Queries whether the merchant still has the money of a recorded payment.
 
 use order::{Trade, TradeState};
-use store::money::gateways::gateway_of;
+use shop_types::GatewayName;
 use store::money::group::{Funds, GroupPayment};
 
 use crate::gateway::close_protocol::describe_trade;
@@ -10,7 +10,7 @@ use crate::gateway::gateways::Gateways;
 
 /// Queries the gateway's accounts in turn, because a paid trade keeps its gateway's name if the account changes.
 pub(super) async fn query_funds(gateways: &Gateways, payment: &GroupPayment) -> Funds {
-    let clients = gateways.clients_of(gateway_of(&payment.gateway));
+    let clients = gateways.clients_of(GatewayName(&payment.gateway).current());
     if clients.is_empty() && payment.is_queryable {
         return Funds::Unknown("this process lacks the gateway's settings".to_owned());
     }

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use gateway_clients::{Acknowledgement, Notification, NotifiedTrade, Refund};
 use http::HeaderMap;
 use order::{GatewayAnswer, OrderId, OrderStatus, PaymentFacts, PaymentState, Step, TradeState, Verdict, next_step};
+use shop_types::GatewayName;
 use store::money::{Refunds, Trades};
 use store::monitoring::OrderStep;
 use store::orders::{
@@ -21,7 +22,7 @@ use time::OffsetDateTime;
 use super::changed_trades::ChangedTrades;
 use super::notification_outcome::{NotificationError, NotificationOutcome};
 use super::notified_trade::{expected_payment, has_money, is_recorded_before_change, past_payment, received};
-use super::parsed_notification::{ParsedNotification, parse_notification};
+use super::parsed_notification::{ParsedNotification, parse_own_notification};
 use super::refund_notification::{notified_progress, queried_progress, record_progress};
 use crate::gateway::close_protocol::describe_trade;
 use crate::gateway::gateway_client::{CallKind, GatewayClient};
@@ -79,9 +80,21 @@ impl Notifications {
             return Err(NotificationError::UnknownGateway(gateway.to_owned()));
         }
 
-        let parsed = parse_notification(&clients, headers, body)
+        let siblings = self.gateways.siblings_of(gateway);
+        let parsed = parse_own_notification(&clients, &siblings, headers, body)
             .await
             .map_err(NotificationError::Rejected)?;
+
+        // A query at another account may have found this payment first. It is then decided there.
+        if let (client, Notification::Trade { trade_no, trade }) = &parsed[0]
+            && let Some(transaction_id) = trade.transaction_id.as_ref().filter(|_| !siblings.is_empty())
+            && self
+                .trades
+                .is_received_elsewhere(&client.name, trade_no, transaction_id)
+                .await?
+        {
+            return Ok(NotificationOutcome::Nothing);
+        }
         self.store_payments(&parsed[0]).await?;
 
         let (client, notification) = self.select_account(parsed).await?;
@@ -181,7 +194,9 @@ impl Notifications {
         refund_no: &str,
         refund: Option<&Refund>,
     ) -> Result<NotificationOutcome, NotificationError> {
-        let Some(record) = self.refunds.get(refund_no).await? else {
+        let gateway = GatewayName(&client.name).current();
+        let record = self.refunds.get(refund_no).await?;
+        let Some(record) = record.filter(|record| GatewayName(&record.gateway).current() == gateway) else {
             return Ok(NotificationOutcome::Nothing);
         };
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use gateway_clients::NotifiedTrade;
 use order::{OrderId, PaymentFacts, PaymentState, Trade, TradeState};
-use store::money::gateways::gateway_of;
+use shop_types::GatewayName;
 use store::orders::{Mismatch, ReceivedPayment};
 use time::OffsetDateTime;
 
@@ -50,7 +50,7 @@ fn is_old(trade: &Trade) -> bool {
 /// Returns true if the trade was recorded as paid before its account was replaced. Its payment keeps the name that the
 /// gateway had then.
 pub(super) fn is_recorded_before_change(payments: &[PaymentFacts], gateway: &str, trade_no: &str) -> bool {
-    let original_name = gateway_of(gateway);
+    let original_name = GatewayName(gateway).current();
     if original_name == gateway {
         return false;
     }
@@ -79,7 +79,7 @@ pub(super) fn expected_payment(
     // The shop may have started to use another account a little later than Overdue, or earlier.
     let at_other_account = payments
         .iter()
-        .filter(|payment| gateway_of(&payment.gateway) == gateway_of(gateway));
+        .filter(|payment| GatewayName(&payment.gateway).current() == GatewayName(gateway).current());
     let Some(similar) = at_gateway().chain(at_other_account).next() else {
         return Err(match payments.first() {
             Some(payment) => format!("the order is to be paid at {}, not at {gateway}", payment.gateway),

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use gateway_clients::{GatewayError, Notification};
 use http::HeaderMap;
+use shop_types::GatewayName;
 
 use crate::gateway::gateway_client::GatewayClient;
 
@@ -13,7 +14,7 @@ pub(super) type ParsedNotification = (Arc<GatewayClient>, Notification);
 /// Parses the notification with the client of each account, and returns at least one result. A result whose trade
 /// belongs to another merchant or application is returned only if there is no other. The limits for calls do not apply,
 /// because the gateway is called only for new certificates.
-pub(super) async fn parse_notification(
+async fn parse_notification(
     clients: &[Arc<GatewayClient>],
     headers: &HeaderMap,
     body: &[u8],
@@ -38,6 +39,32 @@ pub(super) async fn parse_notification(
     match first_error {
         Some(error) if foreign.is_empty() => Err(error),
         _ => Ok(foreign),
+    }
+}
+
+/// As [`parse_notification`], but rejects a notification that belongs to one of the `siblings`, which are the other
+/// accounts at the provider. Even if their keys are the same, it must change nothing here.
+pub(super) async fn parse_own_notification(
+    clients: &[Arc<GatewayClient>],
+    siblings: &[Arc<GatewayClient>],
+    headers: &HeaderMap,
+    body: &[u8],
+) -> Result<Vec<ParsedNotification>, GatewayError> {
+    let is_own = |parsed: &[ParsedNotification]| !is_of_other_account(&parsed[0].1);
+
+    let parsed = parse_notification(clients, headers, body).await;
+    if siblings.is_empty() || parsed.as_deref().is_ok_and(is_own) {
+        return parsed;
+    }
+
+    match parse_notification(siblings, headers, body).await {
+        Ok(elsewhere) if is_own(&elsewhere) => {
+            let gateway = GatewayName(&elsewhere[0].0.name).current();
+            Err(GatewayError::Protocol(format!(
+                "it belongs to the account {gateway}: send it to /payments/{gateway}/notify"
+            )))
+        }
+        _ => parsed,
     }
 }
 

@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use order::PaymentFacts;
 use order::{OrderFacts, OrderId, OrderStatus};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
+use shop_types::GatewayName;
 use shop_types::PayerId;
 use store::StoreError;
 use store::money::group::Groups;
@@ -110,8 +112,13 @@ impl PaymentFollower {
         order: Option<&OrderFacts>,
         Recheck { refund_no, payment, .. }: &Recheck,
     ) -> Result<(), StoreError> {
+        let gateway = GatewayName(&payment.gateway).current();
+        let is_its_trade = |trade: &&PaymentFacts| {
+            trade.trade_no == payment.trade_no && GatewayName(&trade.gateway).current() == gateway
+        };
+
         // If the gateway has reported no usable amount, the operator has accepted the payment as the expected one.
-        let trade = order.and_then(|order| order.payments.iter().find(|trade| trade.trade_no == payment.trade_no));
+        let trade = order.and_then(|order| order.payments.iter().find(is_its_trade));
         let mut payment = payment.clone();
         payment.money.amount = payment.money.amount.or_else(|| trade.map(|trade| trade.amount.clone()));
 

@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
+use shop_types::GatewayName;
 use store::StoreError;
 use store::money::Refunds;
-use store::money::gateways::gateway_of;
 
 use super::refund_notification::{queried_progress, record_progress};
 use crate::gateway::gateway_client::GatewayClient;
@@ -63,7 +63,7 @@ async fn confirm_due(refunds: &Refunds, gateways: &Gateways, client: &GatewayCli
         };
 
         // The account may have been replaced since. If all queries fail, the claim has scheduled the next one.
-        for account in gateways.clients_of(gateway_of(&client.name)) {
+        for account in gateways.clients_of(GatewayName(&client.name).current()) {
             if let Ok(Some(progress)) = queried_progress(&account, &record).await {
                 record_progress(refunds, &gateways.metrics, &refund_no, &progress).await?;
                 break;

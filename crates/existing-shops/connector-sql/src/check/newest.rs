@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use shop_file::{Due, Query, Statement};
-use shop_types::GatewayName;
+use shop_types::{GatewayName, Provider, configured_gateways};
 use support::finding::{Code, Finding};
 use support::plural::counted;
 use time::Duration;
@@ -99,21 +99,24 @@ impl Check<'_> {
         let Some(trades) = &self.file.orders.trades else { return };
         let names: BTreeSet<&String> = snapshot.trades.iter().map(|(_, trade)| &trade.gateway).collect();
         let unqueried = &self.file.orders.unqueried_gateways;
-        let supported: Vec<&str> = GatewayName::supported().map(GatewayName::as_str).collect();
 
         for name in names {
             if configured.contains(name) || unqueried.contains(name) {
                 continue;
             }
 
-            let (problem, fix) = if supported.contains(&name.as_str()) {
+            let (problem, fix) = if GatewayName(name).provider().is_some() {
                 let fix = "configure it as for `overdue run` (docs/gateway.md)".to_owned();
                 ("which is not configured here", fix)
             } else {
-                let fix = format!("correct it to one of {}", supported.join(", "));
+                let providers = Provider::ALL.map(Provider::as_str).join(", ");
+                let fix = format!("correct it to one of {providers}, or to a named account such as wechat:app");
                 ("which Overdue does not support", fix)
             };
-            let problem = format!("orders have payments at the gateway {name:?}, {problem}: they stay open");
+            let problem = format!(
+                "orders have payments at the gateway {name:?}, {problem}: they stay open ({})",
+                configured_gateways(configured)
+            );
             let advice =
                 format!("{fix}; or let the shop's tables alone decide about them: unqueried_gateways = [{name:?}]");
             self.report

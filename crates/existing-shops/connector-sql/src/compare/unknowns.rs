@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use shop_types::{GatewayName, Trade};
+use shop_types::{GatewayName, Provider, Trade};
 use time::Duration;
 
 use super::values::Period;
@@ -90,8 +90,8 @@ impl Unknowns {
 
         // Other gateways may use one number for both.
         if value == trade.trade_no {
-            let with_own_ids = [GatewayName::Wechat, GatewayName::Alipay].map(GatewayName::as_str);
-            return !with_own_ids.contains(&trade.gateway.as_str());
+            let provider = GatewayName(&trade.gateway).provider();
+            return !matches!(provider, Some(Provider::Wechat | Provider::Alipay));
         }
 
         value != trade.gateway && !is_old(value)

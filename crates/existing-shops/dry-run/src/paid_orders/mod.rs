@@ -5,5 +5,6 @@
 mod recorded;
 mod tally;
 
+pub(crate) use self::recorded::missing_payments;
 pub use self::recorded::recorded_payments;
 pub use self::tally::{PaymentLookup, PaymentTally, Share};

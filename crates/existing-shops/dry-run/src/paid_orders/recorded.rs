@@ -14,16 +14,20 @@ use std::collections::BTreeMap;
 use connector::{Connector, Profile};
 use database::Client;
 use order::OrderId;
-use shop_types::{ShopOrder, ShopStatus};
+use shop_types::{GatewayName, ShopOrder, ShopStatus, Trade};
 use store::StoreError;
 use store::mode::Mode;
 use store::money::PaidOrder;
+use support::finding::Finding;
 use time::{Duration, OffsetDateTime};
 
 use super::tally::{PaymentLookup, PaymentTally};
 
 /// Number of orders that are counted. A larger one would hide a new problem behind older payments.
 const ORDERS_MAX: i64 = 200;
+
+/// Number of orders without a payment that are read again from the shop before going live.
+const MISSING_ORDERS_MAX: i64 = 10_000;
 
 /// Default age of the oldest order after going live, so that an alert ends even in a shop with few orders.
 const LIVE_WINDOW: Duration = Duration::WEEK;
@@ -40,12 +44,29 @@ pub async fn recorded_payments(
         Mode::Watching => OffsetDateTime::UNIX_EPOCH,
     });
 
+    let orders = store::money::recent_paid_orders(client, mode, since, ORDERS_MAX).await?;
+    count(orders, shop_database).await
+}
+
+/// Returns the paid orders of the whole dry run, or those since a time, whose gateways have no payment.
+pub(crate) async fn missing_payments(
+    client: &Client,
+    shop_database: Option<&dyn Connector>,
+    since: Option<OffsetDateTime>,
+) -> Result<Vec<Finding>, StoreError> {
+    let since = since.unwrap_or(OffsetDateTime::UNIX_EPOCH);
+    let orders = store::money::watched_orders_without_payment(client, since, MISSING_ORDERS_MAX).await?;
+
+    Ok(count(orders, shop_database).await?.missing_payments())
+}
+
+async fn count(orders: Vec<PaidOrder>, shop_database: Option<&dyn Connector>) -> Result<PaymentTally, StoreError> {
     let mut tally = PaymentTally {
         has_shop_file: shop_database.is_some(),
         ..PaymentTally::default()
     };
     let mut without_payment = Vec::new();
-    for order in store::money::recent_paid_orders(client, mode, since, ORDERS_MAX).await? {
+    for order in orders {
         match &order.payment_gateway {
             Some(gateway) => tally.add(&order.id, PaymentLookup::Found(gateway.clone())),
             None => without_payment.push(order),
@@ -106,9 +127,12 @@ async fn count_by_current_trades(
 
 /// Classifies an order without a stored payment. The payment is missing only if each current trade was queried.
 fn classify(stored: &PaidOrder, order: &ShopOrder, profile: &Profile) -> PaymentLookup {
+    let is_same = |(gateway, trade_no): (&String, &String), trade: &Trade| {
+        GatewayName(gateway).current() == trade.gateway && *trade_no == trade.trade_no
+    };
     let was_queried = order
         .trades()
-        .all(|trade| stored.unpaid_trades().any(|(_, trade_no)| *trade_no == trade.trade_no));
+        .all(|trade| stored.unpaid_trades().any(|unpaid| is_same(unpaid, trade)));
 
     match PaymentLookup::without_payment(order, profile) {
         PaymentLookup::Missing(_) if !was_queried => PaymentLookup::Unanswered,

@@ -158,6 +158,22 @@ impl PaymentTally {
         evidence
     }
 
+    /// Returns a finding for each gateway that lacks any payment, however few.
+    pub(super) fn missing_payments(&self) -> Vec<Finding> {
+        let finding = |(gateway, share): (&String, &Share)| {
+            let (orders, example) = (counted(share.missing, "paid order"), share.example.as_ref()?);
+
+            Some(Finding::new(
+                Code::PaymentNotFound,
+                format!("payment gateway {gateway}"),
+                format!("has no payment for {orders} of the dry run, such as {example}"),
+                self.missing_payment_advice(),
+            ))
+        };
+
+        self.gateways.iter().filter_map(finding).collect()
+    }
+
     fn missing_payment_advice(&self) -> String {
         let (numbers, statuses) = if self.has_shop_file {
             (
@@ -172,9 +188,10 @@ impl PaymentTally {
         };
 
         format!(
-            "Overdue may close paid orders if it cannot find their payments. Look that order up in the gateway's back \
-             office. If it has another number there, correct {numbers}. If it is in another merchant account, give \
-             Overdue the keys of that account. If it is not there, check {statuses} ({MANUAL})"
+            "Overdue may close paid orders if it cannot find their payments. A likely cause is another merchant \
+             account, which needs a name of its own (docs/accounts.md). Look that order up in the gateway's back \
+             office. If it has another number there, correct {numbers}. If no account has it, check {statuses} \
+             ({MANUAL})"
         )
     }
 

@@ -150,6 +150,10 @@ impl PaymentGateway for Alipay {
         format!("application {}", self.client.app_id)
     }
 
+    fn merchants(&self) -> Vec<String> {
+        self.app_ids.iter().map(|id| format!("application {id}")).collect()
+    }
+
     fn currencies(&self) -> Option<&'static str> {
         Some("^CNY$")
     }

@@ -1,5 +1,7 @@
 //! Statements that a gateway offers as one file per day, which WeChat Pay and Alipay call bills.
 
+use std::collections::BTreeSet;
+
 use gateway_statements::{BEIJING, Contents, Period, RowSender, Schedule, Summary};
 use time::{Date, Duration, OffsetDateTime};
 use tokio::fs::File;
@@ -97,6 +99,7 @@ impl Bills {
     fn summary(&self, day: Period, doubt: Option<String>) -> Summary {
         Summary {
             gateway: self.gateway.to_owned(),
+            merchants: BTreeSet::new(),
             periods: vec![day],
             contents: Contents::All,
             pending_payments: 0,

@@ -21,6 +21,9 @@ pub trait Pacer: Send + Sync {
 pub trait CallFailure {
     /// Returns the error of the call, if one has failed.
     fn gateway_error(&self) -> Option<&GatewayError>;
+
+    /// Returns the part of the message that may name a setting.
+    fn advice_mut(&mut self) -> Option<&mut String>;
 }
 
 /// Makes a call within the rate limit, and repeats it a few times after temporary failures.
@@ -50,12 +53,29 @@ impl CallFailure for GatewayError {
     fn gateway_error(&self) -> Option<&GatewayError> {
         Some(self)
     }
+
+    fn advice_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Unauthenticated(text)
+            | Self::Misconfigured(text)
+            | Self::Protocol(text)
+            | Self::MissingCredential(text) => Some(text),
+            Self::Transient(_) | Self::RateLimited(_) | Self::Rejected { .. } => None,
+        }
+    }
 }
 
 impl CallFailure for StatementError {
     fn gateway_error(&self) -> Option<&GatewayError> {
         match self {
             Self::Gateway(error) => Some(error),
+            Self::NotReady | Self::Invalid(_) => None,
+        }
+    }
+
+    fn advice_mut(&mut self) -> Option<&mut String> {
+        match self {
+            Self::Gateway(error) => error.advice_mut(),
             Self::NotReady | Self::Invalid(_) => None,
         }
     }

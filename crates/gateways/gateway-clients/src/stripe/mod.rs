@@ -126,6 +126,10 @@ impl PaymentGateway for Stripe {
         format!("{} in {mode} mode", self.account)
     }
 
+    fn merchants(&self) -> Vec<String> {
+        vec![self.account.clone()]
+    }
+
     fn capabilities(&self) -> Capabilities {
         Capabilities {
             issued_number_prefix: Some("pi_"),

@@ -143,6 +143,12 @@ impl WeChatPay {
 
         Ok(route_calls)
     }
+
+    /// Returns a merchant as [`PaymentGateway::merchants`] names it.
+    #[must_use]
+    pub fn merchant_name(mchid: &str) -> String {
+        format!("merchant {mchid}")
+    }
 }
 
 #[async_trait]
@@ -160,8 +166,12 @@ impl PaymentGateway for WeChatPay {
         self.merchant
             .appids
             .iter()
-            .map(|appid| format!("merchant {}, application {appid}", self.merchant.mchid))
+            .map(|appid| format!("{}, application {appid}", Self::merchant_name(&self.merchant.mchid)))
             .collect()
+    }
+
+    fn merchants(&self) -> Vec<String> {
+        vec![Self::merchant_name(&self.merchant.mchid)]
     }
 
     fn payment_no<'a>(&self, trade_no: &'a str) -> &'a str {

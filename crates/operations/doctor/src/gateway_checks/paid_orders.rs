@@ -6,10 +6,10 @@ use std::collections::HashMap;
 use connector::{Connector, ConnectorError, Lookup, Profile};
 use dry_run::{PaymentLookup, PaymentTally};
 use order::{Money, OrderId};
-use shop_types::{GatewayName, ShopOrder, Trade};
+use shop_types::{GatewayName, Provider, ShopOrder, Trade};
 use support::boxed;
 use support::finding::{Code, Evidence, Finding};
-use support::plural::plural;
+use support::plural::{counted_as, plural};
 
 use super::accounts::Accounts;
 
@@ -47,6 +47,7 @@ pub async fn verify_paid_orders(
         orders: &orders,
         matches: 0,
         mismatches: Vec::new(),
+        misplaced: Vec::new(),
     };
     let mut tally = PaymentTally {
         has_shop_file: true,
@@ -66,6 +67,7 @@ pub async fn verify_paid_orders(
 
     evidence.merge(tally.evidence(&accounts.gateways(), command));
     evidence.merge(sample.amounts());
+    evidence.failed.extend(sample.misplaced_finding());
 
     if let Some(error) = errors.first() {
         let problem = format!("some could not be looked up, such as {error}");
@@ -128,6 +130,8 @@ struct Sample<'a> {
     matches: usize,
     /// Descriptions of the other payments.
     mismatches: Vec<String>,
+    /// Descriptions of the payments at accounts that a worker would not query for their orders.
+    misplaced: Vec<String>,
 }
 
 impl Sample<'_> {
@@ -143,7 +147,7 @@ impl Sample<'_> {
             if !self.profile.queries(trade) {
                 continue;
             }
-            let Some(payment) = self.accounts.payment(trade).await? else {
+            let Some(payment) = self.accounts.payment(&trade.gateway, &trade.trade_no).await? else {
                 continue;
             };
             let expected = self.expected_amount(order, trade);
@@ -164,7 +168,44 @@ impl Sample<'_> {
             return Ok(PaymentLookup::Found(trade.gateway.clone()));
         }
 
-        Ok(PaymentLookup::without_payment(order, self.profile))
+        let lookup = PaymentLookup::without_payment(order, self.profile);
+        if matches!(lookup, PaymentLookup::Missing(_)) {
+            let found = self.find_elsewhere(order).await;
+            self.misplaced.extend(found.map(|place| format!("order {id}, {place}")));
+        }
+        Ok(lookup)
+    }
+
+    /// Describes a payment of the order's amount at an account that its trades do not name.
+    async fn find_elsewhere(&self, order: &ShopOrder) -> Option<String> {
+        for trade @ Trade { gateway, trade_no } in order.trades() {
+            let with_number = order.trades().filter(|other| other.trade_no == *trade_no);
+            let queried: Vec<_> = with_number.map(|other| other.gateway.as_str()).collect();
+            let expected = self.expected_amount(order, trade);
+
+            for (account, payment) in self.accounts.payments_elsewhere(trade_no, &queried).await {
+                if payment.amount.as_ref() == Some(&expected) {
+                    return Some(format!(
+                        "whose trade {trade_no} is paid at {account} instead of {gateway}"
+                    ));
+                }
+            }
+        }
+        None
+    }
+
+    /// Returns a failure if any payment is at another account, because every such order can close although it is paid.
+    fn misplaced_finding(&self) -> Option<Finding> {
+        let example = self.misplaced.first()?;
+        let count = counted_as(self.misplaced.len(), "is paid", "are paid");
+
+        Some(Finding::new(
+            Code::AccountMismatch,
+            "paid orders",
+            format!("{count} at an account that no worker would query, such as {example}"),
+            "make `trades` in the shop file name the account of each trade. A previous account gets no new trades: if \
+             customers still pay there, make it a named account (docs/accounts.md)",
+        ))
     }
 
     /// Returns the sum of all orders of a trade.
@@ -195,13 +236,11 @@ impl Sample<'_> {
             let mut advice = "in the shop file, `amount_minor` and `currency` must be what the gateway charges, after \
                               discounts, and `trades` must return all orders of a trade"
                 .to_owned();
-            if self
-                .accounts
-                .gateways()
-                .iter()
-                .any(|name| name == GatewayName::Wechat.as_str())
-            {
-                advice += "; OVERDUE_WECHAT_APPID must list all application IDs of the shop";
+            for gateway in self.accounts.gateways() {
+                if GatewayName(&gateway).provider() == Some(Provider::Wechat) {
+                    advice += &GatewayName(&gateway)
+                        .with_own_variables("; OVERDUE_WECHAT_APPID must list all application IDs of the shop");
+                }
             }
 
             evidence

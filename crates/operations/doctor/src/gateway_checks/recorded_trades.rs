@@ -5,6 +5,7 @@
 
 use gateway_clients::{GatewayError, PaymentGateway};
 use order::TradeState;
+use shop_types::GatewayName;
 use store::StoreError;
 use store::money::Trades;
 use support::boxed;
@@ -18,8 +19,8 @@ const SAMPLE_SIZE: i64 = 5;
 pub async fn verify_recorded_trades(trades: &Trades, gateways: &Gateways) -> Result<Evidence, StoreError> {
     let mut evidence = Evidence::default();
 
-    for (name, client) in gateways.present_clients() {
-        if client.capabilities().issues_trade_numbers() {
+    for (name, client) in gateways.account_clients() {
+        if !GatewayName(&name).is_replaced() && client.capabilities().issues_trade_numbers() {
             let mut sample = trades.open_sample(&name, SAMPLE_SIZE).await?;
             sample.retain(|trade_no| client.check_trade_no(trade_no).is_ok());
             evidence.merge(look_up(&name, &*client, &sample).await);

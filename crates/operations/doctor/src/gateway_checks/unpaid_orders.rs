@@ -26,7 +26,11 @@ pub async fn find_unrecorded_payments(sample: &Sample, profile: &Profile, accoun
     for (order, trade) in trades {
         let object = format!("order {}", order.id);
 
-        match accounts.payment(trade).await.map(|payment| unrefunded(payment?)) {
+        match accounts
+            .payment(&trade.gateway, &trade.trade_no)
+            .await
+            .map(|payment| unrefunded(payment?))
+        {
             Ok(None) => without_money += 1,
             Ok(Some(amount)) => {
                 let class = order.status.class();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use shop_types::GatewayName;
+use shop_types::{GatewayName, Provider};
 use store::monitoring::{CircuitState, CircuitTarget, ProcessRow};
 use support::finding::{Code, Finding};
 use time::OffsetDateTime;
@@ -86,11 +86,10 @@ fn finding(circuit: &CircuitState) -> Finding {
                 "orders that are paid there stay open"
             };
 
-            let limit = if name.split('@').next() == Some(GatewayName::Stripe.as_str()) {
-                "OVERDUE_STRIPE_CALLS_PER_SECOND_MAX"
-            } else {
-                "OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX"
-            };
+            let limit = GatewayName(name).with_own_variables(match GatewayName(name).provider() {
+                Some(Provider::Stripe) => "OVERDUE_STRIPE_CALLS_PER_SECOND_MAX",
+                _ => "OVERDUE_GATEWAY_CALLS_PER_SECOND_MAX",
+            });
 
             let problem = format!("returns no usable response to a {call}: {error}");
             let advice = format!(

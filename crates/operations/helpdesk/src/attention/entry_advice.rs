@@ -14,7 +14,7 @@ use crate::{Language, Locale, texts};
 pub(super) fn entry_advice(item: &AttentionItem, entry: &OpenRecord, locale: &Locale) -> Vec<String> {
     let language = locale.language;
     let texts = Texts::of(language);
-    let gateway = item.gateway(locale);
+    let gateway = &item.gateway(locale);
     let actions = item.actions();
     // The advice for a payment from a statement assumes nothing, so it also suits the reasons of a newer version.
     let reason = entry.record.operator_reason().unwrap_or(Reason::FoundInStatement);

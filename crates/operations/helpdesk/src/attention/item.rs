@@ -223,10 +223,10 @@ impl AttentionItem {
     }
 
     /// Returns the name of the gateway for a sentence.
-    pub(super) fn gateway(&self, locale: &Locale) -> &str {
+    pub(super) fn gateway(&self, locale: &Locale) -> String {
         match self.trade() {
             Some((gateway, _)) => locale.gateway(gateway),
-            None => Texts::of(locale.language).any_gateway(),
+            None => Texts::of(locale.language).any_gateway().to_owned(),
         }
     }
 }

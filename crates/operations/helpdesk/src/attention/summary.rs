@@ -24,7 +24,7 @@ impl AttentionItem {
     pub fn summary(&self, locale: &Locale) -> String {
         let language = locale.language;
         let texts = Texts::of(language);
-        let gateway = self.gateway(locale);
+        let gateway = &self.gateway(locale);
         let amount = &self.amount_text(language);
         let terms = Terms { texts, gateway, amount };
 

@@ -2,6 +2,7 @@
 
 use order::{Deadline, PaymentFacts, PaymentState, Prepay};
 use serde::{Deserialize, Serialize};
+use shop_types::{GatewayName, Provider};
 use time::serde::rfc3339;
 use time::{Duration, OffsetDateTime};
 
@@ -43,7 +44,7 @@ impl TradeWarning {
     }
 
     fn of(trade: &PaymentFacts, deadline: OffsetDateTime) -> Option<Self> {
-        let gateway = trade.gateway.split('@').next()?.to_owned();
+        let gateway = GatewayName(&trade.gateway).current().to_owned();
         if trade.prepay == Prepay::None || trade.state == PaymentState::Paid || gateway == "none" {
             return None;
         }
@@ -54,13 +55,13 @@ impl TradeWarning {
             return Some(Self::TradeExpires(gateway, expiry));
         }
 
-        let limit_hours = match gateway.as_str() {
+        let limit_hours = match GatewayName(&gateway).provider() {
             // The limit applies to `prepay_id` and `code_url`.
-            "wechat" => Some(2),
-            "alipay" => Some(15 * 24),
-            "stripe" if trade.trade_no.starts_with("cs_") => Some(24),
+            Some(Provider::Wechat) => Some(2),
+            Some(Provider::Alipay) => Some(15 * 24),
+            Some(Provider::Stripe) if trade.trade_no.starts_with("cs_") => Some(24),
             // A PaymentIntent does not expire.
-            "stripe" => return None,
+            Some(Provider::Stripe) => return None,
             _ => None,
         };
 

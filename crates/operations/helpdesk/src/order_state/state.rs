@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use order::{Money, OrderId};
+use shop_types::GatewayName;
 use support::boxed;
 use time::OffsetDateTime;
 
@@ -111,10 +112,10 @@ impl OrderState {
         let situation = Situation::of(facts, &order, &payments);
 
         let is_paid = |trade: &OrderTrade| {
-            let gateway = trade.gateway.split('@').next();
+            let gateway = GatewayName(&trade.gateway).current();
             payments
                 .iter()
-                .any(|paid| paid.trade_no == trade.trade_no && Some(paid.gateway.as_str()) == gateway)
+                .any(|paid| paid.trade_no == trade.trade_no && paid.gateway == gateway)
         };
 
         Self {

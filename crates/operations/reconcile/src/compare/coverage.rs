@@ -1,6 +1,7 @@
 //! The times for which the statements were read. Only within them does a missing row mean anything.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use gateway_statements::{Contents, Period, Summary};
 use time::{Duration, OffsetDateTime};
@@ -23,6 +24,8 @@ pub(super) enum Rows {
 pub(super) struct Coverage {
     /// Start of the reconciliation, at which the statement of the current day ends.
     pub(super) now: OffsetDateTime,
+    /// Gateways that were taken to own a file because no other account is known, each with one such file.
+    pub(super) assumed: BTreeMap<String, PathBuf>,
     gateways: BTreeMap<String, GatewayCoverage>,
     /// Periods in which rows may be missing, by gateway.
     doubtful: BTreeMap<String, Vec<Period>>,
@@ -38,22 +41,23 @@ impl Coverage {
     pub(super) fn new(now: OffsetDateTime) -> Self {
         Self {
             now,
+            assumed: BTreeMap::new(),
             gateways: BTreeMap::new(),
             doubtful: BTreeMap::new(),
         }
     }
 
-    /// Adds the periods of a statement.
-    pub(super) fn add(&mut self, summary: &Summary) {
+    /// Adds the periods of a gateway's statement.
+    pub(super) fn add(&mut self, name: &str, summary: &Summary) {
         for mut period in summary.periods.iter().copied() {
             if period.contains(self.now) {
                 period.until = self.now.to_offset(period.since.offset());
             }
             if summary.doubt.is_some() {
-                self.distrust(&summary.gateway, period);
+                self.distrust(name, period);
             }
 
-            let gateway = self.gateways.entry(summary.gateway.clone()).or_default();
+            let gateway = self.gateways.entry(name.to_owned()).or_default();
             if summary.contents != Contents::Refunds {
                 gateway.payments = joined(&gateway.payments, &[period]);
             }

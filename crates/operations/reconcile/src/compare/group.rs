@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use gateway_statements::{Row, RowKind};
 use serde::{Deserialize, Serialize};
 
+use super::copies::{AccountRow, merge_copies};
 use crate::inputs::{Handling, ListedOrder, ListedTrade, RecordedRefund, Subject, TradeKey};
 use crate::report::{Item, ItemOrder, Total};
 
@@ -118,7 +119,18 @@ impl Group {
         self.orders.dedup_by(|one, other| one.id == other.id);
     }
 
-    fn add_rows(&mut self, mut rows: Vec<(Row, Option<String>)>) {
+    fn add_rows(&mut self, mut rows: Vec<AccountRow>) {
+        // A transaction that two accounts list stays with the one under which Overdue or the shop has it.
+        merge_copies(&mut rows, |gateway, trade_no| {
+            let mut trades = self.orders.iter().flat_map(|order| &order.trades);
+            let is_refunded_here = |own: &OwnRefund| own.record.gateway == gateway && own.record.trade_no == trade_no;
+
+            (
+                !self.own_refunds.iter().any(is_refunded_here),
+                !trades.any(|trade| trade.key() == (gateway, trade_no)),
+            )
+        });
+
         // Each payment is followed by its refunds.
         rows.sort_by(|(one, _), (other, _)| identity(one).cmp(&identity(other)));
         rows.dedup_by(|(one, _), (other, _)| {
@@ -194,7 +206,7 @@ impl Group {
         let payment = self
             .payments
             .iter()
-            .find(|payment| payment.row.trade_no == item.trade_no);
+            .find(|payment| payment.row.gateway == item.gateway && payment.row.trade_no == item.trade_no);
 
         match payment.map(|payment| &payment.row.kind) {
             Some(RowKind::Payment { order_hints, .. }) => order_hints,

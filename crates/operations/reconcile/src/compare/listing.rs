@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use gateway_statements::Period;
+use shop_types::GatewayName;
 use time::Duration;
 
 use super::coverage::{Coverage, Rows};
 use super::join::Join;
 use super::request::{Progress, Reconciliation};
 use crate::error::ReconcileError;
-use crate::inputs::{CreationRange, ListedOrder};
+use crate::inputs::{CreationRange, ListedOrder, ListedTrade};
 use crate::report::{Gap, GapKind};
 
 /// Time around the statements in which nearly all of their orders are created, even with a wrong time zone.
@@ -38,6 +39,7 @@ pub(super) async fn add_orders(
             let range = CreationRange { since, until };
             let page = request.orders.page(range, position.as_deref()).await?;
 
+            check_assumed_accounts(&page.orders, coverage)?;
             seen.add(&page.orders, page.unreadable, coverage);
             (request.progress)(Progress::Orders(seen.orders));
 
@@ -61,6 +63,23 @@ pub(super) async fn add_orders(
             .map(|reason| Gap::new(GapKind::OutOfScope, reason)),
     );
     gaps.extend(seen.into_gaps(join.has_payment_without_order()));
+    Ok(())
+}
+
+/// Fails if a file was assigned to the only known account of its provider, and an order names another.
+fn check_assumed_accounts(orders: &[ListedOrder], coverage: &Coverage) -> Result<(), ReconcileError> {
+    for (assumed, path) in &coverage.assumed {
+        let mut trades = orders.iter().flat_map(|order| &order.trades);
+        let is_at_other =
+            |trade: &&ListedTrade| trade.gateway != *assumed && GatewayName(assumed).is_sibling(&trade.gateway);
+
+        if let Some(ListedTrade { gateway, .. }) = trades.find(is_at_other) {
+            return Err(ReconcileError::Account {
+                path: path.clone(),
+                problem: format!("may belong to {assumed} or {gateway}; name its account with --account"),
+            });
+        }
+    }
     Ok(())
 }
 

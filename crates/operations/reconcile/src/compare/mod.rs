@@ -4,7 +4,9 @@
 
 mod candidates;
 mod checks;
+mod copies;
 mod coverage;
+mod file_accounts;
 mod group;
 mod join;
 mod listing;
@@ -19,6 +21,7 @@ use support::boxed;
 
 use self::checks::Checks;
 use self::coverage::Coverage;
+pub use self::file_accounts::FileAccounts;
 use self::group::Group;
 use self::join::Join;
 pub use self::request::{Progress, Reconciliation, Statements};
@@ -34,7 +37,7 @@ impl Reconciliation<'_> {
     /// Compares the statements with the orders, and changes nothing.
     #[boxed]
     pub async fn run(&self) -> Result<Report, ReconcileError> {
-        let mut join = Join::default();
+        let mut join = Join::new(self.may_have_copies());
         let mut report = Report::default();
 
         let coverage = statements::read(self, &mut join, &mut report.gaps).await?;

@@ -4,8 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use gateway_statements::Period;
+use shop_types::GatewayName;
 use time::{Duration, OffsetDateTime};
 
+use super::file_accounts::FileAccounts;
 use crate::inputs::{Account, OrderSource, Records};
 
 /// One comparison of statements with orders.
@@ -37,7 +39,20 @@ pub enum Statements {
         until: Option<OffsetDateTime>,
     },
     /// Files from the merchant portals.
-    Files(Vec<PathBuf>),
+    Files(Vec<PathBuf>, FileAccounts),
+}
+
+impl Reconciliation<'_> {
+    /// Returns true if the rows of two accounts may have the same transaction.
+    pub(super) fn may_have_copies(&self) -> bool {
+        match &self.statements {
+            Statements::Download { .. } => {
+                let mut names = self.accounts.iter().map(|account| GatewayName(account.name()));
+                names.any(|name| name.account().is_some())
+            }
+            Statements::Files(_, accounts) => accounts.given.len() > 1,
+        }
+    }
 }
 
 /// Current step of a reconciliation.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use gateway_statements::Period;
-use store::money::gateways::gateway_of;
+use shop_types::GatewayName;
 
 use crate::daily::days::DayResult;
 use crate::report::{GapKind, Report};
@@ -32,7 +32,7 @@ impl Results {
     /// Adds the parts of the day that a report does not cover.
     pub(super) fn add_gaps(&mut self, report: &Report, day: Period) {
         for gap in &report.gaps {
-            let gateway = gap.gateway.as_deref().map(gateway_of);
+            let gateway = gap.gateway.as_deref().map(|name| GatewayName(name).current());
 
             match gap.kind {
                 GapKind::NotReady | GapKind::Failed => self.fail(gateway, &gap.reason),

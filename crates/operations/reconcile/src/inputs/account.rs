@@ -7,7 +7,7 @@ use gateway_statements::{Period, RowSender, Schedule, Summary};
 /// Merchant account at a gateway. Implementations keep to the rate limit, and retry temporary failures.
 #[async_trait]
 pub trait Account: Send + Sync {
-    /// Returns the name of the gateway, such as `wechat`.
+    /// Returns the name of the gateway, such as `wechat` or `wechat:app`.
     fn gateway(&self) -> &str;
 
     /// Returns the name under which Overdue records the account's trades: that of the gateway, with the suffix

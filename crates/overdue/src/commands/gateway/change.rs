@@ -6,11 +6,10 @@
 //! identity of the database that registered it. If that is not this database's identity, this database is a copy and
 //! must not use the account.
 
-use clap::ValueEnum;
 use database::Client;
-use settings::GatewayName;
 use settings::env::PREVIOUS_PREFIX;
 use settings::failure::Failure;
+use shop_types::{GatewayName, Provider};
 use store::mode::Mode;
 use store::money::gateways::{OpenTrades, RegisteredGateway};
 use store::monitoring::Processes;
@@ -31,17 +30,16 @@ pub(crate) struct OpenTradeFlags {
 
 /// Parses the name of a gateway or of a replaced account.
 pub(super) fn registered_name(text: &str) -> Result<String, String> {
-    if store::money::gateways::gateway_of(text) != text {
+    if GatewayName(text).is_replaced() {
         return Ok(text.to_owned());
     }
-    GatewayName::from_str(text, true).map(|name| name.as_str().to_owned())
+    GatewayName::parse(text)
 }
 
 /// Sets the default gateway, which is queried about orders that have no row in `payments`.
-pub(super) async fn set_default(client: &Client, name: GatewayName, keep_trades: bool) -> Result<(), Failure> {
-    name.check_as_default().map_err(Failure::settings)?;
+pub(super) async fn set_default(client: &Client, name: &str, keep_trades: bool) -> Result<(), Failure> {
+    GatewayName(name).check_as_default().map_err(Failure::settings)?;
 
-    let name = name.as_str();
     let registered = store::money::gateways::registered_gateways(client).await?;
     let previous = registered
         .iter()
@@ -108,7 +106,7 @@ pub(super) async fn forget(client: &Client, name: &str, flags: OpenTradeFlags) -
             ensure_no_running_processes(client).await?;
         }
 
-        store::money::gateways::disown_gateway(client, store::money::gateways::gateway_of(name)).await?;
+        store::money::gateways::disown_gateway(client, GatewayName(name).current()).await?;
         print(format_args!(
             "the payments at {name} that were copied with this database are never queried; the next process that \
              starts with settings of the gateway registers its own account"
@@ -144,17 +142,25 @@ async fn ensure_no_running_processes(client: &Client) -> Result<(), Failure> {
     ))
 }
 
-/// Deletes a replaced account, or resets the current one. Fails if open trades still need the account.
+/// Deletes a replaced or named account, or resets the current one. Fails if open trades still need the account.
 async fn remove_account(client: &Client, gateway: &RegisteredGateway) -> Result<(), Failure> {
     let name = gateway.name.as_str();
 
     // At a gateway that issues the trade numbers, an account can also be removed if it was registered by mistake.
-    let issues_trade_numbers = GatewayName::from_str(name, true).is_ok_and(GatewayName::issues_trade_numbers);
+    let issues_trade_numbers = GatewayName(name).provider().is_some_and(Provider::issues_trade_numbers);
+    let is_named = GatewayName(name).account().is_some();
     let is_forgotten = store::money::gateways::forget_gateway(client, name).await?
         || (issues_trade_numbers && store::money::gateways::forget_mistaken_account(client, name).await?);
 
     if !is_forgotten {
         let trades = store::money::gateways::open_trades(client, name).await?;
+        if is_named {
+            return Err(Failure::negative(format!(
+                "customers can still pay these orders at {name}, so the account is kept: {trades}. Keep its settings \
+                 until these payments have ended. If it cannot be queried, `overdue gateway forget {name} --gone` \
+                 leaves the orders to an operator"
+            )));
+        }
         if gateway.replaced_at.is_none() {
             // Although the command fails, a process with another account may start within the next 24 hours. The open
             // trades then stay with the old account.
@@ -165,6 +171,11 @@ async fn remove_account(client: &Client, gateway: &RegisteredGateway) -> Result<
 
     print(match gateway.replaced_at {
         Some(_) => format!("the account {name} was deleted"),
+        None if is_named => {
+            format!(
+                "the account {name} was forgotten: the next process that starts with its settings registers it again"
+            )
+        }
         None => format!(
             "the account of {name} was reset: the next process that starts with settings of the gateway registers its \
              own"
@@ -185,7 +196,7 @@ fn copied_database_error(name: &str, owner: &str) -> Failure {
 /// Returns the error for deleting an account with open trades.
 fn open_trades_error(gateway: &RegisteredGateway, trades: &OpenTrades) -> Failure {
     let name = &gateway.name;
-    let settings = match store::money::gateways::gateway_of(name) {
+    let settings = match GatewayName(name).current() {
         "http" => format!("{PREVIOUS_PREFIX}HTTP_GATEWAY_…"),
         gateway => format!("{PREVIOUS_PREFIX}{}_…", gateway.to_uppercase()),
     };

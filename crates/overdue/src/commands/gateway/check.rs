@@ -36,19 +36,22 @@ async fn check_payments(accounts: &Accounts, trade_numbers: &[String]) -> Eviden
     let mut untested = accounts.gateways();
 
     for trade_no in trade_numbers {
-        match find_payment(accounts, trade_no).await {
-            Ok((gateway, payment)) => {
-                let amount = payment
-                    .amount
-                    .map_or_else(|| "no amount".to_owned(), |amount| amount.readable());
-                evidence
-                    .verified
-                    .push(format!("{gateway} has the payment of trade {trade_no}: {amount}"));
-                untested.retain(|name| *name != gateway);
+        match find_payments(accounts, trade_no).await {
+            Ok(payments) => {
+                for (gateway, payment) in payments {
+                    let amount = payment
+                        .amount
+                        .map_or_else(|| "no amount".to_owned(), |amount| amount.readable());
+                    evidence
+                        .verified
+                        .push(format!("{gateway} has the payment of trade {trade_no}: {amount}"));
+                    untested.retain(|name| *name != gateway);
+                }
             }
             Err(problem) => {
                 let advice = "use the trade number of a paid order, and configure the account, application ID and \
-                              API version with which the shop created it";
+                              API version with which the shop created it; a further account needs a name of its own \
+                              (docs/accounts.md)";
                 evidence.failed.push(Finding::new(
                     Code::PaymentNotFound,
                     format!("trade {trade_no}"),
@@ -70,24 +73,29 @@ async fn check_payments(accounts: &Accounts, trade_numbers: &[String]) -> Eviden
     evidence
 }
 
-/// Returns the payment of a trade with the name of its gateway.
-async fn find_payment(accounts: &Accounts, trade_no: &str) -> Result<(String, Trade), String> {
+/// Returns the payments under a trade number, each with the name of its gateway. There is at least one.
+async fn find_payments(accounts: &Accounts, trade_no: &str) -> Result<Vec<(String, Trade)>, String> {
+    let gateways = accounts.gateways();
+    let mut found = Vec::new();
     let mut problem = "no working account has a payment for it".to_owned();
 
-    for gateway in accounts.gateways() {
-        let trade = shop_types::Trade {
-            gateway,
-            trade_no: trade_no.to_owned(),
-        };
-        match accounts.payment(&trade).await {
+    for gateway in &gateways {
+        match accounts.payment(gateway, trade_no).await {
             Ok(Some(payment)) => match payment.discrepancy {
                 Some(discrepancy) => problem = discrepancy,
-                None => return Ok((trade.gateway, payment)),
+                None => found.push((gateway.clone(), payment)),
             },
             Ok(None) => {}
             Err(error) => problem = error,
         }
     }
+    if !found.is_empty() {
+        return Ok(found);
+    }
 
-    Err(problem)
+    let queried: Vec<_> = gateways.iter().map(String::as_str).collect();
+    Err(match accounts.payments_elsewhere(trade_no, &queried).await.first() {
+        Some((account, _)) => format!("is paid at {account}, where no worker queries new trades"),
+        None => problem,
+    })
 }

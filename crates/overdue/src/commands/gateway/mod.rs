@@ -11,7 +11,8 @@ use gateway_clients::ProbeTrades;
 use runtime::gateways::signed_http_settings;
 use runtime::servers::migrated_client;
 use settings::failure::Failure;
-use settings::{DatabaseSettings, GatewayName, GatewaySettings, HttpGatewaySettings};
+use settings::{DatabaseSettings, GatewaySettings, HttpGatewaySettings};
+use shop_types::GatewayName;
 use signed_http::Environment;
 use store::money::gateways::RegisteredGateway;
 use terminal::output::{print_list, table};
@@ -37,9 +38,9 @@ pub(crate) enum Args {
     Default {
         #[command(flatten)]
         database: DatabaseSettings,
-        /// Gateway for such orders
-        #[arg(value_enum)]
-        name: GatewayName,
+        /// Gateway for such orders: none, wechat, alipay, http, or a named account such as wechat:app
+        #[arg(value_parser = GatewayName::parse)]
+        name: String,
         /// Record the payments of pending orders that have no such row, so that the previous gateway is still queried
         /// about them
         #[arg(long)]
@@ -75,7 +76,7 @@ pub(crate) enum Args {
     Forget {
         #[command(flatten)]
         database: DatabaseSettings,
-        /// Gateway to reset, or a replaced account in `overdue gateway list`
+        /// Gateway to reset, or a named or replaced account in `overdue gateway list`
         #[arg(value_parser = change::registered_name)]
         name: String,
         #[command(flatten)]
@@ -97,7 +98,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             name,
             keep_trades,
         } => {
-            change::set_default(&migrated_client(&database).await?, name, keep_trades).await?;
+            change::set_default(&migrated_client(&database).await?, &name, keep_trades).await?;
         }
         Args::Check { paid, gateways } => check::run(&gateways, &paid).await?,
         Args::Verify {

@@ -3,8 +3,9 @@
 use order::{LatePayments, OrderId, ReminderTimes};
 use runtime::gateways::check_trade_no;
 use settings::failure::Failure;
-use settings::{GatewayName, HumanDuration, positive, reminder_times};
+use settings::{HumanDuration, positive, reminder_times};
 use shop::{Item, NewOrder, OrderOptions};
+use shop_types::GatewayName;
 use terminal::output::print;
 
 use super::orders::Orders;
@@ -24,9 +25,9 @@ pub(crate) struct CreateArgs {
     /// Currency: three capital letters (ISO 4217)
     #[arg(long, default_value = "CNY")]
     currency: String,
-    /// Payment gateway at which the order is to be paid, such as `wechat`
-    #[arg(long, value_name = "NAME")]
-    gateway: Option<GatewayName>,
+    /// Payment gateway at which the order is to be paid, such as `wechat` or `wechat:app`
+    #[arg(long, value_parser = GatewayName::parse, value_name = "NAME")]
+    gateway: Option<String>,
     /// Time that the customer has to pay
     #[arg(long, default_value = "30m", value_parser = positive, value_name = "DURATION")]
     payment_timeout: HumanDuration,
@@ -53,13 +54,11 @@ pub(super) async fn create(args: CreateArgs) -> Result<(), Failure> {
         ..
     } = args;
 
-    if let Some(gateway) = gateway {
-        let to_failure =
-            |reason| Failure::negative(format!("order {id} cannot be paid at {}: {reason}", gateway.as_str()));
+    if let Some(gateway) = &gateway {
+        let to_failure = |reason| Failure::negative(format!("order {id} cannot be paid at {gateway}: {reason}"));
         check_trade_no(gateway, id.as_str()).map_err(to_failure)?;
     }
 
-    let gateway = gateway.map(|gateway| gateway.as_str().to_owned());
     let new_order = NewOrder {
         id,
         amount_minor,

@@ -76,7 +76,7 @@ async fn compare(selection: &Selection, sources: &Sources) -> Result<Report, Fai
     let line = ProgressLine::new();
 
     let reconciliation = Reconciliation {
-        statements: selection.statements(&schedules, now)?,
+        statements: selection.statements(&schedules, &sources.known_accounts, now)?,
         accounts: &sources.accounts,
         orders: &*sources.orders,
         records: sources.records.as_deref(),

@@ -3,9 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use gateway_statements::Schedule;
-use reconcile::Statements;
+use reconcile::{FileAccounts, Statements};
 use settings::failure::Failure;
 use settings::{check_period, point_in_zone};
+use shop_types::GatewayName;
 use terminal::output::{escape, timestamp};
 use time::{OffsetDateTime, UtcOffset};
 
@@ -15,6 +16,10 @@ pub(super) struct Selection {
     /// Statements from the merchant portal of WeChat Pay or Alipay, zipped or not. They need no credentials
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
+    /// Account that the files belong to, such as alipay:app, if there are several and the files do not name theirs.
+    /// Repeat it for Alipay applications that share a statement
+    #[arg(long = "account", value_parser = GatewayName::parse, value_name = "GATEWAY", requires = "files")]
+    accounts: Vec<String>,
     /// Download the statements from this time on: 2026-11-01, or a duration before now such as 30days. Without an
     /// offset, the zone is Beijing time if WeChat Pay or Alipay is configured, and otherwise UTC
     #[arg(long, value_name = "TIME")]
@@ -25,8 +30,14 @@ pub(super) struct Selection {
 }
 
 impl Selection {
-    /// Returns the selected statements. `schedules` are those of the accounts with credentials.
-    pub(super) fn statements(&self, schedules: &[Schedule], now: OffsetDateTime) -> Result<Statements, Failure> {
+    /// Returns the selected statements. `schedules` are those of the accounts with credentials, and `known` is as in
+    /// [`FileAccounts`].
+    pub(super) fn statements(
+        &self,
+        schedules: &[Schedule],
+        known: &[(String, String)],
+        now: OffsetDateTime,
+    ) -> Result<Statements, Failure> {
         match (&self.files[..], self.since.as_deref(), self.until.as_deref()) {
             ([], Some(since), until) => download(since, until, schedules, now),
             ([], None, _) => Err(Failure::settings(
@@ -34,7 +45,12 @@ impl Selection {
             )),
             (files, None, None) => {
                 files.iter().try_for_each(|file| check_file(file))?;
-                Ok(Statements::Files(files.to_vec()))
+
+                let accounts = FileAccounts {
+                    known: known.to_vec(),
+                    given: self.accounts.clone(),
+                };
+                Ok(Statements::Files(files.to_vec(), accounts))
             }
             _ => Err(Failure::settings(
                 "files are always compared in full: omit --since and --until, or omit the files to download that \
@@ -150,12 +166,13 @@ mod tests {
             (Some("."), None, None, "as in ./*"),
         ] {
             let selection = Selection {
+                accounts: Vec::new(),
                 files: Vec::from_iter(file.map(PathBuf::from)),
                 since: since.map(str::to_owned),
                 until: until.map(str::to_owned),
             };
 
-            let message = selection.statements(&[DAILY], NOW).unwrap_err().to_string();
+            let message = selection.statements(&[DAILY], &[], NOW).unwrap_err().to_string();
             assert!(message.contains(advice), "{message}");
         }
     }

@@ -13,6 +13,7 @@ use settings::{DatabaseSettings, GatewaySettings, ShopSettings};
 use shop_orders::ShopHooks;
 use store::registered_services::ServiceKind;
 use terminal::output::{escape, print_to_stderr};
+use worker::Gateways;
 
 const WITHOUT_DEPLOYMENT: &str =
     "To compare a shop's tables without Overdue's own database, unset OVERDUE_DATABASE_URL and give only --shop-file.";
@@ -20,6 +21,8 @@ const WITHOUT_DEPLOYMENT: &str =
 /// Inputs of a reconciliation, apart from the statements.
 pub(super) struct Sources {
     pub(super) accounts: Vec<Arc<dyn Account>>,
+    /// Gateways that have settings or are registered, each with the description of its account.
+    pub(super) known_accounts: Vec<(String, String)>,
     pub(super) orders: Arc<dyn OrderSource>,
     pub(super) records: Option<Box<dyn Records>>,
     /// Line of the report that names the orders and records.
@@ -58,9 +61,16 @@ impl Sources {
         warn_of_other_address(&location, &client).await?;
         location.tables().map_or(Ok(()), check_trades)?;
 
+        let gateways = registered_gateways(settings, &client).await?;
+        let registered = store::money::gateways::registered_gateways(&client).await?;
+        let registered = registered
+            .into_iter()
+            .filter_map(|gateway| Some((gateway.name, gateway.account?)));
+
         let place = location.shop().unwrap_or_else(|| "Overdue's database".to_owned());
         Ok(Self {
-            accounts: reconcile::accounts(&registered_gateways(settings, &client).await?),
+            accounts: reconcile::accounts(&gateways),
+            known_accounts: registered.chain(configured_accounts(&gateways)).collect(),
             orders: location.order_source(&client),
             records: Some(Box::new(StoredRecords::new(client))),
             description: format!("Orders: {}, with Overdue's records", escape(&place)),
@@ -76,14 +86,21 @@ impl Sources {
         };
         check_trades(&*tables)?;
 
+        let gateways = gateways(settings)?;
         let address = escape(&tables.profile().address);
         Ok(Self {
-            accounts: reconcile::accounts(&gateways(settings)?),
+            accounts: reconcile::accounts(&gateways),
+            known_accounts: configured_accounts(&gateways).collect(),
             orders: Arc::new(ShopOrders::new(tables)),
             records: None,
             description: format!("Orders: the shop's database at {address}, without Overdue's records"),
         })
     }
+}
+
+fn configured_accounts(gateways: &Gateways) -> impl Iterator<Item = (String, String)> + use<> {
+    let clients = gateways.account_clients().into_iter();
+    clients.map(|(name, client)| (name, client.account()))
 }
 
 /// Returns the location of the orders. A shop file that cannot close or pay them is still sufficient for reading.

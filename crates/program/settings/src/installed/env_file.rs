@@ -10,6 +10,7 @@ use support::text;
 
 use super::watch_typos;
 use crate::env;
+use crate::named_accounts::is_account_variable;
 
 const SIGNS_OF_WRONG_ENCODING: [char; 3] = ['\0', '\u{feff}', char::REPLACEMENT_CHARACTER];
 
@@ -84,7 +85,8 @@ impl EnvFile {
     pub(super) fn ignored_lines(&self, known: &BTreeSet<String>) -> Vec<IgnoredLine> {
         let mut lines = self.problems.clone();
 
-        for (number, name) in self.assignments.iter().filter(|(_, name)| !known.contains(name)) {
+        let is_known = |name: &String| known.contains(name) || is_account_variable(name);
+        for (number, name) in self.assignments.iter().filter(|(_, name)| !is_known(name)) {
             if name.starts_with(env::PREFIX) || known.iter().any(|other| watch_typos::is_similar(name, other)) {
                 lines.push(IgnoredLine {
                     place: self.place(*number),

@@ -4,8 +4,8 @@
 use std::fmt;
 
 use database::{Arguments, Client};
+use shop_types::GatewayName;
 
-use super::NONE;
 use crate::StoreError;
 use crate::mode::UNGUARDED;
 use crate::sql::bigint;
@@ -69,7 +69,7 @@ pub async fn set_default_gateway(client: &Client, name: &str) -> Result<bool, St
             "update gateways set is_default = true, default_since = coalesce(default_since, clock_timestamp())
              where name = $1";
         let found = transaction.execute(set_default, &[&name]).await?;
-        if found == 0 && name != NONE {
+        if found == 0 && name != GatewayName::NONE {
             transaction.rollback().await?;
             return Ok(false);
         }

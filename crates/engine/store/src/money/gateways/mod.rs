@@ -3,7 +3,8 @@
 //! their settings with it (`register`). `change` replaces and removes accounts.
 //!
 //! A trade belongs to the account where it started. A replaced account therefore becomes a separate gateway,
-//! with a name such as `wechat@merchant 1900009191`, and keeps its open trades.
+//! with a name such as `wechat@merchant 1900009191`, and keeps its open trades. A named account, such as
+//! `wechat:app`, is a gateway like any other.
 
 mod change;
 mod register;
@@ -18,17 +19,12 @@ pub use self::change::{
     open_trades, record_default_trades, set_default_gateway, unrecorded_trades,
 };
 pub use self::register::{
-    GatewayConflict, GatewayEntry, gateway_conflicts, lasting_gateway_conflicts, register_gateways,
+    GatewayConflict, GatewayEntry, duplicate_among, gateway_conflicts, is_account_of, lasting_gateway_conflicts,
+    register_gateways, unregistered_previous_accounts,
 };
 use crate::StoreError;
 use crate::deployment_identity::DeploymentIdentity;
 use crate::monitoring::{CircuitTarget, ProcessRow};
-
-/// Placeholder name for "no gateway".
-const NONE: &str = "none";
-
-/// Separates the name of a gateway from a replaced account.
-const ACCOUNT_SEPARATOR: char = '@';
 
 /// Registered gateway.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, FromRow)]
@@ -60,18 +56,6 @@ impl RegisteredGateway {
     pub fn foreign_owner(&self, identity: &DeploymentIdentity) -> Option<String> {
         identity.foreign_owner(self.owner.as_deref()?)
     }
-}
-
-/// Returns the gateway's name without a replaced account: `wechat` for both `wechat` and `wechat@merchant 1900009191`.
-#[must_use]
-pub fn gateway_of(name: &str) -> &str {
-    name.split_once(ACCOUNT_SEPARATOR).map_or(name, |(gateway, _)| gateway)
-}
-
-/// Returns the name under which an account keeps its trades after it was replaced.
-#[must_use]
-pub fn replaced_gateway(gateway: &str, account: &str) -> String {
-    format!("{gateway}{ACCOUNT_SEPARATOR}{account}")
 }
 
 /// Returns all registered gateways.

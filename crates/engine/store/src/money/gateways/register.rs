@@ -2,8 +2,9 @@
 //! other processes have registered.
 
 use database::{Arguments, Client};
+use shop_types::GatewayName;
 
-use super::{NONE, RegisteredGateway, gateway_of, registered_gateways};
+use super::{RegisteredGateway, registered_gateways};
 use crate::StoreError;
 use crate::deployment_identity::DeploymentIdentity;
 
@@ -12,10 +13,12 @@ use crate::deployment_identity::DeploymentIdentity;
 pub struct GatewayEntry {
     /// Name of the gateway in the table `payments`. A process may also have the settings of a previous account
     /// (`OVERDUE_PREVIOUS_…`). That account has a separate entry, with the name that
-    /// [`replaced_gateway`](super::replaced_gateway) returns.
+    /// [`GatewayName::replaced`] returns.
     pub name: String,
     /// Accounts whose trades the gateway reports. The first is registered, and the others count as the same account.
     pub accounts: Vec<String>,
+    /// Merchants or applications of the account, none of which may have a second gateway name.
+    pub merchants: Vec<String>,
     /// Format of trade numbers, as a regular expression and in words. `None` allows any number.
     pub trade_numbers: Option<(String, String)>,
     /// Accepted currencies, as a regular expression. `None` allows any currency.
@@ -25,7 +28,58 @@ pub struct GatewayEntry {
 impl GatewayEntry {
     /// Returns true if the entry is for an account that was replaced, or is to be.
     fn is_previous(&self) -> bool {
-        gateway_of(&self.name) != self.name
+        GatewayName(&self.name).is_replaced()
+    }
+
+    /// Returns the conflict if another gateway has an account of one of this entry's merchants.
+    fn duplicate_of(&self, other: &str, account: &str) -> Option<GatewayConflict> {
+        let merchant = self
+            .merchants
+            .iter()
+            .find(|merchant| is_account_of(account, merchant))?;
+
+        GatewayName(&self.name)
+            .is_sibling(other)
+            .then(|| GatewayConflict::Duplicate {
+                name: self.name.clone(),
+                other: other.to_owned(),
+                merchant: merchant.clone(),
+            })
+    }
+
+    fn registered_duplicate(&self, registered: &[RegisteredGateway]) -> Option<GatewayConflict> {
+        registered
+            .iter()
+            .find_map(|gateway| self.duplicate_of(&gateway.name, gateway.account.as_ref()?))
+    }
+}
+
+/// Returns true if an account, such as `merchant 1, application wx1`, belongs to this merchant.
+#[must_use]
+pub fn is_account_of(account: &str, merchant: &str) -> bool {
+    account
+        .strip_prefix(merchant)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with([',', ' ']))
+}
+
+/// Returns the conflict if the settings of one process give a merchant two names.
+#[must_use]
+pub fn duplicate_among(entries: &[GatewayEntry]) -> Option<GatewayConflict> {
+    entries.iter().find_map(|entry| {
+        let mut others = entries
+            .iter()
+            .flat_map(|other| other.merchants.iter().map(|merchant| (&other.name, merchant)));
+        others.find_map(|(other, merchant)| entry.duplicate_of(other, merchant))
+    })
+}
+
+/// Returns advice for an account that differs from the registered one.
+fn replacement_advice(name: &str) -> String {
+    match GatewayName(name).account() {
+        Some(_) => format!("give the new one another name, or run `overdue gateway forget {name}`"),
+        None => format!(
+            "add the settings of the previous one as OVERDUE_PREVIOUS_…, or run `overdue gateway forget {name}`"
+        ),
     }
 }
 
@@ -35,8 +89,8 @@ pub enum GatewayConflict {
     /// The gateway is registered for another account.
     #[error(
         "the gateway {name} is registered for {registered}, but this process is configured for {here}, which has \
-         different trades. Correct the settings. Or, if the account has changed, add the settings of the previous \
-         one as OVERDUE_PREVIOUS_…, or run `overdue gateway forget {name}`"
+         different trades. Correct the settings. Or, if the account has changed, {}",
+        replacement_advice(name)
     )]
     Account {
         /// Name of the gateway.
@@ -45,6 +99,19 @@ pub enum GatewayConflict {
         registered: String,
         /// Account in the settings.
         here: String,
+    },
+    /// Two gateways have the same merchant or application.
+    #[error(
+        "the gateways {name} and {other} both name {merchant}, whose payments would count twice. Remove it from the \
+         settings of one; if that one is registered, also run `overdue gateway forget` for it"
+    )]
+    Duplicate {
+        /// Name of the gateway in the settings.
+        name: String,
+        /// Other name, in the settings or in the database.
+        other: String,
+        /// Merchant or application that they share.
+        merchant: String,
     },
     /// Another gateway is registered as the default.
     #[error(
@@ -90,14 +157,14 @@ pub async fn register_gateways(
         let is_owned_elsewhere = registered
             .iter()
             .any(|gateway| gateway.name == entry.name && gateway.foreign_owner(&identity).is_some());
-        if entry.is_previous() || is_owned_elsewhere {
+        if entry.is_previous() || is_owned_elsewhere || entry.registered_duplicate(&registered).is_some() {
             continue;
         }
 
         register(client, entry, &previous_accounts(entries, &entry.name), &identity).await?;
     }
 
-    if let Some(name) = default.filter(|name| *name != NONE) {
+    if let Some(name) = default.filter(|name| *name != GatewayName::NONE) {
         let set = "update gateways set is_default = true, default_since = clock_timestamp()
                    where name = $1 and not exists (select from gateways where is_default)";
 
@@ -119,6 +186,7 @@ async fn register(
         accounts,
         trade_numbers,
         currencies,
+        ..
     } = entry;
     let (pattern, rule) = trade_numbers.clone().unzip();
     let owner = identity.as_owner();
@@ -160,17 +228,35 @@ pub async fn lasting_gateway_conflicts(
         GatewayConflict::Account { name, registered, .. } => {
             !replaceable.contains(name) && !previous_accounts(entries, name).contains(&registered)
         }
-        GatewayConflict::Default { registered, .. } => registered != NONE,
-        GatewayConflict::Copy { .. } => true,
+        GatewayConflict::Default { registered, .. } => registered != GatewayName::NONE,
+        GatewayConflict::Duplicate { .. } | GatewayConflict::Copy { .. } => true,
     });
 
     Ok(conflicts)
 }
 
+/// Returns the previous accounts in a process's settings that are not registered, and so get no query.
+pub async fn unregistered_previous_accounts(
+    client: &Client,
+    entries: &[GatewayEntry],
+) -> Result<Vec<String>, StoreError> {
+    let registered = registered_gateways(client).await?;
+    let is_registered = |entry: &GatewayEntry| {
+        let mut accounts = registered.iter().filter_map(|gateway| gateway.account.as_ref());
+        accounts.any(|account| entry.accounts.contains(account))
+    };
+
+    Ok(entries
+        .iter()
+        .filter(|entry| entry.is_previous() && !is_registered(entry))
+        .map(|entry| entry.name.clone())
+        .collect())
+}
+
 fn previous_accounts<'a>(entries: &'a [GatewayEntry], gateway: &str) -> Vec<&'a String> {
     entries
         .iter()
-        .filter(|entry| entry.is_previous() && gateway_of(&entry.name) == gateway)
+        .filter(|entry| entry.is_previous() && GatewayName(&entry.name).current() == gateway)
         .flat_map(|entry| &entry.accounts)
         .collect()
 }
@@ -181,7 +267,11 @@ fn conflicts(
     entries: &[GatewayEntry],
     default: Option<&str>,
 ) -> Vec<GatewayConflict> {
-    let mut conflicts = Vec::new();
+    let mut conflicts = Vec::from_iter(
+        entries
+            .iter()
+            .filter_map(|entry| entry.registered_duplicate(registered)),
+    );
     // Gateways that another database has registered are collected, so that they become a single conflict.
     let mut copied_names = Vec::new();
     let mut copied_from = None;
@@ -214,7 +304,7 @@ fn conflicts(
     let registered_default = registered
         .iter()
         .find(|gateway| gateway.is_default)
-        .map_or(NONE, |gateway| &gateway.name);
+        .map_or(GatewayName::NONE, |gateway| &gateway.name);
     if let Some(here) = default
         && here != registered_default
     {

@@ -168,6 +168,7 @@ impl Group {
         // With `KeptPaymentChanged`, the operator has seen the other payment.
         let is_accepted = |other: &GroupPayment| {
             other != payment
+                && !other.is_copy_of(payment)
                 && other.standing() == Standing::Accepted
                 && other.funds != Funds::Returned
                 && other.entry.as_ref().is_none_or(|entry| !entry.predates_groups)
@@ -202,6 +203,7 @@ impl Group {
             false => *other != without && other.orders.contains(&order.id) && !other.is_foreign(),
         });
         others
+            .filter(|other| !other.is_copy_of(without))
             .map(|other| self.backing_by(other))
             .max()
             .unwrap_or(Backing::None)

@@ -176,6 +176,13 @@ impl Group {
     fn check_order(&self, payment: &GroupPayment, origin: RefundOrigin, order: &GroupOrder, is_own: bool) -> Clearance {
         use RefundOrigin::{Late, Operator, OperatorWhileUnpaid, SecondPayment};
 
+        // The order keeps this very payment, under the name of another account.
+        let is_kept_copy =
+            |other: &GroupPayment| other.is_copy_of(payment) && other.refund.is_none() && other.open_row().is_none();
+        if order.is_paid() && self.payments_of(order).any(is_kept_copy) {
+            return Clearance::Named(KeptPaymentChanged);
+        }
+
         let has_other_name = order.name().is_some() && !order.names(payment);
         // An operator must restore the stock of a table's order that has ended, whichever payment it names.
         let has_stock =

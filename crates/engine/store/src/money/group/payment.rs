@@ -1,6 +1,7 @@
 //! A payment of a group, with its rows in the table `refunds`.
 
 use serde::Deserialize;
+use shop_types::GatewayName;
 
 use crate::money::OperatorReason;
 
@@ -231,6 +232,13 @@ impl GroupPayment {
                 Some(OlderThanOrder | SharedTransaction | UnknownOrder)
             ) && entry.row.state != RowState::Accepted
         })
+    }
+
+    /// Returns true if two accounts have reported one transaction.
+    pub(super) fn is_copy_of(&self, other: &Self) -> bool {
+        self.transaction_id.is_some()
+            && self.transaction_id == other.transaction_id
+            && GatewayName(&self.gateway).is_sibling(&other.gateway)
     }
 
     pub(super) fn has_number(&self, number: &str) -> bool {

@@ -22,7 +22,7 @@ fn end_delay(breaker: &CircuitBreaker) {
 
 #[test]
 fn a_cancelled_probe_makes_room_for_the_next() {
-    let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
+    let breaker = CircuitBreaker::new("wechat", "query", Default::default());
     breaker.record(&NORMAL, "1", Some(&unauthenticated()));
     end_delay(&breaker);
 
@@ -35,7 +35,7 @@ fn a_cancelled_probe_makes_room_for_the_next() {
 
 #[test]
 fn an_open_breaker_reports_its_state_and_admits_a_requested_probe() {
-    let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
+    let breaker = CircuitBreaker::new("wechat", "query", Default::default());
     assert_eq!(breaker.report(0).open_since, None);
 
     breaker.record(&NORMAL, "1", Some(&unauthenticated()));
@@ -54,7 +54,7 @@ fn an_open_breaker_reports_its_state_and_admits_a_requested_probe() {
 
 #[test]
 fn rejected_credentials_open_the_breaker_until_a_probe_succeeds() {
-    let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
+    let breaker = CircuitBreaker::new("wechat", "query", Default::default());
     let error = unauthenticated();
 
     assert!(
@@ -83,7 +83,7 @@ fn rejected_credentials_open_the_breaker_until_a_probe_succeeds() {
 
 #[test]
 fn settings_errors_open_the_breaker_only_for_two_different_trades() {
-    let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
+    let breaker = CircuitBreaker::new("wechat", "query", Default::default());
     let error = GatewayError::Misconfigured("PARAM_ERROR".to_owned());
 
     for _ in 0..3 {
@@ -108,7 +108,7 @@ fn settings_errors_open_the_breaker_only_for_two_different_trades() {
 
 #[test]
 fn consecutive_failures_open_the_breaker_only_for_several_trades() {
-    let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
+    let breaker = CircuitBreaker::new("wechat", "query", Default::default());
     for _ in 0..10 {
         for _ in 1..FAILURES_MAX {
             assert!(breaker.record(&NORMAL, "1", Some(&transient())));
@@ -128,7 +128,7 @@ fn consecutive_failures_open_the_breaker_only_for_several_trades() {
 
 #[test]
 fn a_closed_breaker_reports_failed_calls() {
-    let breaker = CircuitBreaker::new("wechat", "query", Gauge::default());
+    let breaker = CircuitBreaker::new("wechat", "query", Default::default());
     let limited = GatewayError::RateLimited("HTTP 429".to_owned());
     let unsigned = GatewayError::Protocol("not signed".to_owned());
     for error in [&limited, &limited, &unsigned] {

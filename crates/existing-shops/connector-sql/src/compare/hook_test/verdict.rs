@@ -258,12 +258,13 @@ fn require_receipt(run: &Run<'_>) -> Result<String, Finding> {
         return Ok(paid);
     };
 
+    let provider = GatewayName(&trade.gateway).provider();
     let store = "make the hook store the receipt's `transaction_id` or `trade_no` there, or correct `paid_with`";
     let (code, problem, advice) = match &run.paid_with {
         Some(number) if [&receipt.transaction_id, &trade.trade_no].contains(&number) => {
             return Ok(format!("{paid}, and `paid_with` names the payment"));
         }
-        Some(number) if GatewayName::may_name_payment(&trade.gateway, number) => (
+        Some(number) if provider.is_none_or(|provider| provider.may_name_payment(number)) => (
             Code::HookNotTested,
             format!("{paid}, but `paid_with` is `{number}`, which only the gateway could match with the payment"),
             "pay an order at the gateway with the shop's webhook off, and check that Overdue records it without an \

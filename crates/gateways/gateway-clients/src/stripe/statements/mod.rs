@@ -7,6 +7,8 @@ mod sessions;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
+
 use gateway_statements::{Contents, Period, Row, RowKind, RowSender, Summary};
 
 use self::list::{List, Listed};
@@ -70,6 +72,7 @@ impl Statement {
     fn new(period: Period, rows: RowSender) -> Self {
         let summary = Summary {
             gateway: GATEWAY.to_owned(),
+            merchants: BTreeSet::new(),
             periods: vec![period],
             contents: Contents::All,
             pending_payments: 0,
@@ -141,6 +144,7 @@ fn payment_row(id: &str, charge: Charge, session: Option<&Session>) -> Result<Ro
 
     Ok(Row {
         gateway: GATEWAY.to_owned(),
+        merchant: None,
         trade_no: payment_id.clone(),
         transaction_id: payment_id,
         at: charge.created,
@@ -158,6 +162,7 @@ fn refund_row(id: &str, refund: Refund, payment_id: String) -> Result<Row, Strin
 
     Ok(Row {
         gateway: GATEWAY.to_owned(),
+        merchant: None,
         trade_no: payment_id.clone(),
         transaction_id: payment_id,
         at: refund.created,

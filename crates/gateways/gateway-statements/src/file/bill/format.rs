@@ -11,6 +11,7 @@ type Columns = &'static [(Field, &'static [&'static str])];
 const WECHAT: Columns = &[
     (Field::TransactionId, &["微信订单号", "微信支付单号"]),
     (Field::TradeNo, &["商户订单号"]),
+    (Field::Merchant, &["商户号"]),
     (Field::Kind, &["交易状态"]),
     // In a bill of refunds only, 交易时间 is the time of the payment.
     (Field::Time, &["退款申请时间", "交易时间"]),

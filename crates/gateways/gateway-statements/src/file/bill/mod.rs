@@ -178,6 +178,7 @@ impl Reader<'_> {
         let days = self.rows.days.iter().map(|day| Period::day(*day, BEIJING));
         let summary = Summary {
             gateway: self.format.gateway().to_owned(),
+            merchants: self.rows.merchants,
             periods: period.map_or_else(|| days.collect(), |period| vec![period]),
             contents: self.format.contents(),
             pending_payments: 0,

@@ -18,6 +18,7 @@ use crate::row::{Row, RowKind};
 pub(super) struct Rows {
     pub(super) sums: Sums,
     pub(super) days: BTreeSet<Date>,
+    pub(super) merchants: BTreeSet<Option<u64>>,
     pub(super) numbers: Numbers,
     /// Counts of the refunds without a number, by a hash of payment, minute and amount.
     unnumbered: HashMap<u64, u32>,
@@ -30,6 +31,9 @@ impl Rows {
         let mut at = record.time(Field::Time)?;
         self.sums.add(movement, record)?;
         self.days.insert(at.date());
+
+        let merchant = record.text(Field::Merchant).parse().ok();
+        self.merchants.insert(merchant);
 
         if movement == Movement::Void {
             return Ok(None);
@@ -58,6 +62,7 @@ impl Rows {
 
         Ok(Some(Row {
             gateway: format.gateway().to_owned(),
+            merchant,
             trade_no,
             transaction_id,
             at,

@@ -22,7 +22,10 @@ impl Layout {
 
         for (field, names) in fields {
             let column = names.iter().find_map(|name| Some((*name, header.position(name)?)));
-            let is_optional = matches!(field, Field::Settled | Field::RefundSettled | Field::RefundId);
+            let is_optional = matches!(
+                field,
+                Field::Merchant | Field::Settled | Field::RefundSettled | Field::RefundId
+            );
 
             if column.is_none() && !is_optional {
                 return Err(FileError::MissingColumn(names[0]));

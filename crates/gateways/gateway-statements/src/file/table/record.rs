@@ -9,6 +9,7 @@ use crate::file::error::FileError;
 /// Meaning of a column that is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Field {
+    Merchant,
     TransactionId,
     TradeNo,
     Kind,

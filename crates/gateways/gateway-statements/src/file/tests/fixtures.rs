@@ -58,6 +58,7 @@ impl Trade {
 
         Row {
             gateway: gateway.into(),
+            merchant: (gateway == "wechat").then_some(1900),
             trade_no: format!("T{}", self.index),
             transaction_id: self.id(),
             at: datetime!(2026-01-02 08:05 +8),

@@ -98,7 +98,7 @@ impl<'a> LaterRefunds<'a> {
             let mut found = Vec::new();
             let keep_refunds = |rows: Vec<Row>| {
                 found.extend(rows.into_iter().filter(|row| refund_no(row).is_some()));
-                Ok(())
+                io::Result::Ok(())
             };
             if receive(|rows| account.statement(day, rows), keep_refunds)
                 .await?
@@ -108,7 +108,8 @@ impl<'a> LaterRefunds<'a> {
                 break;
             }
 
-            for row in found {
+            for mut row in found {
+                account.gateway().clone_into(&mut row.gateway);
                 let key = payment_key(&row).map(str::to_owned);
                 refunds
                     .by_payment

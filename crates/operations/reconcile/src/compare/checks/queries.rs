@@ -7,6 +7,7 @@ use gateway_clients::{GatewayError, RefundRequest, RefundState, TradeReport};
 use gateway_statements::{Row, RowKind};
 use order::TradeState;
 use parking_lot::Mutex;
+use shop_types::GatewayName;
 
 use crate::compare::coverage::Coverage;
 use crate::compare::group::{Group, Payment, RefundEvidence, Source, trade_keys};
@@ -161,6 +162,10 @@ impl<'a> Queries<'a> {
             if trade_keys(&payment.row).any(|other| other == key) {
                 is_known = true;
                 update_payment(payment, &response);
+            } else if let Response::Paid(_, report) = &response {
+                // Another account of the provider has this very payment.
+                is_known |= GatewayName(gateway).is_sibling(&payment.row.gateway)
+                    && report.trade.transaction_id.as_ref() == Some(&payment.row.transaction_id);
             }
         }
 
@@ -184,6 +189,7 @@ impl<'a> Queries<'a> {
     fn found_row(&self, (gateway, trade_no): TradeKey<'_>, report: &TradeReport) -> Option<Row> {
         Some(Row {
             gateway: gateway.to_owned(),
+            merchant: None,
             trade_no: trade_no.to_owned(),
             transaction_id: report.trade.transaction_id.clone()?,
             at: report.trade.paid_at.unwrap_or(self.coverage.now),

@@ -10,6 +10,7 @@ mod sets;
 use std::io;
 
 use gateway_statements::{Row, RowKind};
+use shop_types::GatewayName;
 use time::OffsetDateTime;
 
 use self::index::HashIndex;
@@ -21,6 +22,8 @@ use crate::spool::{Position, Spool};
 /// Records of a reconciliation. Add the rows, call `end_rows`, add orders and refunds, call `end_orders`, then read.
 #[derive(Default)]
 pub(super) struct Join {
+    /// True if rows are also joined by their transaction, which two accounts of a provider may both list.
+    joins_copies: bool,
     records: Spool<Record>,
     /// Records that are neither discarded nor read. After `end_orders`, the next group is at the end.
     members: Vec<Position>,
@@ -44,9 +47,22 @@ pub(super) struct Checkpoint {
 }
 
 impl Join {
-    /// Adds a row of this account's statement, or of a file.
-    pub(super) fn add_row(&mut self, row: Row, account: Option<&str>) -> io::Result<()> {
+    pub(super) fn new(joins_copies: bool) -> Self {
+        Self {
+            joins_copies,
+            ..Self::default()
+        }
+    }
+
+    /// Adds a row at this gateway. It is from the statement of `account`, or from a file.
+    pub(super) fn add_row(&mut self, mut row: Row, gateway: &str, account: Option<&str>) -> io::Result<()> {
         let position = self.sets.add();
+        if self.joins_copies {
+            self.rows_by_trade
+                .insert((GatewayName(gateway).plain(), row.transaction_id.as_str()), position);
+        }
+
+        gateway.clone_into(&mut row.gateway);
         for key in trade_keys(&row) {
             self.rows_by_trade.insert(key, position);
         }

@@ -1,7 +1,7 @@
 //! Decides how certain the difference of a payment is.
 
 use gateway_statements::Period;
-use shop_types::GatewayName;
+use shop_types::{GatewayName, Provider};
 use store::orders::Creation;
 use time::Duration;
 
@@ -51,7 +51,8 @@ pub(super) fn evidence(
     };
 
     // Alipay's response to a query does not show a partial refund at all.
-    let hides_refunds = certainty == Certainty::Confirmed && item.gateway == GatewayName::Alipay.as_str();
+    let hides_refunds =
+        certainty == Certainty::Confirmed && GatewayName(&item.gateway).provider() == Some(Provider::Alipay);
     let may_have_more_refunds =
         hides_refunds || involved().any(|payment| payment.has_unstated_refunds) || is_share(item);
     let remarks = [

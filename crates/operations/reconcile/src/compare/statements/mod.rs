@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 
 pub(super) use self::plan::Plan;
 use super::coverage::{Coverage, Rows};
+use super::file_accounts::{FileAccounts, Owner, Owners};
 use super::join::Join;
 use super::request::{Progress, Reconciliation, Statements};
 use crate::error::ReconcileError;
@@ -35,9 +36,9 @@ pub(super) async fn read(
     };
 
     match &request.statements {
-        Statements::Files(paths) => {
+        Statements::Files(paths, accounts) => {
             for path in paths {
-                reader.read_file(path).await?;
+                reader.read_file(path, accounts).await?;
             }
             reader.note_partial_contents();
         }
@@ -52,10 +53,10 @@ pub(super) async fn read(
 }
 
 /// Runs a source of rows, and passes each batch to `consume`.
-pub(super) async fn receive<F: Future>(
+pub(super) async fn receive<F: Future, E>(
     source: impl FnOnce(RowSender) -> F,
-    mut consume: impl FnMut(Vec<Row>) -> io::Result<()>,
-) -> io::Result<F::Output> {
+    mut consume: impl FnMut(Vec<Row>) -> Result<(), E>,
+) -> Result<F::Output, E> {
     let (sender, mut receiver) = mpsc::channel(2);
     let consumer = async move {
         while let Some(rows) = receiver.recv().await {
@@ -76,9 +77,11 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    async fn read_file(&mut self, path: &Path) -> Result<(), ReconcileError> {
+    async fn read_file(&mut self, path: &Path, accounts: &FileAccounts) -> Result<(), ReconcileError> {
+        let mut owners = Owners::new(path, accounts);
+
         let source = |rows| async move { gateway_statements::read_file(File::open(path)?, rows).await };
-        let summaries = receive(source, |rows| self.add_rows(rows, None)).await?;
+        let summaries = receive(source, |rows| self.add_file_rows(rows, &mut owners)).await?;
         let summaries = summaries.map_err(|error| ReconcileError::File {
             path: path.to_owned(),
             error,
@@ -88,10 +91,39 @@ impl Reader<'_> {
             let reason = format!("{} has no rows, and does not state its period", path.display());
             self.add_gap(Gap::new(GapKind::OutOfScope, reason));
         }
-        for summary in &summaries {
-            self.add_summary(summary);
+        for mut summary in summaries
+            .into_iter()
+            .filter(|summary| summary.doubt.is_some() || !summary.periods.is_empty())
+        {
+            // A statement without rows names no merchant.
+            if summary.merchants.is_empty() {
+                summary.merchants.insert(None);
+            }
+
+            for merchant in &summary.merchants {
+                let owner = owners.of(&summary.gateway, *merchant)?;
+                if let Owner::Assumed(gateway) = owner {
+                    self.coverage.assumed.insert(gateway.clone(), path.to_owned());
+                }
+                for gateway in owner.gateways() {
+                    self.add_summary(gateway, &summary);
+                }
+            }
         }
 
+        Ok(())
+    }
+
+    /// Adds each row once for every account that it may belong to. Its group merges the copies.
+    fn add_file_rows(&mut self, rows: Vec<Row>, owners: &mut Owners<'_>) -> Result<(), ReconcileError> {
+        for row in rows {
+            let gateways = owners.of(&row.gateway, row.merchant)?.gateways();
+            for (row, gateway) in std::iter::repeat_n(row, gateways.len()).zip(gateways) {
+                self.join.add_row(row, gateway, None)?;
+            }
+        }
+
+        (self.request.progress)(Progress::Rows(self.join.rows() as u64));
         Ok(())
     }
 
@@ -156,10 +188,10 @@ impl Reader<'_> {
         (self.request.progress)(Progress::Download(name, period));
 
         let source = |rows| account.statement(period, rows);
-        let result = receive(source, |rows| self.add_rows(rows, Some(name))).await?;
+        let result = receive(source, |rows| self.add_rows(rows, account)).await?;
 
         match &result {
-            Ok(summary) => self.add_summary(summary),
+            Ok(summary) => self.add_summary(account.gateway(), summary),
             Err(error) => {
                 let kind = match error {
                     StatementError::NotReady => GapKind::NotReady,
@@ -174,28 +206,24 @@ impl Reader<'_> {
         Ok(result.err())
     }
 
-    fn add_rows(&mut self, rows: Vec<Row>, account: Option<&str>) -> io::Result<()> {
+    fn add_rows(&mut self, rows: Vec<Row>, account: &dyn Account) -> io::Result<()> {
         for row in rows {
-            self.join.add_row(row, account)?;
+            self.join.add_row(row, account.gateway(), Some(account.name()))?;
         }
 
         (self.request.progress)(Progress::Rows(self.join.rows() as u64));
         Ok(())
     }
 
-    fn add_summary(&mut self, summary: &Summary) {
-        self.coverage.add(summary);
+    fn add_summary(&mut self, gateway: &str, summary: &Summary) {
+        self.coverage.add(gateway, summary);
 
         if let Some(doubt) = &summary.doubt {
-            self.add_gap(Gap::new(GapKind::Doubt, doubt).at(&summary.gateway));
+            self.add_gap(Gap::new(GapKind::Doubt, doubt).at(gateway));
         }
         if let (true, [period]) = (summary.is_assumed_empty, &summary.periods[..]) {
             let reason = "the gateway has no statement, which is taken to mean that there were no trades";
-            self.add_gap(
-                Gap::new(GapKind::OutOfScope, reason)
-                    .at(&summary.gateway)
-                    .during(*period),
-            );
+            self.add_gap(Gap::new(GapKind::OutOfScope, reason).at(gateway).during(*period));
         }
         if summary.pending_payments > 0 {
             let reason = format!(
@@ -204,7 +232,7 @@ impl Reader<'_> {
             );
             self.gaps.push(Gap {
                 period: summary.periods.first().copied(),
-                ..Gap::new(GapKind::Pending, reason).at(&summary.gateway)
+                ..Gap::new(GapKind::Pending, reason).at(gateway)
             });
         }
     }

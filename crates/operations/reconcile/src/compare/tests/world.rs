@@ -83,6 +83,7 @@ impl World {
     pub(super) fn pay(&mut self, trade_no: &str, minor: i64, minute: i64) -> &mut Row {
         self.rows.push(Row {
             gateway: "wechat".to_owned(),
+            merchant: None,
             trade_no: trade_no.to_owned(),
             transaction_id: format!("T{trade_no}"),
             at: time(minute),
@@ -209,6 +210,7 @@ impl Account for World {
             Some(error) if period.since == time(0) => Err(error.clone()),
             _ => Ok(Summary {
                 gateway: "wechat".to_owned(),
+                merchants: [].into(),
                 periods: vec![period],
                 contents: Contents::All,
                 pending_payments: 0,

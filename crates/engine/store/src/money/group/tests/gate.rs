@@ -40,6 +40,26 @@ fn decide(group: &Group, decision: Decision, is_order_open: bool) -> &'static st
 }
 
 #[test]
+fn one_transaction_at_two_accounts_is_not_surplus() {
+    let at = |gateway: &str, transaction: &str, payment: GroupPayment| GroupPayment {
+        gateway: gateway.to_owned(),
+        transaction_id: Some(transaction.to_owned()),
+        ..payment
+    };
+
+    for (transaction, kept, expected) in [
+        ("other", payment("b"), "clear"),
+        ("same", payment("b"), "named"),
+        ("same", payment("b").ended(Accepted, MissedByShop), "named"),
+        ("same", payment("b").listed(MissedByShop), "kept_payment_changed"),
+    ] {
+        let refunded = at("alipay", "same", payment("a").refunded(Requested, SecondPayment));
+        let group = group(&[PAID], [refunded, at("alipay:app", transaction, kept)]);
+        assert_eq!(refund(&group), expected, "{group:#?}");
+    }
+}
+
+#[test]
 fn the_current_order_decides_whether_a_payment_is_surplus() {
     let unreadable = || Unreadable(String::new());
 

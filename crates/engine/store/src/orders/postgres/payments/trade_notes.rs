@@ -1,6 +1,7 @@
 //! Stores the gateways' reports about unpaid trades in `payments`.
 
 use database::Client;
+use shop_types::{GatewayName, Provider};
 
 use crate::StoreError;
 use crate::orders::{TradeFinding, TradeNote};
@@ -86,8 +87,7 @@ async fn reschedule(client: &Client, notes: &[TradeNote]) -> Result<(), StoreErr
 /// Returns the prefix that the numbers of all trades of a combined payment at WeChat Pay share, or `None` if the
 /// trade belongs to none.
 fn combined_prefix(note: &TradeNote) -> Option<&str> {
-    // After its merchant account was replaced, a gateway is named `gateway@account` in the old rows.
-    if note.gateway.split('@').next() != Some("wechat") {
+    if GatewayName(&note.gateway).provider() != Some(Provider::Wechat) {
         return None;
     }
 
