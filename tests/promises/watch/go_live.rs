@@ -117,6 +117,48 @@ async fn blockers_prevent_go_live_unless_an_operator_forces_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn one_paid_order_without_a_payment_needs_a_confirmation_of_its_own() {
+    let world = World::new().await;
+    run_ok(&world, &["watch", "start"]).await;
+
+    // The order is older than the 200 that the report counts.
+    world
+        .execute(
+            "insert into watched_orders (order_id, payment_deadline, status, ended_at, gateway)
+             select n, now() - n * interval '1 second', 'paid', now(), case when n < 300 then 'wechat' end
+             from generate_series(1, 300) n;
+             insert into watched_trades (order_id, gateway, trade_no, is_seen) values ('300', 'wechat', 'T300', false)",
+        )
+        .await;
+
+    let text = run_failing(&world, &["go-live", "--force", "--yes"]).await;
+    for part in [
+        "such as order 300 with trade T300",
+        "another merchant account",
+        "--accept-missing-payments",
+    ] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+    let text = run_failing(&world, &["go-live", "--accept-missing-payments"]).await;
+    assert!(text.contains("has not seen an order that it would close"), "{text}");
+    assert!(is_watching(&world).await);
+
+    // `script` gives the command a terminal.
+    for (reply, goes_live) in [("n", false), ("y", true)] {
+        let program = tests::binary();
+        let script = format!(
+            "echo {reply} | script -qec '{} go-live --force --yes' /dev/null",
+            program.display()
+        );
+        let output = world.other_command("bash", &["-c", &script]).output().await.unwrap();
+
+        assert_eq!(output.status.success(), goes_live, "{output:?}");
+        assert_eq!(is_watching(&world).await, !goes_live);
+    }
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_process_with_the_watch_flag_exits_instead_of_going_live() {
     let world = World::new().await;
     world.add_stock("tea", 10).await;

@@ -8,6 +8,7 @@ use support::plural::counted;
 
 use super::model::Report;
 use super::stock_sample::StockSample;
+use crate::paid_orders::missing_payments;
 use crate::{examine_sample, recorded_payments, unreadable_sample};
 
 /// Returns the evidence about the search and the closes.
@@ -84,7 +85,16 @@ pub(super) async fn add_payments(
     let gateways = store::money::gateways_in_use(client).await?;
 
     report.paid_orders = recorded_payments(client, tables, report.since).await?;
+    report.missing_payments = missing_payments(client, tables, report.since).await?;
     report.merge(report.paid_orders.evidence(&gateways, "overdue watch"));
+
+    // The tally covers only the latest orders, so a gateway without a finding there may still lack an earlier payment.
+    for missing in &report.missing_payments {
+        let mut known = report.not_verified.iter().chain(&report.blockers);
+        if !known.any(|finding| finding.identity() == missing.identity()) {
+            report.not_verified.push(missing.clone());
+        }
+    }
 
     if gateways.is_empty() {
         let problem = "no gateway is queried, so an order whose payment notification is lost would close";

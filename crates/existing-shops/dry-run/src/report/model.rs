@@ -26,6 +26,8 @@ pub struct Report {
     pub stock: Option<StockSample>,
     /// Recent paid orders with and without a payment at their gateway. Empty if the dry run has ended.
     pub paid_orders: PaymentTally,
+    /// Gateways that lack the payment of any paid order of the dry run. Going live then needs its own confirmation.
+    pub missing_payments: Vec<Finding>,
     /// Statements that the dry run has confirmed.
     pub verified: Vec<String>,
     /// Points that it could not test.
@@ -47,6 +49,7 @@ impl Report {
             comparison,
             stock: None,
             paid_orders: PaymentTally::default(),
+            missing_payments: Vec::new(),
             verified: Vec::new(),
             not_verified: Vec::new(),
             blockers: Vec::new(),

@@ -80,11 +80,12 @@ pub fn decision(report: &Report) -> Vec<String> {
         failed: Vec::new(),
     }));
 
-    if report.blockers.is_empty() {
-        lines.push("\nnothing blocks going live".to_owned());
-    } else {
-        lines.push("\nFailed; these findings block going live:".to_owned());
-    }
+    let heading = match (report.blockers.is_empty(), report.missing_payments.is_empty()) {
+        (true, true) => "nothing blocks going live",
+        (true, false) => "going live needs a confirmation, because paid orders have no payment at their gateway",
+        (false, _) => "Failed; these findings block going live:",
+    };
+    lines.push(format!("\n{heading}"));
     lines.extend(evidence_text::items(&report.blockers));
 
     lines

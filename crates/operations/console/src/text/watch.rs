@@ -91,6 +91,10 @@ texts! {
     own_timeout: "To turn off your own timeout:", "停用商城自带超时任务的方法：";
 
     stops: "What would stop it?", "有哪些障碍？";
+    needs_confirmation:
+        "Paid orders have no payment at their gateway, probably because of another merchant account. Going live needs \
+         a confirmation of that.",
+        "部分已付款订单在支付网关查不到付款，可能使用了另一个商户账号。正式启用时需要对此单独确认。";
     no_blockers: "Ready to go live: no blockers found.", "可以正式启用，没有发现障碍。";
     blockers: "Fix these blockers before going live.", "正式启用前，请先解决以下问题。";
 }

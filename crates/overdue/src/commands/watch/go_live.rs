@@ -13,6 +13,7 @@ use settings::{HumanDuration, positive};
 use store::mode::Mode;
 use store::monitoring::Processes;
 use support::finding::{Code, Finding};
+use terminal::evidence_text;
 use terminal::output::print;
 
 #[derive(Debug, clap::Args)]
@@ -23,7 +24,11 @@ pub(crate) struct Args {
     /// Go live despite blockers
     #[arg(long)]
     force: bool,
-    /// Do not ask for confirmation in a terminal
+    /// Confirm that paid orders have no payment at their gateway, after you have checked them. Neither --force nor
+    /// --yes confirms that
+    #[arg(long)]
+    accept_missing_payments: bool,
+    /// Do not ask for the final confirmation in a terminal
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -56,7 +61,11 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
         }
         return Err(Failure::negative(advice));
     }
-    if !args.yes && !is_confirmed() {
+    if !args.accept_missing_payments {
+        confirm_missing_payments(&report.missing_payments)?;
+    }
+    // Scripts need no final confirmation.
+    if !args.yes && is_interactive() && !is_confirmed("Go live?") {
         return Err(Failure::negative("the dry run continues"));
     }
 
@@ -98,13 +107,30 @@ async fn since_advice(client: &Client, orders: &OrderLocation) -> String {
     format!("Orders from before a fix still count. If you have fixed the cause, {action}")
 }
 
-/// Asks for confirmation in a terminal. Scripts need no confirmation.
-fn is_confirmed() -> bool {
-    if !(stdin().is_terminal() && stdout().is_terminal()) {
-        return true;
+/// Fails if paid orders lack their payment, unless the operator accepts that in a terminal.
+fn confirm_missing_payments(findings: &[Finding]) -> Result<(), Failure> {
+    if findings.is_empty() {
+        return Ok(());
     }
 
-    print("\nGo live? [y/N]");
+    print(evidence_text::items(findings).join("\n"));
+    if is_interactive() && is_confirmed("Were these orders paid outside the gateways, and not at another account?") {
+        return Ok(());
+    }
+
+    Err(Failure::negative(
+        "the dry run continues, because paid orders have no payment at their gateway, probably because of another \
+         merchant account. If you have checked that they were paid in another way, add --accept-missing-payments",
+    ))
+}
+
+fn is_interactive() -> bool {
+    stdin().is_terminal() && stdout().is_terminal()
+}
+
+fn is_confirmed(question: &str) -> bool {
+    print(format_args!("\n{question} [y/N]"));
+
     let mut reply = String::new();
     stdin().read_line(&mut reply).is_ok() && matches!(reply.trim().to_lowercase().as_str(), "y" | "yes")
 }
