@@ -273,30 +273,34 @@ tests:
               description: 'The loop refunds of a has been failing or hanging for more than five minutes. `overdue doctor` shows its error. Fix the cause, or restart the process if the loop hangs.'
   - interval: 1m
     input_series:
-      - series: 'overdue_gateway_calls_total'
+      - series: 'overdue_account_calls_total{gateway="wechat:app"}'
         values: '0+10x20'
-      - series: 'overdue_gateway_faults_total'
+      - series: 'overdue_account_faults_total{gateway="wechat:app"}'
         values: '0+8x20'
+      - series: 'overdue_account_calls_total{gateway="wechat"}'
+        values: '0+1000x20'
+      - series: 'overdue_account_faults_total{gateway="wechat"}'
+        values: '0x20'
     alert_rule_test:
       - eval_time: 15m
         alertname: OverdueGatewayFaults
         exp_alerts:
-          - exp_labels: { severity: warning }
+          - exp_labels: { severity: warning, gateway: 'wechat:app' }
             exp_annotations:
-              summary: 'Most calls to payment gateways fail'
-              description: '80% of the calls to payment gateways returned no usable answer. The orders wait. Once the circuit breaker opens, waiting does not count as an attempt.'
+              summary: 'Most calls to a payment gateway fail'
+              description: '80% of the calls to wechat:app returned no usable answer. The orders wait. Once the circuit breaker opens, waiting does not count as an attempt.'
   - interval: 1m
     input_series:
-      - series: 'overdue_gateway_circuits_open'
+      - series: 'overdue_account_circuits_open{gateway="wechat:app"}'
         values: '1x10'
     alert_rule_test:
       - eval_time: 3m
         alertname: OverdueGatewayCircuitOpen
         exp_alerts:
-          - exp_labels: { severity: critical }
+          - exp_labels: { severity: critical, gateway: 'wechat:app' }
             exp_annotations:
               summary: 'Calls to a payment gateway are suspended'
-              description: 'The payment gateway rejects Overdue''s settings or does not answer. The worker''s log names the fault. Orders with a payment at this gateway stay pending.'
+              description: 'The payment gateway wechat:app rejects Overdue''s settings or does not answer. The worker''s log names the fault. Orders with a payment at this gateway stay pending.'
   - interval: 1m
     input_series:
       - series: 'overdue_paid_orders_without_payment{gateway="wechat"}'
@@ -449,11 +453,11 @@ tests:
         values: '1x90'
       - series: 'overdue_sweep_stuck_orders'
         values: '0x90'
-      - series: 'overdue_gateway_calls_total'
+      - series: 'overdue_account_calls_total{gateway="wechat:app"}'
         values: '0+100x90'
-      - series: 'overdue_gateway_faults_total'
+      - series: 'overdue_account_faults_total{gateway="wechat:app"}'
         values: '0+1x90'
-      - series: 'overdue_gateway_circuits_open'
+      - series: 'overdue_account_circuits_open{gateway="wechat:app"}'
         values: '0x90'
       - series: 'overdue_refunds_needing_person'
         values: '0x90'

@@ -126,19 +126,19 @@ groups:
           summary: 'A periodic loop has stopped'
           description: 'The loop {{ $labels.loop }} of {{ $labels.instance }} has been failing or hanging for more than five minutes. `overdue doctor` shows its error. Fix the cause, or restart the process if the loop hangs.'
       - alert: OverdueGatewayFaults
-        expr: 'sum(rate(overdue_gateway_faults_total[5m])) / sum(rate(overdue_gateway_calls_total[5m])) > 0.5'
+        expr: 'sum by (gateway) (rate(overdue_account_faults_total[5m])) / sum by (gateway) (rate(overdue_account_calls_total[5m])) > 0.5'
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Most calls to payment gateways fail'
-          description: '{{ $value | humanizePercentage }} of the calls to payment gateways returned no usable answer. The orders wait. Once the circuit breaker opens, waiting does not count as an attempt.'
+          summary: 'Most calls to a payment gateway fail'
+          description: '{{ $value | humanizePercentage }} of the calls to {{ $labels.gateway }} returned no usable answer. The orders wait. Once the circuit breaker opens, waiting does not count as an attempt.'
       - alert: OverdueGatewayCircuitOpen
-        expr: 'max(overdue_gateway_circuits_open) > 0'
+        expr: 'max by (gateway) (overdue_account_circuits_open) > 0'
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: 'Calls to a payment gateway are suspended'
-          description: 'The payment gateway rejects Overdue''s settings or does not answer. The worker''s log names the fault. Orders with a payment at this gateway stay pending.'
+          description: 'The payment gateway {{ $labels.gateway }} rejects Overdue''s settings or does not answer. The worker''s log names the fault. Orders with a payment at this gateway stay pending.'
       - alert: OverdueWebhookStopped
         expr: 'max by (endpoint) (overdue_webhook_endpoint_stopped) > 0'
         for: 5m

@@ -127,6 +127,7 @@ impl MountedFiles {
         let keys = tests::keys().await;
         std::fs::copy(keys.merchant_key_file(), file("merchant.pem")).expect("the merchant's key");
         std::fs::copy(keys.public_key_file(gateway_sim::Signer::PublicKey), file("wechat.pem")).expect("a public key");
+        std::fs::copy(file("wechat.pem"), file("alipay.pem")).expect("a public key");
 
         for (name, text) in [
             (
@@ -177,6 +178,10 @@ pub(crate) async fn bad_values() -> String {
         ("roles.worker.replicas=-1", "replicas"),
         ("existingSecret=\"\"", "existingSecret"),
         ("settings.OVERDUE_AMQP_URL=\"amqp://u:p@h\"", "OVERDUE_AMQP_URL"),
+        (
+            "settings.OVERDUE_ACCOUNT_APP_STRIPE_KEY=\"sk_live\"",
+            "OVERDUE_ACCOUNT_APP_STRIPE_KEY",
+        ),
         ("settings.PAYMENT_TIMEOUTS=\"30m\"", "PAYMENT_TIMEOUTS"),
         ("settings.OVERDUE_WECHAT_MCHID=1900000001", "OVERDUE_WECHAT_MCHID"),
         ("image.digest=\"latest\"", "digest"),

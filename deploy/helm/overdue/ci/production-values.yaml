@@ -15,6 +15,9 @@ settings:
   OVERDUE_WECHAT_API_V3_KEY_FILE: /etc/overdue/wechat-api-v3-key
   OVERDUE_WECHAT_PUBLIC_KEY_FILE: /etc/overdue/wechat.pem
   OVERDUE_WECHAT_PUBLIC_KEY_ID: PUB_KEY_ID_0119000000012024000000000000
+  OVERDUE_ACCOUNT_APP_ALIPAY_APP_ID: "2021000000000002"
+  OVERDUE_ACCOUNT_APP_ALIPAY_PRIVATE_KEY_FILE: /etc/overdue/merchant.pem
+  OVERDUE_ACCOUNT_APP_ALIPAY_PUBLIC_KEY_FILE: /etc/overdue/alipay.pem
 files: { secret: overdue-gateways, configMap: overdue-files }
 roles:
   relay: { replicas: 3, existingSecret: overdue-relay }
