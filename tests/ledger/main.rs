@@ -4,9 +4,10 @@
 //!
 //! - `OVERDUE_LEDGER_MINUTES`: how long each shop sells.
 //! - `OVERDUE_LEDGER_ONLY`: the shops to run, separated by commas. `overdue` stands for the orders in Overdue's tables,
-//!   and `hook` for the shop of `faulty_hook.rs`.
+//!   `hook` for the shop of `faulty_hook.rs`, and `accounts` for that of `accounts.rs`.
 //! - `OVERDUE_TEST_SEED`: the seed for customers and outages.
 
+mod accounts;
 mod customers;
 mod detours;
 mod faulty_hook;
@@ -66,7 +67,15 @@ const COLUMNS: [&str; 15] = [
 ];
 
 fn is_selected(shop: &str) -> bool {
-    let shops = ["overdue", "hook", Mall::NAME, Yudao::NAME, Litemall::NAME, Mall4j::NAME];
+    let shops = [
+        "overdue",
+        "hook",
+        "accounts",
+        Mall::NAME,
+        Yudao::NAME,
+        Litemall::NAME,
+        Mall4j::NAME,
+    ];
     selected_scenarios("OVERDUE_LEDGER_ONLY", &shops).is_none_or(|selected| selected.contains(&shop))
 }
 
@@ -82,6 +91,9 @@ async fn every_row_of_a_busy_shop_is_exact_after_crashes() {
     }
     if is_selected("hook") {
         problems.extend(faulty_hook::unlisted_damage(seed).await);
+    }
+    if is_selected("accounts") {
+        problems.extend(accounts::imbalances(seed).await);
     }
     problems.extend(restore_servers_on_panic(run_shop::<Mall>(seed)).await);
     problems.extend(restore_servers_on_panic(run_shop::<Yudao>(seed)).await);

@@ -194,8 +194,9 @@ const ENV_FILE: &str = "crates/program/settings/src/env.rs";
 fn every_mentioned_environment_variable_is_defined_and_documented() {
     let constants = captures(r"(?m)^    (OVERDUE_\w+),$", &read(ENV_FILE));
     let ignored = captures(r#"(?m)^    "(OVERDUE_\w+)",$"#, &read(ENV_FILE));
+    let variant = Regex::new("^OVERDUE_(PREVIOUS_|ACCOUNT_([A-Z0-9]+_)?)").unwrap();
     let is_known = |word: &str| {
-        let name = word.replace("OVERDUE_PREVIOUS_", "OVERDUE_");
+        let name = variant.replace(word, "OVERDUE_").into_owned();
         // A prefix such as `OVERDUE_WECHAT_…` refers to a group of variables.
         let is_prefix = name.ends_with('_') && constants.iter().any(|constant| constant.starts_with(&name));
         let is_for_tests = word.starts_with("OVERDUE_TEST_") || word == "OVERDUE_WRITE_DEFINITIONS";

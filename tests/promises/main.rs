@@ -47,6 +47,7 @@ mod installed_settings;
 mod late_payments;
 mod loops;
 mod money;
+mod named_accounts;
 mod notify;
 mod order_checks;
 mod order_sources;

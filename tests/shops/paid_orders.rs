@@ -1,7 +1,7 @@
 //! The shop's paid orders must have payments at the gateway: in the check, during a dry run, and after going live.
 
 use gateway_sim::{Simulator, State};
-use tests::{Process, WatchReport, World, eventually, simulator, wechat_environment};
+use tests::{Process, WatchReport, World, eventually, named_environment, simulator, wechat_environment};
 use tokio::process::Command;
 
 use crate::shop::{NOW, Shop};
@@ -111,6 +111,50 @@ async fn the_check_verifies_payments_only_once_it_has_found_some() {
         setup.simulator.ledger().trade("20990101100002").unwrap().state,
         State::NotPaid
     );
+    setup.world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_payment_at_an_account_that_its_trade_does_not_name_fails_the_check() {
+    let setup = Setup::new().await;
+    setup.add_paid_orders(GATEWAY_CUSTOMER).await;
+    setup
+        .shop
+        .execute("update litemall_order set order_sn = 'in-the-app' where order_sn = 'order-1-0'")
+        .await;
+
+    let file = setup.shop.file_text();
+    let app = setup.simulator.add_merchant("app").unwrap();
+    app.ledger().open("in-the-app", 1990, "CNY");
+    app.ledger().pay("in-the-app");
+    let check = || {
+        let mut command = setup.command(&["shop", "check", &setup.shop.file_path()]);
+        command.envs(
+            named_environment("app", &app)
+                .into_iter()
+                .filter(|(name, _)| name.contains("WECHAT")),
+        );
+        command
+    };
+
+    setup
+        .assert_check(0, "A likely cause is another merchant account")
+        .await;
+    assert_output(
+        check(),
+        1,
+        "trade in-the-app is paid at wechat:app (merchant 1900009192",
+    )
+    .await;
+
+    for (name, exit_code, expected) in [
+        ("wechat:web", 1, "they stay open (configured: wechat, wechat:app)"),
+        ("wechat:app", 0, "wechat:app has the payments of 1 of 1 paid order"),
+    ] {
+        let gateway = format!("if(order_sn = 'in-the-app', '{name}', 'wechat') as gateway");
+        setup.shop.write_file(&file, &[("'wechat' as gateway", &gateway)]);
+        assert_output(check(), exit_code, expected).await;
+    }
     setup.world.close().await;
 }
 

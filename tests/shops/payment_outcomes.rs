@@ -1,12 +1,13 @@
 //! Payments for orders in a shop's tables that need an operator or another gateway query.
 
 use gateway_sim::{Simulator, State};
-use tests::{World, eventually, simulator};
+use shop_types::GatewayName;
+use tests::{World, alipay_environment, eventually, named_environment, simulator};
 
 use crate::shop::Shop;
 use crate::support::litemall::{self, CLOSED, PAID, start_with_wechat};
 use crate::support::orders::id;
-use crate::support::process::{SLOW_POLL_LIMIT, assert_contains_all, output_of, wait_for_rows};
+use crate::support::process::{SLOW_POLL_LIMIT, assert_contains_all, output_of, wait_for_rows, wait_for_search};
 
 /// Places an order of 19.90 CNY with the trade number `trade-ID`.
 async fn place_order(shop: &Shop, id: u32) {
@@ -166,5 +167,48 @@ async fn the_gateway_of_a_mall4j_trade_follows_its_pay_type() {
         let (_, trade) = &trades[0];
         assert_eq!(trade.gateway, gateway);
     }
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_missed_payment_that_two_applications_report_gets_one_entry() {
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let app = simulator.add_application("app").unwrap();
+    world.skip_head_start().await;
+
+    let shop = litemall::open(&world).await;
+    shop.execute("delete from litemall_order").await;
+    shop.edit_file(&[(
+        "'wechat' as gateway, order_sn as trade_no from litemall_order",
+        "gateway, order_sn as trade_no from litemall_order, (select 'alipay' as gateway union select 'alipay:app') g",
+    )]);
+
+    let mut command = shop.command(&world, &["run", "--sweep-every", "1s"]);
+    command
+        .envs(alipay_environment(&simulator))
+        .envs(named_environment("app", &app));
+    let process = world.start_command(command);
+    wait_for_search(&world).await;
+
+    // The payment is so old that the shop's own notification is not awaited.
+    pay(&simulator, "trade_501", 1990);
+    let paid_at = time::OffsetDateTime::now_utc() - time::Duration::seconds(62);
+    simulator.ledger().set_paid_at("trade_501", Some(paid_at));
+    litemall::place_order(&shop, Some(501), "trade_501").await;
+
+    wait_for_rows(&world, 1, "refunds where state = 'needs_person'").await;
+    assert_eq!(litemall::order_status(&shop, "trade_501").await, litemall::UNPAID);
+
+    shop.execute("update litemall_order set order_status = 201, pay_time = now()")
+        .await;
+    output_of(shop.command(&world, &["order", "check", "501"])).await;
+    wait_for_rows(&world, 0, "refunds where state = 'needs_person'").await;
+    wait_for_rows(&world, 1, "payments where (gateway, state) = ('alipay:app', 'closed')").await;
+
+    assert_eq!(world.query_i64("select count(*) from refunds").await, 1);
+    assert_eq!(world.query_i64("select count(*) from received_payments").await, 1);
+    assert_eq!(simulator.ledger().trade("trade_501").unwrap().state, State::Paid);
+    process.stop().await;
     world.close().await;
 }

@@ -125,6 +125,12 @@ pub fn alipay_environment(simulator: &Simulator) -> Vec<(&'static str, String)> 
     variables_with_prefix(simulator, "OVERDUE_ALIPAY_")
 }
 
+/// Returns the environment variables that make a simulated merchant the account `name` at all three providers.
+#[must_use]
+pub fn named_environment(name: &str, merchant: &Simulator) -> Vec<(String, String)> {
+    gateway_sim::named_account(name, &[merchant.settings(), merchant.stripe_settings()].concat())
+}
+
 fn variables_with_prefix(simulator: &Simulator, prefix: &str) -> Vec<(&'static str, String)> {
     simulator
         .settings()

@@ -1,7 +1,7 @@
 //! The previous version processes payments, first on the old schema and then on the new one.
 
 use gateway_sim::Simulator;
-use tests::{World, eventually, simulator, wechat_environment};
+use tests::{World, eventually, named_environment, simulator, wechat_environment};
 
 use crate::Version;
 
@@ -83,5 +83,41 @@ async fn two_versions_agree_about_payments() {
     assert_eq!(balance.remainder_minor, 0);
 
     old.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_previous_version_leaves_an_order_at_a_named_account_open() {
+    let (previous, current) = (Version::previous(), Version::current());
+    let world = World::new().await;
+    let simulator = simulator().await;
+    let app = simulator.add_merchant("app").unwrap();
+    world.add_stock("tea", 10).await;
+
+    let start = async |version: &Version| {
+        let mut command = version.command(&world, &["run", "--sweep-every", "200ms", "--sweep-grace", "200ms"]);
+        command
+            .envs(wechat_environment(&simulator))
+            .envs(named_environment("app", &app));
+
+        let process = world.start_command(command);
+        process.wait_for_log("running").await;
+        process
+    };
+    start(&current).await.stop().await;
+    let old = start(&previous).await;
+
+    let id = world.order_at("wechat:app", &app, &[]).await.id;
+    assert!(app.ledger().pay(id.as_str()));
+    world.amqp_client().await.publish_due(id.as_str().as_bytes()).await;
+    old.wait_for_log("wechat:app is not configured").await;
+    assert_eq!(world.status(&id).await, "pending");
+    assert_eq!(simulator.statistics().calls + app.statistics().calls, 0);
+
+    let new = start(&current).await;
+    old.stop().await;
+    world.wait_for_status(&id, "paid").await;
+
+    new.stop().await;
     world.close().await;
 }

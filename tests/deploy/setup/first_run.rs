@@ -49,10 +49,12 @@ pub(crate) async fn five_commands() -> String {
     machine
         .run("curl -fs 127.0.0.1:9000/sim/ledger | grep -i '\"closed\"'")
         .await;
+    add_second_account(&machine).await;
     check_second_run(&machine, setup, "live").await;
 
     daily_use::check(&machine).await;
-    "under systemd: mall's order closed, also at Alipay; second run, mistakes, mail, chat, all roles".to_owned()
+    "under systemd: mall's order closed, also at Alipay; second account, second run, mistakes, mail, chat, all roles"
+        .to_owned()
 }
 
 /// Logs in with the address and password that setup has printed.
@@ -87,7 +89,7 @@ async fn check_second_run(machine: &Machine, setup: &str, mode: &str) {
 async fn add_alipay(machine: &Machine) {
     machine.copy(&tests::binary().with_file_name("overdue-gateway-sim"), "gateway-sim");
     machine
-        .run("systemd-run /root/gateway-sim --port 9000 --keys /root/keys")
+        .run("systemd-run /root/gateway-sim --port 9000 --keys /root/keys --account app")
         .await;
     machine.wait_until("curl -fs 127.0.0.1:9000/sim/ledger").await;
 
@@ -95,6 +97,23 @@ async fn add_alipay(machine: &Machine) {
         echo OVERDUE_ALIPAY_BASE_URL=http://127.0.0.1:9000/alipay/gateway.do >>/etc/overdue/overdue.env";
     machine.run(keys).await;
     machine.run(&documented_commands("Add a gateway")).await;
+}
+
+/// Follows the first two steps of the manual while Overdue is live.
+async fn add_second_account(machine: &Machine) {
+    let preparation = r#"cp keys/merchant-2.key app.key; cp keys/platform-public-2.pub app-alipay.pub
+        echo OVERDUE_ACCOUNT_APP_ALIPAY_BASE_URL=http://127.0.0.1:9000/alipay/gateway.do >>/etc/overdue/overdue.env
+        curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/accounts/app/trades/TRADE_NO
+        curl -fs -X POST 127.0.0.1:9000/sim/accounts/app/trades/TRADE_NO/pay"#;
+    machine.run(preparation).await;
+
+    let steps = code_blocks(&section("docs/accounts.md", "Add a second account"), "sh").concat();
+    machine
+        .assert_prints(&steps, "alipay:app has the payment of trade TRADE_NO")
+        .await;
+    machine
+        .assert_prints("overdue gateway list", "application 2021000000000002")
+        .await;
 }
 
 /// Checks that other users can read no settings, and that the services have only their restricted logins.

@@ -7,4 +7,5 @@ mod report;
 mod shop_tables;
 
 pub(crate) use own_tables::misreported_in_own_tables;
+pub(crate) use report::RECONCILE;
 pub(crate) use shop_tables::misreported_after_sale;

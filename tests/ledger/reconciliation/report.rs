@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 /// Command for all statements until now.
-pub(super) const RECONCILE: [&str; 8] = [
+pub(crate) const RECONCILE: [&str; 8] = [
     "reconcile",
     "--json",
     "--since",
