@@ -253,8 +253,7 @@ returns table (trade_no text) language sql stable as $$
     where p.order_id = wanted_order collate "C"
       and case when m.outcome is null then m.reason = 'missed_by_shop' else exists (
           select from refunds r
-          where r.trade_no = p.trade_no and split_part(r.gateway, '@', 1) = split_part(p.gateway, '@', 1)
-            and (r.cause = 'missed_by_shop' and r.state = 'needs_person') is true
+          where r.trade_no = p.trade_no and (r.cause = 'missed_by_shop' and r.state = 'needs_person') is true
           offset 0) end
     offset 0
 $$;

@@ -1,7 +1,6 @@
 //! Payments for orders in a shop's tables that need an operator or another gateway query.
 
 use gateway_sim::{Simulator, State};
-use shop_types::GatewayName;
 use tests::{World, alipay_environment, eventually, named_environment, simulator};
 
 use crate::shop::Shop;

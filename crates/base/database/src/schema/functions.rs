@@ -111,7 +111,7 @@ mod tests {
         "43c9a27427de24e3",
         "d2fd6bd0ce1e9aad",
         "2dbba82e251e3884",
-        "79796da810de515a",
+        "a839e531e0623bbb",
     ];
 
     #[test]

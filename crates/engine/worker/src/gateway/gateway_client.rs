@@ -207,7 +207,8 @@ impl GatewayClient {
         if let Err(error) = &result {
             self.metrics.gateway_faults.inc();
             self.counts.faults.inc();
-            tracing::debug!(gateway = self.name, kind = error.kind(), fault = %error, "a call to the payment gateway failed");
+            let gateway = &self.name;
+            tracing::debug!(gateway, kind = error.kind(), fault = %error, "a call to the payment gateway failed");
         }
         result
     }

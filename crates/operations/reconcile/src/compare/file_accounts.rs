@@ -39,7 +39,7 @@ impl Owner {
 }
 
 impl FileAccounts {
-    /// Returns the owner of a file's rows, or the reason why it is unclear. `provider` is the name of the plain account.
+    /// Returns the owner of a file's rows, or why it is unclear. `provider` is the name of the plain account.
     fn owner(&self, provider: &str, merchant: Option<u64>) -> Result<Owner, String> {
         let at_provider = |name: &&String| GatewayName(name).plain() == provider;
         let current = |name: &String| GatewayName(name).current().to_owned();
