@@ -69,7 +69,7 @@ pub(crate) async fn chart(values: &'static str) -> String {
             for variable in container["env"].as_array().into_iter().flatten() {
                 let [variable, value] = ["name", "value"].map(|key| variable[key].as_str().expect("a string"));
                 assert!(
-                    settings.contains(variable),
+                    settings.contains(&variable.replace("ACCOUNT_APP_", "")),
                     "{name} sets {variable}, which the program does not know"
                 );
                 command.env(variable, files.localize(value));

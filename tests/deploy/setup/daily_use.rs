@@ -56,7 +56,7 @@ async fn invalid_settings_are_rejected(machine: &Machine) {
             "OVERDUE_ALIPAY_PUBLIC_KEY_FILE=/root/alipay.pub",
             "services cannot read",
         ),
-        ("OVERDUE_ALIPAY_APP_ID=2021000000000002", "2021000000000001"),
+        ("OVERDUE_ALIPAY_APP_ID=2021000000000009", "2021000000000001"),
         ("OVERDUE_SHOP_FILE=", "shop's table"),
         ("OVERDUE_WATCH=true", "would stop Overdue"),
     ] {
@@ -104,13 +104,13 @@ async fn owner_login_stays_private(machine: &Machine) {
 
 /// Declares the current Alipay account as the previous one, and configures a new one.
 async fn gateway_account_changes(machine: &Machine) {
-    let change = "grep ALIPAY good.env | sed s/OVERDUE_/OVERDUE_PREVIOUS_/ >>/etc/overdue/overdue.env
-        printf 'OVERDUE_ALIPAY_APP_ID=2021000000000002\nOVERDUE_GATEWAY=alipay\n' >>/etc/overdue/overdue.env";
+    let change = "grep OVERDUE_ALIPAY good.env | sed s/OVERDUE_/OVERDUE_PREVIOUS_/ >>/etc/overdue/overdue.env
+        printf 'OVERDUE_ALIPAY_APP_ID=2021000000000009\nOVERDUE_GATEWAY=alipay\n' >>/etc/overdue/overdue.env";
     machine.run(change).await;
 
     // The simulator may reject the new account in the final `doctor`.
     machine.assert_prints("overdue setup || [ $? = 1 ]", " live.").await;
-    machine.assert_prints("overdue gateway list", "2021000000000002").await;
+    machine.assert_prints("overdue gateway list", "2021000000000009").await;
 }
 
 /// Compares how Overdue and systemd parse spaces, quotes and escapes in an environment file.

@@ -62,6 +62,8 @@ async fn alerts_and_dashboard_use_only_exported_metrics() {
 
     let mut command = world.command(&[&["run", "--listen", "127.0.0.1:0"], &webhooks[..]].concat());
     command.env("OVERDUE_MANAGEMENT_URL", env("OVERDUE_MANAGEMENT_URL"));
+    // The metrics per account appear only with a gateway.
+    command.envs(tests::wechat_environment(&tests::simulator().await));
     let process = world.start_command(command);
     let url = format!("{}/metrics", process.http_base().await);
     let scrape = async || tests::http::get(&url).await.unwrap().text().await.unwrap();
