@@ -1,6 +1,7 @@
 //! The shop's paid orders must have payments at the gateway: in the check, during a dry run, and after going live.
 
 use gateway_sim::{Simulator, State};
+use tests::manual::{code_blocks, section};
 use tests::{Process, WatchReport, World, eventually, named_environment, simulator, wechat_environment};
 use tokio::process::Command;
 
@@ -147,12 +148,25 @@ async fn one_payment_at_an_account_that_its_trade_does_not_name_fails_the_check(
     )
     .await;
 
-    for (name, exit_code, expected) in [
-        ("wechat:web", 1, "they stay open (configured: wechat, wechat:app)"),
-        ("wechat:app", 0, "wechat:app has the payments of 1 of 1 paid order"),
+    // The query of the manual replaces that of the file, with this shop's table and gateway.
+    let documented = code_blocks(&section("docs/accounts.md", "Add a second account"), "toml").remove(0);
+    let documented = documented
+        .replace("from orders", "from litemall_order")
+        .replace("alipay", "wechat");
+    let trades = file.lines().find(|line| line.starts_with("trades =")).unwrap();
+
+    for (app_id, exit_code, expected) in [
+        ("2021000000000009", 1, "they stay open (configured: wechat, wechat:app)"),
+        (
+            "2021000000000002",
+            0,
+            "wechat:app has the payments of 1 of 1 paid order",
+        ),
     ] {
-        let gateway = format!("if(order_sn = 'in-the-app', '{name}', 'wechat') as gateway");
-        setup.shop.write_file(&file, &[("'wechat' as gateway", &gateway)]);
+        let column = format!("if(order_sn = 'in-the-app', '{app_id}', '2021000000000001')");
+        setup
+            .shop
+            .write_file(&file, &[(trades, &documented.replace("app_id", &column))]);
         assert_output(check(), exit_code, expected).await;
     }
     setup.world.close().await;

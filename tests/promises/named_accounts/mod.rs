@@ -50,7 +50,7 @@ impl TwoAccounts {
     }
 
     async fn run(&self, arguments: &[&str]) -> Output {
-        self.command(arguments).output().await.unwrap()
+        output_of(&mut self.command(arguments)).await
     }
 
     fn run_command(&self, roles: &str) -> Command {
@@ -124,6 +124,12 @@ impl TwoAccounts {
         self.world.assert_audit_clean().await;
         self.world.close().await;
     }
+}
+
+/// Runs a command that must exit by itself.
+async fn output_of(command: &mut Command) -> Output {
+    let output = tokio::time::timeout(Duration::from_mins(2), command.output());
+    output.await.expect("the command exits").unwrap()
 }
 
 async fn notify(process: &Process, gateway: &str, (headers, body): (HeaderMap, Vec<u8>)) -> StatusCode {

@@ -4,7 +4,7 @@ use gateway_sim::{ALIPAY_APP_ID, MCHID, STRIPE_ACCOUNT};
 use tests::manual::{code_blocks, section};
 use tests::{fast_gateway_command, named_environment};
 
-use super::TwoAccounts;
+use super::{TwoAccounts, output_of};
 use crate::commands::{assert_exit, assert_success, stderr_of, stdout_of};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,18 +26,14 @@ async fn two_names_for_one_merchant_are_rejected_in_one_process_and_across_proce
         ),
         ("OVERDUE_ACCOUNT_APP_STRIPE_ACCOUNT", STRIPE_ACCOUNT, "acct_simulated"),
     ] {
-        let output = accounts.command(&["run"]).env(variable, value).output().await.unwrap();
+        let output = output_of(accounts.command(&["run"]).env(variable, value)).await;
         assert_exit(&output, 2, &format!(":app both name {merchant},"));
     }
 
     accounts.start().await.stop().await;
     let mut renamed = accounts.world.command(&["run"]);
     renamed.envs(named_environment("web", &accounts.app));
-    assert_exit(
-        &renamed.output().await.unwrap(),
-        2,
-        "wechat:web and wechat:app both name",
-    );
+    assert_exit(&output_of(&mut renamed).await, 2, "wechat:web and wechat:app both name");
     assert_eq!(accounts.count("gateways where name like '%:web'").await, 0);
 
     for gateway in ["wechat:app", "alipay:app", "stripe:app"] {
@@ -58,7 +54,7 @@ async fn a_named_account_with_open_trades_is_kept_or_given_up_but_never_replaced
     let mut other_merchant = accounts.command(&["run"]);
     other_merchant.env("OVERDUE_ACCOUNT_APP_WECHAT_MCHID", "1900000007");
     assert_exit(
-        &other_merchant.output().await.unwrap(),
+        &output_of(&mut other_merchant).await,
         2,
         "give the new one another name",
     );
