@@ -165,7 +165,8 @@ begin
     if not exists (select from watch_mode where ended_at is null and is_first) and exists (select from overdue_open_trades(named)) then
         return false;
     end if;
-    delete from gateways where name = named and (replaced_at is not null or (strpos(named, ':') > 0 and not is_default));
+    delete from gateways
+    where name = named and (replaced_at is not null or (strpos(named, ':') > 0 and not is_default));
     if not found then
         update gateways set account = null, owner = null, may_change_until = null, is_gone = false where name = named;
     end if;

@@ -14,7 +14,7 @@ pub enum ReconcileError {
         /// Cause.
         error: gateway_statements::FileError,
     },
-    /// It is unclear which account a file belongs to.
+    /// The account of a file is unclear.
     #[error("{}: the statement {problem}", path.display())]
     Account {
         /// Path as it was given.

@@ -111,7 +111,7 @@ mod tests {
         "43c9a27427de24e3",
         "d2fd6bd0ce1e9aad",
         "2dbba82e251e3884",
-        "a839e531e0623bbb",
+        "b60b25552b0a51c5",
     ];
 
     #[test]

@@ -271,22 +271,20 @@ impl Gateways {
 
     /// Returns the clients of all accounts at a gateway, that of the present account first.
     pub(crate) fn clients_of(&self, gateway: &str) -> Vec<Arc<GatewayClient>> {
-        self.routes
-            .read()
-            .clients
-            .values()
-            .filter(|client| GatewayName(&client.name).current() == gateway)
-            .cloned()
-            .collect()
+        self.clients_where(|name| GatewayName(name).current() == gateway)
     }
 
     /// Returns the clients of the other gateways at the same provider.
     pub(crate) fn siblings_of(&self, gateway: &str) -> Vec<Arc<GatewayClient>> {
+        self.clients_where(|name| GatewayName(gateway).is_sibling(name))
+    }
+
+    fn clients_where(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<Arc<GatewayClient>> {
         self.routes
             .read()
             .clients
             .values()
-            .filter(|client| GatewayName(gateway).is_sibling(&client.name))
+            .filter(|client| is_wanted(&client.name))
             .cloned()
             .collect()
     }

@@ -8,8 +8,7 @@ use order::{
     Deadline, GatewayReport, OrderFacts, OrderId, OrderStatus, ParkReason, PaymentFacts, PaymentState, Receipt,
     ReportedPayment, TradeState, Verdict,
 };
-use shop_types::GatewayName;
-use shop_types::PayerId;
+use shop_types::{GatewayName, PayerId};
 use store::orders::{
     Creation, LoadedOrder, Mismatch, Payment, ReceivedPayment, RecordedTrade, TradeClose, TradeFinding, TradeNote,
     UnmatchedPayment,

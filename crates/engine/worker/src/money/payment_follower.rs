@@ -3,11 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use order::PaymentFacts;
-use order::{OrderFacts, OrderId, OrderStatus};
+use order::{OrderFacts, OrderId, OrderStatus, PaymentFacts};
 use periodic::{LoopName, Next, Periodic, Progress, Schedule, Warning};
-use shop_types::GatewayName;
-use shop_types::PayerId;
+use shop_types::{GatewayName, PayerId};
 use store::StoreError;
 use store::money::group::Groups;
 use store::money::{FollowUps, OperatorReason, Recheck};
