@@ -24,10 +24,12 @@ mod stage;
 mod totals;
 mod transaction;
 
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use tests::{eventually, option, restore_servers_on_panic, selected_scenarios};
+use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use crate::customers::sell;
@@ -43,6 +45,10 @@ use crate::totals::{imbalance, misreported_refunds};
 
 /// Time without progress after which unsettled orders count as lost.
 const STALL_TIMEOUT: Duration = Duration::from_mins(3);
+
+/// Longest time for which outages continue after the last order. The staff wait for Overdue, which on a slow machine
+/// may get nothing done between two kills, and hands a payment to an operator after two minutes without a decision.
+const OUTAGES_AFTER_SALES_MAX: Duration = Duration::from_secs(30);
 
 /// Maximum number of problems that are printed.
 const PRINTED_MAX: usize = 40;
@@ -123,9 +129,14 @@ async fn run_shop<S: ShopCode>(seed: u64) -> Vec<String> {
 
     let end = CancellationToken::new();
     let selling = async {
-        let sales = sell::<S>(&stage, seed, duration).await;
+        let mut sales = pin!(sell::<S>(&stage, seed, duration));
+        let in_time = timeout(duration + OUTAGES_AFTER_SALES_MAX, &mut sales).await;
         end.cancel();
-        sales
+
+        match in_time {
+            Ok(sales) => sales,
+            Err(_) => sales.await,
+        }
     };
     let (sales, (kills, mut overdue)) = tokio::join!(selling, cause_outages(&stage, overdue, &mut server, seed, &end));
 
