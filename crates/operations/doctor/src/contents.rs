@@ -7,7 +7,7 @@ use database::{Client, SqlxConnection};
 use order::Deadline;
 use shop_types::configured_gateways;
 use store::StoreError;
-use store::money::gateways::GatewayConflict;
+use store::money::gateways::{GatewayConflict, RegisteredGateway};
 use store::monitoring::Processes;
 use store::orders::remote::{HookCalls, Sightings};
 use store::orders::stock_repairs::MissingStock;
@@ -325,7 +325,8 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         );
     }
 
-    for name in store::money::gateways::unregistered_previous_accounts(client, &entries).await? {
+    let registered = store::money::gateways::registered_gateways(client).await?;
+    for name in store::money::gateways::unregistered_previous_accounts(&registered, &entries) {
         findings.push(Finding::new(
             Code::SettingIgnored,
             format!("previous account {name}"),
@@ -335,13 +336,14 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
         ));
     }
 
+    let in_use = registered.into_iter().filter(RegisteredGateway::is_in_use);
+    let configured = configured_gateways(&Vec::from_iter(in_use.map(|gateway| gateway.name)));
     for (gateway, orders) in store::money::gateways::unknown_gateways(client).await? {
         let orders = counted_as(
             orders,
             "order past its deadline waits",
             "orders past their deadline wait",
         );
-        let configured = configured_gateways(&store::money::gateways_in_use(client).await?);
         let problem = format!("{orders} for it, but no process has ever had its settings ({configured})");
         let advice = "add its settings to the workers, or correct the name of the gateway in the orders' payments";
         findings.push(Finding::new(

@@ -162,14 +162,14 @@ pub(crate) async fn register_gateways(
         return Err(Failure::settings(messages.join("; ")));
     }
 
-    for account in store::money::gateways::unregistered_previous_accounts(client, &entries).await? {
+    let registered = store::money::gateways::registered_gateways(client).await?;
+    for account in store::money::gateways::unregistered_previous_accounts(&registered, &entries) {
         tracing::warn!(
             account,
             "a previous account is not registered, so it is never queried; see docs/accounts.md"
         );
     }
 
-    let registered = store::money::gateways::registered_gateways(client).await?;
     gateways.assign(
         &registered,
         &store::deployment_identity::DeploymentIdentity::of(client).await?,

@@ -2,12 +2,11 @@
 
 use database::Client;
 use postgres_from_row::FromRow;
-use shop_types::GatewayName;
 use time::OffsetDateTime;
 
 use crate::StoreError;
 use crate::mode::Mode;
-use crate::money::gateways::registered_gateways;
+use crate::money::gateways::{RegisteredGateway, registered_gateways};
 
 const IN_WATCH: &str = include_str!("paid_orders_in_watch.sql");
 
@@ -62,7 +61,7 @@ pub async fn gateways_in_use(client: &Client) -> Result<Vec<String>, StoreError>
     Ok(registered_gateways(client)
         .await?
         .into_iter()
-        .filter(|gateway| gateway.account.is_some() && !gateway.is_gone && !GatewayName(&gateway.name).is_replaced())
+        .filter(RegisteredGateway::is_in_use)
         .map(|gateway| gateway.name)
         .collect())
 }

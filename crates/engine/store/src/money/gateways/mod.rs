@@ -12,6 +12,7 @@ mod register;
 use database::Client;
 use postgres_from_row::FromRow;
 use serde::Serialize;
+use shop_types::GatewayName;
 use time::OffsetDateTime;
 
 pub use self::change::{
@@ -50,6 +51,12 @@ pub struct RegisteredGateway {
 }
 
 impl RegisteredGateway {
+    /// Returns true if the gateway has an account that gets new trades.
+    #[must_use]
+    pub fn is_in_use(&self) -> bool {
+        self.account.is_some() && !self.is_gone && !GatewayName(&self.name).is_replaced()
+    }
+
     /// Returns the database that registered the account, unless that is this database. If there is one, this database
     /// is a copy and must not use the account.
     #[must_use]

@@ -236,21 +236,18 @@ pub async fn lasting_gateway_conflicts(
 }
 
 /// Returns the previous accounts in a process's settings that are not registered, and so get no query.
-pub async fn unregistered_previous_accounts(
-    client: &Client,
-    entries: &[GatewayEntry],
-) -> Result<Vec<String>, StoreError> {
-    let registered = registered_gateways(client).await?;
+#[must_use]
+pub fn unregistered_previous_accounts(registered: &[RegisteredGateway], entries: &[GatewayEntry]) -> Vec<String> {
     let is_registered = |entry: &GatewayEntry| {
         let mut accounts = registered.iter().filter_map(|gateway| gateway.account.as_ref());
         accounts.any(|account| entry.accounts.contains(account))
     };
 
-    Ok(entries
+    entries
         .iter()
         .filter(|entry| entry.is_previous() && !is_registered(entry))
         .map(|entry| entry.name.clone())
-        .collect())
+        .collect()
 }
 
 fn previous_accounts<'a>(entries: &'a [GatewayEntry], gateway: &str) -> Vec<&'a String> {
