@@ -103,6 +103,16 @@ impl TwoAccounts {
         new.id
     }
 
+    /// Creates two orders with one trade number: an unpaid one at the plain account, and one that is paid at `app`.
+    async fn colliding_orders(&self, provider: &str, trade_no: &str) -> (OrderId, OrderId) {
+        let named = format!("{provider}:app");
+        let unpaid = self.order(&format!("{provider}-unpaid"), &[provider], trade_no).await;
+        let paid = self.order(&format!("{provider}-paid"), &[&named], trade_no).await;
+
+        self.pay(&named, trade_no);
+        (unpaid, paid)
+    }
+
     fn pay(&self, gateway: &str, trade_no: &str) {
         assert!(self.merchant(gateway).ledger().pay(trade_no));
     }

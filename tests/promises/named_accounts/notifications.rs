@@ -19,11 +19,7 @@ async fn a_notification_at_the_url_of_the_other_account_changes_nothing() {
     ];
     for (provider, trade_no, notification) in providers {
         let named = format!("{provider}:app");
-        let unpaid = accounts
-            .order(&format!("{provider}-unpaid"), &[provider], trade_no)
-            .await;
-        let paid = accounts.order(&format!("{provider}-paid"), &[&named], trade_no).await;
-        accounts.pay(&named, trade_no);
+        let (unpaid, paid) = accounts.colliding_orders(provider, trade_no).await;
 
         let status = notify(&process, provider, notification(&accounts.app, trade_no)).await;
         assert!(status.is_client_error(), "{provider}: {status}");

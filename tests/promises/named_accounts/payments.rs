@@ -13,11 +13,7 @@ async fn one_trade_number_at_two_accounts_is_two_trades() {
 
     for (provider, trade_no) in [("wechat", "same_1"), ("alipay", "same_2"), ("stripe", "pi_same")] {
         let named = format!("{provider}:app");
-        let unpaid = accounts
-            .order(&format!("{provider}-unpaid"), &[provider], trade_no)
-            .await;
-        let paid = accounts.order(&format!("{provider}-paid"), &[&named], trade_no).await;
-        accounts.pay(&named, trade_no);
+        let (unpaid, paid) = accounts.colliding_orders(provider, trade_no).await;
 
         for (id, status) in [(&paid, "paid"), (&unpaid, "closed")] {
             accounts.world.set_deadline(id, 0.0).await;

@@ -2,6 +2,7 @@
 
 use order::Money;
 use serde::{Deserialize, Serialize};
+use shop_types::GatewayName;
 use store::money::{RecordStatus, RefundRecord};
 use store::orders::order_location::OrderLocation;
 use store::parked::ParkedGroup;
@@ -162,7 +163,7 @@ impl AttentionItem {
             AttentionSubject::MissedPayment(payment) => Some((&payment.gateway, &payment.trade_no)),
             _ => {
                 // A notice that concerns only the order has no gateway.
-                let record = self.record().filter(|record| record.gateway != "none")?;
+                let record = self.record().filter(|record| record.gateway != GatewayName::NONE)?;
                 Some((&record.gateway, &record.trade_no))
             }
         }

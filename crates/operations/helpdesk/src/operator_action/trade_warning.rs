@@ -45,7 +45,7 @@ impl TradeWarning {
 
     fn of(trade: &PaymentFacts, deadline: OffsetDateTime) -> Option<Self> {
         let gateway = GatewayName(&trade.gateway).current().to_owned();
-        if trade.prepay == Prepay::None || trade.state == PaymentState::Paid || gateway == "none" {
+        if trade.prepay == Prepay::None || trade.state == PaymentState::Paid || gateway == GatewayName::NONE {
             return None;
         }
         if trade.state == PaymentState::Closed {

@@ -70,8 +70,7 @@ pub(super) async fn add_orders(
 fn check_assumed_accounts(orders: &[ListedOrder], coverage: &Coverage) -> Result<(), ReconcileError> {
     for (assumed, path) in &coverage.assumed {
         let mut trades = orders.iter().flat_map(|order| &order.trades);
-        let is_at_other =
-            |trade: &&ListedTrade| trade.gateway != *assumed && GatewayName(assumed).is_sibling(&trade.gateway);
+        let is_at_other = |trade: &&ListedTrade| GatewayName(assumed).is_sibling(&trade.gateway);
 
         if let Some(ListedTrade { gateway, .. }) = trades.find(is_at_other) {
             return Err(ReconcileError::Account {

@@ -66,7 +66,7 @@ pub(super) async fn set_default(client: &Client, name: &str, keep_trades: bool) 
     }
 
     print(match name {
-        "none" => "orders without a row in `payments` are settled by their status".to_owned(),
+        GatewayName::NONE => "orders without a row in `payments` are settled by their status".to_owned(),
         name => format!("orders without a row in `payments` are paid at {name}"),
     });
     Ok(())
@@ -85,7 +85,10 @@ async fn keep_default_trades(client: &Client, previous: &str, name: &str, keep_t
         )));
     }
 
-    let gateways: Vec<&str> = [previous, name].into_iter().filter(|name| *name != "none").collect();
+    let gateways: Vec<&str> = [previous, name]
+        .into_iter()
+        .filter(|name| *name != GatewayName::NONE)
+        .collect();
     store::money::gateways::record_default_trades(client, &gateways).await?;
     Ok(())
 }
