@@ -2,9 +2,11 @@
 //! their delays from [`retry`] and pause at an open [`circuit`], [`text`] decodes configuration files, and
 //! [`reloadable`] follows rotated secrets.
 
+pub mod bilingual;
 pub mod circuit;
 pub mod finding;
 pub mod format;
+pub mod language;
 pub mod plural;
 pub mod rejection;
 pub mod reloadable;

@@ -7,7 +7,6 @@
 mod attention;
 mod error;
 mod helpdesk;
-mod language;
 mod locale;
 mod numbers;
 mod operator_action;
@@ -23,7 +22,6 @@ pub use self::attention::{
 };
 pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
-pub use self::language::Language;
 pub use self::locale::Locale;
 pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState, TradeWarning};
 pub use self::order_state::{
@@ -37,3 +35,4 @@ pub use self::search::{
     describe_orphan,
 };
 pub use self::translation::is_translated;
+pub use support::language::Language;

@@ -7,8 +7,8 @@ use shop_types::{GatewayName, Provider};
 use time::macros::format_description;
 use time::{OffsetDateTime, UtcOffset};
 
+use crate::Language;
 use crate::helpdesk::{Helpdesk, ShopAccess};
-use crate::language::Language;
 use crate::texts;
 
 /// Language, time zone and current time of a reader.

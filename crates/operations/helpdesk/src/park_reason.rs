@@ -2,7 +2,7 @@
 
 use order::ParkReason;
 
-use crate::language::Language;
+use crate::Language;
 use crate::texts;
 
 /// Returns the name of the reason with this code. An unknown code is returned as it is.

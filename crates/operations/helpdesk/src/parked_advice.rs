@@ -8,7 +8,7 @@ use store::StoreError;
 use store::mode::Mode;
 use store::orders::order_location::OrderLocation;
 
-use crate::language::Language;
+use crate::Language;
 use crate::texts;
 
 /// Source of the advice on the parked messages of one deployment.

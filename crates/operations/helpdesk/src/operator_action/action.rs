@@ -3,7 +3,7 @@
 use store::monitoring::ActionRow;
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
-use crate::language::Language;
+use crate::Language;
 use crate::texts;
 
 /// Action that an operator can start. Its form is posted to `/console/act/` followed by [`Action::slug`].

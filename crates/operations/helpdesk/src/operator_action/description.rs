@@ -5,7 +5,7 @@ use store::monitoring::ActionRow;
 
 use super::action::Action;
 use super::result::ActionResult;
-use crate::language::Language;
+use crate::Language;
 use crate::locale::Locale;
 use crate::park_reason::park_reason_name;
 use crate::texts;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use shop::OrderError;
 use store::sql::WATCHING;
 
-use crate::language::Language;
+use crate::Language;
 use crate::texts;
 
 /// Reason why an action failed or was rejected. It is stored, so the names of variants must not change.

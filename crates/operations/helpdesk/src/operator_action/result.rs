@@ -7,7 +7,7 @@ use time::serde::rfc3339;
 
 use super::error::{ActionError, status_name};
 use super::trade_warning::TradeWarning;
-use crate::language::Language;
+use crate::Language;
 use crate::locale::Locale;
 use crate::texts;
 

@@ -4,7 +4,7 @@ use connector::SkipReason;
 
 use super::result::{SearchGap, SearchHit, SearchResult};
 use super::search_text::{BadSearchText, SearchText};
-use crate::language::Language;
+use crate::Language;
 use crate::locale::Locale;
 use crate::search::records::{MatchedField, OrphanPayment, OrphanState};
 use crate::texts;

@@ -15,7 +15,7 @@ use super::situation::{Delay, Phase};
 use super::state::OrderState;
 use super::step::Step;
 use super::story::{Event, Remark, StoryLine};
-use crate::language::Language;
+use crate::Language;
 use crate::locale::Locale;
 
 fn locale(language: Language) -> Locale {

@@ -1,6 +1,6 @@
 //! Short texts for payments, trades and events.
 
-use crate::language::Language;
+use crate::Language;
 use crate::locale::Locale;
 use crate::order_state::facts::OrderTrade;
 use crate::order_state::payment::Fate;

@@ -1,6 +1,6 @@
 //! The advice for each step.
 
-use crate::language::Language;
+use crate::Language;
 use crate::order_state::step::Step;
 use crate::texts;
 

@@ -3,7 +3,7 @@
 /// Language of a reader.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Language {
-    /// English, which the commands always use.
+    /// English.
     English,
     /// Simplified Chinese.
     Chinese,
@@ -14,7 +14,8 @@ impl Language {
     pub const ALL: [Self; 2] = [Self::English, Self::Chinese];
 
     /// Joins whole sentences into a paragraph.
-    pub(crate) fn join_sentences(self, sentences: &[String]) -> String {
+    #[must_use]
+    pub fn join_sentences(self, sentences: &[String]) -> String {
         match self {
             Self::English => sentences.join(" "),
             Self::Chinese => sentences.concat(),
@@ -54,6 +55,24 @@ impl Language {
         Self::ALL.into_iter().find(|language| language.code() == code)
     }
 
+    /// Returns the language of the locale, given a function that reads environment variables. A locale whose encoding
+    /// is not UTF-8, such as `zh_CN.GBK`, gets English, because its terminal would garble Chinese output.
+    #[must_use]
+    pub fn of_locale(variable: impl Fn(&str) -> Option<String>) -> Self {
+        let mut values = ["LC_ALL", "LC_MESSAGES", "LANG"].into_iter().filter_map(variable);
+        let locale = values
+            .find(|value| !value.is_empty())
+            .unwrap_or_default()
+            .to_lowercase();
+        let (name, encoding) = locale.split_once('.').unwrap_or((&locale, "utf8"));
+
+        if name.split(['_', '-']).next() == Some("zh") && encoding.starts_with("utf") {
+            Self::Chinese
+        } else {
+            Self::English
+        }
+    }
+
     /// Returns the language that a browser prefers, according to its header `Accept-Language`
     /// (<https://www.rfc-editor.org/rfc/rfc9110#section-12.5.4>). English is the default.
     #[must_use]
@@ -82,6 +101,21 @@ fn parse_language_range(range: &str) -> Option<(f64, Language)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_first_locale_variable_with_a_value_decides() {
+        for (all, lang, language) in [
+            ("", "zh_CN.UTF-8", Language::Chinese),
+            ("zh_TW.utf8", "en_US.UTF-8", Language::Chinese),
+            ("", "zh_CN", Language::Chinese),
+            ("C", "zh_CN.UTF-8", Language::English),
+            ("", "zh_CN.GBK", Language::English),
+            ("", "", Language::English),
+        ] {
+            let variable = |name: &str| Some(if name == "LANG" { lang } else { all }.to_owned());
+            assert_eq!(Language::of_locale(variable), language, "{all}, {lang}");
+        }
+    }
 
     #[test]
     fn the_language_follows_the_browsers_preferences() {
