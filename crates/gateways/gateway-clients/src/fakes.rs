@@ -232,6 +232,7 @@ pub(crate) fn statement_error_kind(error: StatementError) -> &'static str {
     match error {
         StatementError::NotReady => "not_ready",
         StatementError::Invalid(_) => "invalid",
+        StatementError::Limited(_) => "limited",
         StatementError::Gateway(error) => error.kind(),
     }
 }

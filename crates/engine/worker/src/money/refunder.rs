@@ -342,8 +342,8 @@ impl Periodic for &Refunder {
 
 /// Describes an error, starting with the meaning of its code if that is known.
 fn explain(error: &GatewayError) -> String {
-    match error.refund_rejection() {
-        Some(rejection) => format!("{} ({error})", rejection.meaning()),
+    match error.refund_advice() {
+        Some(advice) => format!("{advice} ({error})"),
         None => error.to_string(),
     }
 }

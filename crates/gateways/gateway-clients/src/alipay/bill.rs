@@ -11,7 +11,7 @@ use crate::download::bills::{Bills, Download};
 use crate::download::location::trusted_url;
 use crate::download::transfer;
 use crate::gateway::parse::parse_json;
-use crate::gateway::{GatewayError, Pacer};
+use crate::gateway::{GatewayError, Pacer, StatementError};
 
 pub(super) const BILLS: Bills = Bills {
     gateway: "alipay",
@@ -37,7 +37,8 @@ pub(super) async fn download(client: &Client, date: Date, pacer: &dyn Pacer) -> 
         .await?;
     let link: BillLink = match reply {
         Ok(node) => parse_json(&node)?,
-        Err(Rejection::NoBill) => return Ok(None),
+        Err(Rejection::NoBill(_)) => return Ok(None),
+        Err(Rejection::BillLimit(code)) => return Err(StatementError::Limited(code)),
         Err(rejection) => return Err(rejection.into_error().into()),
     };
 

@@ -116,8 +116,8 @@ impl Client {
             (Some(Rejection::Error(error)), _) => {
                 Err(error.with_clock_hint(&response.headers, self.environment.clock.now()))
             }
-            (Some(rejection), Some(_)) => Ok(Err(rejection)),
-            (Some(rejection), None) => Err(unsigned(&rejection)),
+            (Some(rejection @ Rejection::BillLimit(_)), _) | (Some(rejection), Some(_)) => Ok(Err(rejection)),
+            (Some(rejection), None) => Err(unsigned(rejection.into_error())),
             (None, Some(_)) => Ok(Ok(response.node.into_bytes())),
             (None, None) => Err(invalid("the signature is missing")),
         }

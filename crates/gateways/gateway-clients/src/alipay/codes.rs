@@ -16,26 +16,36 @@ pub(super) fn trade_state(name: &str) -> TradeState {
     }
 }
 
-/// Meaning of an error code, independent of the call.
+/// Meaning of an error code, independent of the call. Each has the error for a caller that does not expect it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Rejection {
     /// The trade does not exist.
-    NotFound,
+    NotFound(GatewayError),
     /// The trade is closed.
-    Closed,
+    Closed(GatewayError),
     /// The state of the trade does not allow the call.
     State { code: String, message: String },
     /// The day has no bill, or none yet.
-    NoBill,
+    NoBill(GatewayError),
+    /// Too many bills were requested. Other calls need no pause.
+    BillLimit(String),
     /// The call failed, and the state of the trade is unknown.
     Error(GatewayError),
 }
 
 /// Returns the meaning of an error response.
 pub(super) fn classify(code: &str, sub_code: &str, message: &str) -> Rejection {
-    match sub_code {
-        "ACQ.TRADE_NOT_EXIST" => Rejection::NotFound,
-        "ACQ.TRADE_HAS_CLOSE" => Rejection::Closed,
+    let rejected = || GatewayError::Rejected {
+        code: sub_code.to_owned(),
+        detail: truncate(message),
+    };
+
+    // Alipay documents `BILL_NOT_EXIST` and sends `isp.bill_not_exist`, so its other codes may differ likewise.
+    match sub_code.trim_start_matches("isp.").to_ascii_uppercase().as_str() {
+        "ACQ.TRADE_NOT_EXIST" => Rejection::NotFound(rejected()),
+        "ACQ.TRADE_HAS_CLOSE" => {
+            Rejection::Closed(rejected().with_note("a closed trade is unpaid, or already refunded in full"))
+        }
         "ACQ.REASON_TRADE_STATUS_INVALID"
         | "ACQ.REASON_ILLEGAL_STATUS"
         | "ACQ.TRADE_STATUS_ERROR"
@@ -44,8 +54,8 @@ pub(super) fn classify(code: &str, sub_code: &str, message: &str) -> Rejection {
             code: sub_code.to_owned(),
             message: truncate(message),
         },
-        // Alipay documents the first spelling, and sends the second.
-        "BILL_NOT_EXIST" | "isp.bill_not_exist" | "NO_BILL_DATA" | "BILL_DATE_BEFORE_REGISTRATION" => Rejection::NoBill,
+        "BILL_NOT_EXIST" | "NO_BILL_DATA" | "BILL_DATE_BEFORE_REGISTRATION" => Rejection::NoBill(rejected()),
+        "SYSTEM_RATE_LIMIT" | "USER_RATE_LIMIT" => Rejection::BillLimit(truncate(sub_code)),
         _ => Rejection::Error(gateway_error(code, sub_code, message)),
     }
 }
@@ -56,9 +66,9 @@ fn gateway_error(code: &str, sub_code: &str, message: &str) -> GatewayError {
     let detail = format!("{sub_code} ({code}): {}", truncate(message));
 
     match sub_code.as_str() {
-        "ACQ.SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" => GatewayError::Transient(detail),
-        // These errors concern only bills, so other calls need no pause.
-        "SYSTEM_RATE_LIMIT" | "USER_RATE_LIMIT" | "UNKNOWN_ERROR" => GatewayError::Transient(detail),
+        "ACQ.SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" | "UNKNOWN_ERROR" => {
+            GatewayError::Transient(detail)
+        }
         "isv.missing-app-cert-sn" => GatewayError::Misconfigured(detail)
             .with_note("the application is in certificate mode: set its three certificates, see docs/alipay.md"),
         sub if sub.contains("call-limited") => GatewayError::RateLimited(detail),
@@ -97,26 +107,23 @@ impl Rejection {
     /// Converts the error of a close.
     pub(super) fn into_close_result(self) -> Result<CloseReport, GatewayError> {
         match self {
-            Self::NotFound => Ok(CloseOutcome::NotFound.into()),
-            Self::Closed => Ok(CloseOutcome::AlreadyClosed.into()),
+            Self::NotFound(_) => Ok(CloseOutcome::NotFound.into()),
+            Self::Closed(_) => Ok(CloseOutcome::AlreadyClosed.into()),
             // The usual reason is that the trade was paid. The next query shows whether it was.
             Self::State { code, message } => Ok(CloseReport {
                 rejection: Some(format!("{code}: {message}")),
                 ..CloseOutcome::AlreadyPaid.into()
             }),
-            Self::NoBill | Self::Error(_) => Err(self.into_error()),
+            Self::NoBill(_) | Self::BillLimit(_) | Self::Error(_) => Err(self.into_error()),
         }
     }
 
-    /// Converts an error that the caller does not handle itself. All but `Error` become `Rejected`.
+    /// Converts an error that the caller does not handle itself.
     pub(super) fn into_error(self) -> GatewayError {
         match self {
-            Self::Error(error) => error,
+            Self::NotFound(error) | Self::Closed(error) | Self::NoBill(error) | Self::Error(error) => error,
             Self::State { code, message } => GatewayError::Rejected { code, detail: message },
-            Self::NotFound | Self::Closed | Self::NoBill => GatewayError::Rejected {
-                code: format!("{self:?}"),
-                detail: "unexpected for this call".to_owned(),
-            },
+            Self::BillLimit(code) => GatewayError::Transient(code),
         }
     }
 }
@@ -128,7 +135,11 @@ mod tests {
     fn kind(code: &str, sub_code: &str) -> String {
         match classify(code, sub_code, "") {
             Rejection::Error(error) => error.kind().to_owned(),
-            other => format!("{other:?}").split(' ').next().unwrap_or_default().to_owned(),
+            other => format!("{other:?}")
+                .split([' ', '('])
+                .next()
+                .unwrap_or_default()
+                .to_owned(),
         }
     }
 
@@ -139,6 +150,9 @@ mod tests {
             ("40004", "ACQ.TRADE_HAS_CLOSE", "Closed"),
             ("40004", "ACQ.REASON_TRADE_STATUS_INVALID", "State"),
             ("40004", "ACQ.TRADE_HAS_FINISHED", "State"),
+            ("40004", "isp.bill_not_exist", "NoBill"),
+            ("40004", "USER_RATE_LIMIT", "BillLimit"),
+            ("40004", "isp.system_rate_limit", "BillLimit"),
             ("40004", "ACQ.SYSTEM_ERROR", "transient"),
             ("20000", "isp.unknow-error", "transient"),
             ("20000", "", "transient"),
@@ -155,6 +169,15 @@ mod tests {
             ("40004", "ACQ.SOMETHING_NEW", "rejected"),
         ] {
             assert_eq!(kind(code, sub_code), meaning, "{code} {sub_code}");
+        }
+    }
+
+    #[test]
+    fn an_unexpected_rejection_keeps_its_code_and_message() {
+        for sub_code in ["ACQ.TRADE_HAS_CLOSE", "ACQ.TRADE_NOT_EXIST", "BILL_NOT_EXIST"] {
+            let error = classify("40004", sub_code, "原因").into_error().to_string();
+
+            assert!(error.contains(&format!("{sub_code}: 原因")), "{error}");
         }
     }
 

@@ -182,7 +182,7 @@ impl PaymentGateway for Alipay {
         let content = json!({ "out_trade_no": trade_no });
         let node = match self.client.call("alipay.trade.query", &content).await? {
             Ok(node) => node,
-            Err(Rejection::NotFound) => return Ok(Trade::in_state(TradeState::NotFound)),
+            Err(Rejection::NotFound(_)) => return Ok(Trade::in_state(TradeState::NotFound)),
             Err(rejection) => return Err(rejection.into_error()),
         };
 
@@ -255,7 +255,7 @@ impl PaymentGateway for Alipay {
         let content = Self::refund_content(request);
         let node = match self.client.call("alipay.trade.fastpay.refund.query", &content).await? {
             Ok(node) => node,
-            Err(Rejection::NotFound) => return Ok(Refund::in_state(RefundState::NotFound)),
+            Err(Rejection::NotFound(_)) => return Ok(Refund::in_state(RefundState::NotFound)),
             Err(rejection) => return Err(rejection.into_error()),
         };
 

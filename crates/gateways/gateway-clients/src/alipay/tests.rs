@@ -176,7 +176,8 @@ async fn a_statement_needs_a_signed_response_and_a_trusted_host() {
         (signed(name, &error("NO_BILL_DATA")), Ok(0)),
         (json!({ name: error("NO_BILL_DATA") }), Err("protocol")),
         (signed(name, &error("TYPE_NOT_SUPPORTED")), Err("rejected")),
-        (signed(name, &error("USER_RATE_LIMIT")), Err("transient")),
+        (signed(name, &error("USER_RATE_LIMIT")), Err("limited")),
+        (json!({ name: error("SYSTEM_RATE_LIMIT") }), Err("limited")),
         (signed(name, &link), Err("protocol")),
     ] {
         assert_eq!(count_rows(&client_returning(&body)).await, expected, "{body}");

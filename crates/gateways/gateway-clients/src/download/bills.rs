@@ -11,6 +11,11 @@ use crate::gateway::{GatewayError, Pacer, StatementError, call_paced};
 /// Result of one attempt to download a bill. `None` means that the gateway reports no bill for the day.
 pub(crate) type Download = Result<Option<File>, StatementError>;
 
+/// Pause after a limit on the requests for bills. Alipay asks for a minute.
+const LIMIT_PAUSE: std::time::Duration = std::time::Duration::from_secs(61);
+
+const LIMIT_PAUSES_MAX: u32 = 2;
+
 /// The daily bills of one gateway. The times are those of [`Schedule::Daily`].
 pub(crate) struct Bills {
     pub(crate) gateway: &'static str,
@@ -41,7 +46,7 @@ impl Bills {
         let date = period.since.to_offset(BEIJING).date();
         let day = Period::day(date, BEIJING);
 
-        let file = match call_paced(pacer, || download(date)).await {
+        let file = match waiting_out_limits(pacer, || download(date)).await {
             Ok(Some(file)) => file.into_std().await,
             Ok(None) if now - day.until >= self.ready_after => return Ok(self.without_bill(day, now)),
             Ok(None) => return Err(StatementError::NotReady),
@@ -107,6 +112,23 @@ impl Bills {
             doubt,
         }
     }
+}
+
+async fn waiting_out_limits<F: Future<Output = Download>>(pacer: &dyn Pacer, download: impl Fn() -> F) -> Download {
+    for _ in 0..LIMIT_PAUSES_MAX {
+        match call_paced(pacer, &download).await {
+            Err(StatementError::Limited(code)) => {
+                tracing::warn!(
+                    code,
+                    "the gateway limits the requests for statements; waiting for a minute"
+                );
+                tokio::time::sleep(LIMIT_PAUSE).await;
+            }
+            result => return result,
+        }
+    }
+
+    call_paced(pacer, download).await
 }
 
 #[cfg(test)]

@@ -10,6 +10,10 @@ use time::format_description::well_known::Rfc2822;
 /// Largest clock skew for which `with_clock_hint` adds no hint. Gateways reject signatures at 300 s or more.
 const SKEW_MAX: time::Duration = time::Duration::seconds(60);
 
+/// Advice for `NOT_ENOUGH`. Older accounts pay refunds only from unsettled funds, which a top-up does not raise.
+const WECHAT_LOW_BALANCE: &str = "the balance of the merchant account is too low; top it up, and if the account \
+    refunds from unsettled funds, wait for new payments or refund from the available balance in the merchant portal";
+
 /// Reason why a call to a gateway gave no usable response. An error proves nothing about the state of the trade.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error, strum::IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
@@ -51,6 +55,9 @@ pub enum StatementError {
     /// The statement is truncated or too large, contradicts its own totals, or cannot be stored.
     #[error("{0}")]
     Invalid(String),
+    /// The gateway limits the requests for statements, with this code, and waiting has not helped.
+    #[error("the gateway limits the requests for statements ({0}); try again in a few minutes")]
+    Limited(String),
     /// A call has failed.
     #[error(transparent)]
     Gateway(#[from] GatewayError),
@@ -90,6 +97,15 @@ impl GatewayError {
             "ACQ.REFUND_AMT_NOT_EQUAL_TOTAL" => Rejection::AmountTooHigh,
             _ => return None,
         })
+    }
+
+    /// Returns the cause and the next step for [`Self::refund_rejection`].
+    #[must_use]
+    pub fn refund_advice(&self) -> Option<&'static str> {
+        match self {
+            Self::Rejected { code, .. } if code.replace('_', "") == "NOTENOUGH" => Some(WECHAT_LOW_BALANCE),
+            _ => self.refund_rejection().map(Rejection::meaning),
+        }
     }
 
     /// Returns true if the same request may succeed later.
@@ -190,6 +206,15 @@ mod tests {
             assert!(rejected(code).is_insufficient_balance(), "{code}");
         }
         assert!(!rejected("charge_disputed").is_insufficient_balance());
+
+        for (code, is_wechat) in [
+            ("NOT_ENOUGH", true),
+            ("NOTENOUGH", true),
+            ("balance_insufficient", false),
+        ] {
+            let advice = rejected(code).refund_advice().unwrap();
+            assert_eq!(advice.contains("available balance"), is_wechat, "{code}");
+        }
     }
 
     #[test]

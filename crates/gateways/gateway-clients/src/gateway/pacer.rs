@@ -69,14 +69,14 @@ impl CallFailure for StatementError {
     fn gateway_error(&self) -> Option<&GatewayError> {
         match self {
             Self::Gateway(error) => Some(error),
-            Self::NotReady | Self::Invalid(_) => None,
+            Self::NotReady | Self::Invalid(_) | Self::Limited(_) => None,
         }
     }
 
     fn advice_mut(&mut self) -> Option<&mut String> {
         match self {
             Self::Gateway(error) => error.advice_mut(),
-            Self::NotReady | Self::Invalid(_) => None,
+            Self::NotReady | Self::Invalid(_) | Self::Limited(_) => None,
         }
     }
 }

@@ -1,7 +1,5 @@
 //! Parsing and validation that the gateway clients share.
 
-use std::fmt;
-
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
@@ -16,8 +14,11 @@ pub(crate) fn invalid(detail: &str) -> GatewayError {
 }
 
 /// Returns the error for an unsigned rejection. It may come from a proxy, so it proves nothing about the trade.
-pub(crate) fn unsigned(rejection: &impl fmt::Debug) -> GatewayError {
-    GatewayError::Protocol(format!("{rejection:?}, which counts only with a signature"))
+pub(crate) fn unsigned(rejection: GatewayError) -> GatewayError {
+    match rejection {
+        GatewayError::Rejected { code, .. } => invalid(&format!("{code}, which counts only with a signature")),
+        other => other,
+    }
 }
 
 /// Checks that a response has the requested number. `subject` is a noun for the message, such as "trade".

@@ -148,12 +148,20 @@ impl Rejection {
 
     /// Converts an error that the caller does not handle itself. All but `Error` become `Rejected`.
     pub(super) fn into_error(self) -> GatewayError {
-        match self {
-            Self::Error(error) => error,
-            other => GatewayError::Rejected {
-                code: format!("{other:?}"),
-                detail: "unexpected for this call".to_owned(),
-            },
+        let (code, meaning) = match self {
+            Self::Error(error) => return error,
+            Self::NotFound => ("ORDER_NOT_EXIST", "the trade does not exist"),
+            Self::NoSuchResource => ("RESOURCE_NOT_EXISTS", "the trade or refund does not exist"),
+            Self::Paid => ("ORDER_PAID", "the trade is paid"),
+            Self::Closed => ("ORDER_CLOSED", "the trade is closed"),
+            Self::UserPaying => ("USERPAYING", "the customer is paying"),
+            Self::NoBill => ("NO_STATEMENT_EXIST", "the day has no bill"),
+            Self::BillNotReady => ("STATEMENT_CREATING", "the bill is being produced"),
+        };
+
+        GatewayError::Rejected {
+            code: code.to_owned(),
+            detail: meaning.to_owned(),
         }
     }
 }

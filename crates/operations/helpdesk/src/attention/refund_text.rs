@@ -1,5 +1,6 @@
 //! The cause of a refund, and the gateway's objection to it.
 
+use shop_types::{GatewayName, Provider};
 use store::money::RefundRecord;
 use support::rejection::Rejection;
 
@@ -19,9 +20,15 @@ pub fn refund_error(refund: &RefundRecord, locale: &Locale) -> Option<String> {
 
 /// Returns the first step for a refund that has failed or is stuck.
 pub(super) fn remedy(refund: &RefundRecord, locale: &Locale) -> String {
-    let gateway = locale.gateway(&refund.gateway);
+    let texts = Texts::of(locale.language);
+    let mut sentences = vec![texts.remedy(refund.rejection(), locale.gateway(&refund.gateway))];
 
-    Texts::of(locale.language).remedy(refund.rejection(), gateway)
+    if refund.rejection() == Some(Rejection::LowBalance)
+        && GatewayName(&refund.gateway).provider() == Some(Provider::Wechat)
+    {
+        sentences.push(texts.unsettled_funds().to_owned());
+    }
+    locale.language.join_sentences(&sentences)
 }
 
 texts! {
@@ -43,6 +50,11 @@ texts! {
         Rejection::AlreadyRefunded => "the payment has a refund already", "这笔付款已有退款";
         Rejection::AmountTooHigh => "it exceeds the refundable amount", "超过了可退金额";
     }
+
+    unsettled_funds:
+        "If the account refunds from unsettled funds, wait for new payments, or refund from the available balance in \
+         the merchant portal.",
+        "如果该账户使用未结算资金退款，请等待新的收款，或在商户平台使用可用余额退款。";
 
     remedy(rejection: Option<Rejection>, gateway) {
         Some(Rejection::LowBalance) => "Top up the merchant account at {gateway}.", "请为{gateway}商户账户充值。";

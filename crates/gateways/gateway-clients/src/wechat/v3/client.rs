@@ -47,6 +47,9 @@ pub(crate) struct Client {
 /// Prefix of the IDs of public keys.
 const PUBLIC_KEY_ID_PREFIX: &str = "PUB_KEY_ID_";
 
+/// Number of times that a request is repeated because its response is a test of the merchant's verification.
+const PROBE_REPEATS_MAX: u32 = 2;
+
 /// Advice for merchants who registered since late 2024: they have a public key of WeChat Pay instead of platform
 /// certificates.
 const PUBLIC_KEY_ADVICE: &str = "download the public key of WeChat Pay from the merchant platform (API security), \
@@ -103,7 +106,7 @@ impl Client {
         // it may come from a proxy. Other errors change no order.
         if !matches!(rejection, Rejection::Error(_)) {
             if !response.headers().contains_key(SIGNATURE) {
-                return Err(unsigned(&rejection));
+                return Err(unsigned(rejection.into_error()));
             }
             self.verify(response.headers(), response.body(), Replays::Reject)
                 .await?;
@@ -133,6 +136,7 @@ impl Client {
         encrypted.decrypt(self.api_v3_key()?)
     }
 
+    /// Sends a request, and repeats it if the response is signed wrongly on purpose. All calls are idempotent.
     async fn send(
         &self,
         method: Method,
@@ -140,8 +144,19 @@ impl Client {
         body: Vec<u8>,
     ) -> Result<Response<Vec<u8>>, GatewayError> {
         let url = self.merchant.url(path_and_query);
-        let request = self.request(method, &url, path_and_query, body).await?;
-        Ok(self.environment.transport.send(request).await?)
+        let mut repeats = 0;
+
+        loop {
+            let request = self.request(method.clone(), &url, path_and_query, body.clone()).await?;
+            let response = self.environment.transport.send(request).await?;
+            if !signature::is_probe(response.headers()) {
+                return Ok(response);
+            }
+            if repeats == PROBE_REPEATS_MAX {
+                return Err(signature::probe_error());
+            }
+            repeats += 1;
+        }
     }
 
     /// Returns a request to `url` whose signature covers `path_and_query`.

@@ -28,6 +28,17 @@ pub(super) const SIGNATURE: &str = "wechatpay-signature";
 /// Prefix of signatures that the gateway makes wrong on purpose, to test if the merchant verifies them.
 const PROBE: &str = "WECHATPAY/SIGNTEST/";
 
+/// Returns true if the gateway has signed a message wrongly on purpose.
+pub(super) fn is_probe(headers: &HeaderMap) -> bool {
+    headers
+        .get(SIGNATURE)
+        .is_some_and(|signature| signature.as_bytes().starts_with(PROBE.as_bytes()))
+}
+
+pub(super) fn probe_error() -> GatewayError {
+    invalid("the signature is a deliberately wrong one, which the gateway sends as a test")
+}
+
 impl<'a> SignatureHeaders<'a> {
     pub(super) fn parse(headers: &'a HeaderMap) -> Result<Self, GatewayError> {
         let header = |name: &str| {
@@ -39,10 +50,8 @@ impl<'a> SignatureHeaders<'a> {
         };
 
         let signature = header(SIGNATURE)?;
-        if signature.starts_with(PROBE) {
-            return Err(invalid(
-                "the signature is a deliberately wrong one, which the gateway sends as a test",
-            ));
+        if is_probe(headers) {
+            return Err(probe_error());
         }
 
         Ok(Self {

@@ -1,6 +1,7 @@
 //! API v3 against a gateway in memory.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicI32, Ordering};
 use std::time::Duration;
 
 use data_encoding::BASE64;
@@ -133,7 +134,7 @@ async fn a_rejected_signature_is_reported_with_its_reason() {
         (
             unsigned(404, missing),
             0,
-            "NotFound, which counts only with a signature",
+            "ORDER_NOT_EXIST, which counts only with a signature",
         ),
         (probe, 0, "sends as a test"),
         (signed(404, missing), 300, "stale"),
@@ -146,6 +147,24 @@ async fn a_rejected_signature_is_reported_with_its_reason() {
             matches!(&error, GatewayError::Protocol(text) if text.contains(reason)),
             "{reason}: {error}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_call_is_repeated_after_a_wrongly_signed_test_response() {
+    for (probes, expected, requests) in [(1, Ok(CloseOutcome::Accepted), 2), (9, Err("protocol"), 3)] {
+        let probes = AtomicI32::new(probes);
+        let gateway = FakeGateway::new(move |_| match probes.fetch_sub(1, Ordering::Relaxed) {
+            1.. => with_header(
+                signed(400, r#"{"code":"ORDER_PAID"}"#),
+                "wechatpay-signature",
+                "WECHATPAY/SIGNTEST/AAAAA",
+            ),
+            _ => signed(204, ""),
+        });
+
+        assert_eq!(map_err_kind(client(&gateway).close("842317").await), expected);
+        assert_eq!(gateway.paths.lock().len(), requests);
     }
 }
 

@@ -195,7 +195,7 @@ impl Reader<'_> {
             Err(error) => {
                 let kind = match error {
                     StatementError::NotReady => GapKind::NotReady,
-                    StatementError::Invalid(_) | StatementError::Gateway(_) => GapKind::Failed,
+                    _ => GapKind::Failed,
                 };
 
                 self.join.discard_rows_since(checkpoint);
