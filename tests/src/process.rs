@@ -17,7 +17,8 @@ pub struct Process {
 }
 
 /// Settings with which a program calls no real gateway, and ignores a deployment on the developer's machine.
-pub const ISOLATION: [(&str, &str); 4] = [
+pub const ISOLATION: [(&str, &str); 5] = [
+    ("LC_ALL", "C.UTF-8"),
     ("OVERDUE_SETTINGS_DIR", "/nonexistent"),
     ("OVERDUE_STRIPE_BASE_URL", "http://127.0.0.1:9"),
     ("OVERDUE_WECHAT_BASE_URL", "http://127.0.0.1:9"),

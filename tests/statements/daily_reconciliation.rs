@@ -43,6 +43,7 @@ async fn assign(world: &World, payment: &UnknownPayment, order: &str, state: Ord
         amount: cny(1999),
         payable: None,
         created_at: None,
+        paid_at: None,
         trades: Vec::new(),
         paid_with: None,
     };

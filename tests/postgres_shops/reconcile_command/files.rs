@@ -90,6 +90,108 @@ async fn exports_have_the_documented_fields_and_keep_the_exit_code() {
 }
 
 #[tokio::test]
+async fn a_workbook_that_libreoffice_has_saved_gives_the_same_report() {
+    let (shop, bill) = sample().await;
+    let workbook = repository("tests/postgres_shops/reconcile_command/sample-bill.xlsx");
+
+    assert_eq!(
+        run_json(reconcile(&shop, &[]).arg(workbook), 1).await,
+        run_json(&mut reconcile(&shop, &[&bill]), 1).await
+    );
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn the_text_follows_the_locale_or_the_option_and_the_exports_do_not() {
+    let (shop, bill) = sample().await;
+    let output = async |locale, arguments: &[&str], exit_code| {
+        let mut command = reconcile(&shop, arguments);
+        run(command.env("LC_ALL", locale).env("OVERDUE_LOG", "error"), exit_code).await
+    };
+
+    let (english, _) = output("C", &[&bill], 1).await;
+    let (chinese, _) = output("zh_CN.UTF-8", &[&bill], 1).await;
+    assert!(
+        chinese.contains("已付款，但订单已取消：1 笔付款，32.00 CNY"),
+        "{chinese}"
+    );
+    assert!(chinese.ends_with("结果：发现 1 处差异。\n"), "{chinese}");
+    assert_eq!(chinese.lines().count(), english.lines().count());
+    assert_eq!(output("C", &[&bill, "--language", "zh-CN"], 1).await.0, chinese);
+    assert_eq!(output("zh_CN.UTF-8", &[&bill, "--language", "en"], 1).await.0, english);
+
+    for format in ["--json", "--csv"] {
+        let expected = output("C", &[&bill, format], 1).await;
+        assert_eq!(output("zh_CN.UTF-8", &[&bill, format], 1).await, expected);
+        assert_eq!(output("C", &[&bill, format, "--language", "zh"], 1).await.0, expected.0);
+    }
+
+    let other_file = repository("Cargo.toml").display().to_string();
+    let (_, errors) = output("zh_CN.UTF-8", &[&other_file], 2).await;
+    assert!(errors.contains("请重新下载"), "{errors}");
+    shop.finish().await;
+}
+
+#[tokio::test]
+async fn a_paid_order_of_a_day_without_rows_never_agrees() {
+    let shop = open(datetime!(2026-11-02 9:00 +8), &[(1005, "PAID", 16)]).await;
+    let bill = read(BILL);
+    let lines: Vec<_> = bill.lines().collect();
+    let day = |day: &str| lines[1].replace("11-01", day).replace("1001", day);
+    let file = |rows: &[String]| {
+        let (count, sum) = (rows.len(), rows.len() * 16);
+        format!(
+            "{}\n{}\n总交易单数,订单总金额\n`{count},`{sum}",
+            lines[0],
+            rows.join("\n")
+        )
+    };
+
+    let folder = tempdir().unwrap();
+    for (name, rows) in [
+        ("all", vec![day("11-01"), day("11-03")]),
+        ("2026-11-01", vec![day("11-01")]),
+        ("2026-11-02", vec![]),
+        ("2026-11-03", vec![day("11-03")]),
+        ("downloaded-2026-11-04", vec![day("11-03")]),
+        ("empty", vec![]),
+    ] {
+        std::fs::write(folder.path().join(name), file(&rows)).unwrap();
+    }
+
+    for (files, exit_code, finding) in [
+        ("all", 1, "TEA-1005 payment_missing statement"),
+        (
+            "2026-11-01 2026-11-02 2026-11-03",
+            1,
+            "TEA-1005 payment_missing statement",
+        ),
+        (
+            "2026-11-01 2026-11-02 downloaded-2026-11-04",
+            0,
+            "TEA-1005 payment_missing not_verified",
+        ),
+        (
+            "2026-11-01 empty 2026-11-03",
+            0,
+            "paid orders of the days between the statements: 1",
+        ),
+        (
+            "2026-11-01 2026-11-03",
+            0,
+            "paid orders of the days between the statements: 1",
+        ),
+    ] {
+        let mut command = reconcile(&shop, &Vec::from_iter(files.split(' ')));
+        let report = run_json(command.current_dir(&folder), exit_code).await;
+        let found = format!("{:?} {}", items(&report), report["gaps"]);
+
+        assert!(found.contains(finding), "{files}: {found}");
+    }
+    shop.finish().await;
+}
+
+#[tokio::test]
 async fn unusable_inputs_give_no_report() {
     let (shop, bill) = sample().await;
     let assert_rejected = async |arguments: &[&str], exit_code, message: &str| {

@@ -1,6 +1,6 @@
 //! A statement is a gateway's own list of the payments and refunds of one account. This crate has its [`Row`] and
-//! [`Summary`], which all gateways share, and reads the files of WeChat Pay and Alipay ([`read_file`]). It makes no
-//! network calls, and keeps no column that identifies a customer.
+//! [`Summary`], which all gateways share, and reads their files ([`read_file`]). It makes no network calls, and
+//! keeps no column that identifies a customer.
 
 mod file;
 mod period;

@@ -27,6 +27,21 @@ impl Period {
         }
     }
 
+    /// Returns the shortest period that includes both.
+    #[must_use]
+    pub fn through(self, other: Self) -> Self {
+        Self {
+            since: self.since.min(other.since),
+            until: self.until.max(other.until),
+        }
+    }
+
+    /// Returns true if all of the other period is in this one.
+    #[must_use]
+    pub fn encloses(self, other: Self) -> bool {
+        self.since <= other.since && other.until <= self.until
+    }
+
     /// Returns the span of an event whose time is known exactly.
     #[must_use]
     pub fn at(time: OffsetDateTime) -> Self {

@@ -25,6 +25,9 @@ pub struct Row {
     /// Amount before vouchers and fees, which is not negative.
     #[serde(with = "MoneyFields")]
     pub amount: Money,
+    /// True for an entry of Alipay's ledger. Its amount may exclude the merchant's vouchers, and as a refund it has no
+    /// number that a trade bill would repeat.
+    pub is_from_ledger: bool,
     /// Details of the payment or refund.
     pub kind: RowKind,
 }
@@ -41,11 +44,15 @@ pub enum RowKind {
         /// Sum of all refunds until the statement was read, if the gateway lists it.
         refunded_minor: Option<i64>,
     },
-    /// Money has gone back, by a refund or a reversal.
+    /// Money has gone back.
     Refund {
         /// Merchant's number of the refund, or else the gateway's. It is unique among the refunds of one payment.
         refund_no: String,
     },
+    /// The payment was cancelled, as by a till, so the shop has no money for it.
+    Reversal,
+    /// The row has a trade number, but its type is unknown. It may be a payment or a refund.
+    Unclear,
 }
 
 /// Serialization of [`Money`], for `#[serde(with)]`.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use support::bilingual::Bilingual;
 use time::{Duration, UtcOffset};
 
 use crate::period::Period;
@@ -13,8 +14,11 @@ pub struct Summary {
     pub gateway: String,
     /// Values of [`Row::merchant`](crate::Row::merchant) in a file. Empty for a download.
     pub merchants: BTreeSet<Option<u64>>,
-    /// Times of which the statement has every row. A file that states no period covers the days on which it has rows.
+    /// Times of which the statement has every row. A file that states no period covers the days from its first row
+    /// to its last.
     pub periods: Vec<Period>,
+    /// Days in the name of a file. They are only a hint, because the name may have the day of the download.
+    pub named_period: Option<Period>,
     /// Kinds of rows that the statement lists.
     pub contents: Contents,
     /// Number of payments that began in the period and may still succeed, such as bank debits. They have no rows.
@@ -22,7 +26,31 @@ pub struct Summary {
     /// True if the gateway has no statement, and does not state whether the period had no trades.
     pub is_assumed_empty: bool,
     /// Reason why the statement may be incomplete although its rows are valid, such as a format without totals.
-    pub doubt: Option<String>,
+    pub doubt: Option<Bilingual>,
+    /// Facts that the format cannot show.
+    pub limitation: Option<Bilingual>,
+}
+
+impl Summary {
+    /// Returns the summary of a complete statement with all kinds of rows.
+    #[must_use]
+    pub fn new(gateway: &str, periods: Vec<Period>) -> Self {
+        Self {
+            gateway: gateway.to_owned(),
+            merchants: BTreeSet::new(),
+            periods,
+            named_period: None,
+            contents: Contents::All,
+            pending_payments: 0,
+            is_assumed_empty: false,
+            doubt: None,
+            limitation: None,
+        }
+    }
+
+    pub(crate) fn add_doubt(&mut self, reason: Bilingual) {
+        self.doubt = Bilingual::clauses(self.doubt.take().into_iter().chain([reason]));
+    }
 }
 
 /// Kinds of rows that a statement lists.
@@ -34,6 +62,8 @@ pub enum Contents {
     Payments,
     /// Only refunds.
     Refunds,
+    /// Only the refunds from the available balance, which WeChat Pay's other bills omit.
+    BalanceRefunds,
 }
 
 /// Periods for which a gateway offers statements.

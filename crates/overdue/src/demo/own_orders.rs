@@ -11,6 +11,7 @@ use reconcile::{
     CreationRange, Handling, ListedOrder, OrderPage, OrderSource, ReconcileError, RecordedRefund, Records,
     StoredRecords, Subject,
 };
+use support::bilingual::Bilingual;
 
 /// Orders and records of one demo.
 pub(super) struct OwnOrders<'a> {
@@ -33,7 +34,7 @@ impl OrderSource for OwnOrders<'_> {
         self.orders.current(ids).await
     }
 
-    async fn omissions(&self, period: Period) -> Result<Vec<String>, ReconcileError> {
+    async fn omissions(&self, period: Period) -> Result<Vec<Bilingual>, ReconcileError> {
         self.orders.omissions(period).await
     }
 }

@@ -129,7 +129,7 @@ mod tests {
                 kind,
                 gateway: None,
                 period: None,
-                reason: String::new(),
+                reason: support::both!("cause", "原因"),
             };
             let mut report = Report::default();
             report.gaps.push(gap);

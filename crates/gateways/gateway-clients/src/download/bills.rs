@@ -1,8 +1,8 @@
 //! Statements that a gateway offers as one file per day, which WeChat Pay and Alipay call bills.
 
-use std::collections::BTreeSet;
-
 use gateway_statements::{BEIJING, Contents, Period, RowSender, Schedule, Summary};
+use support::bilingual::Bilingual;
+use support::both;
 use time::{Date, Duration, OffsetDateTime};
 use tokio::fs::File;
 
@@ -59,7 +59,7 @@ impl Bills {
             Err(error) => return Err(error),
         };
 
-        let parts = gateway_statements::read_file(file, rows)
+        let parts = gateway_statements::read_file(file, String::new(), rows)
             .await
             .map_err(|error| StatementError::Invalid(error.for_download()))?;
         if let Some(problem) = self.mismatch(day, &parts) {
@@ -73,8 +73,10 @@ impl Bills {
     fn without_bill(&self, day: Period, now: OffsetDateTime) -> Summary {
         if now - day.until < self.may_be_late_for {
             let date = day.since.date();
-            let doubt =
-                format!("there is no statement for {date}, which means no trades or a delay; try again tomorrow");
+            let doubt = both!(
+                "there is no statement for {date}, which means no trades or a delay; try again tomorrow",
+                "{date} 没有账单，可能是当日无交易，也可能是账单延迟；请明天重试",
+            );
             return self.summary(day, Some(doubt));
         }
 
@@ -87,7 +89,7 @@ impl Bills {
     /// Describes how the statements in a file differ from the requested one.
     fn mismatch(&self, day: Period, parts: &[Summary]) -> Option<&'static str> {
         // A bill without rows may have no period, and a row from around midnight adds the adjacent day.
-        let covers_day = |period: &Period| period.since <= day.since && day.until <= period.until;
+        let covers_day = |period: &Period| period.encloses(day);
         let has_day = |part: &Summary| part.periods.is_empty() || part.periods.iter().any(covers_day);
 
         if parts.is_empty() || parts.iter().any(|part| part.gateway != self.gateway) {
@@ -101,15 +103,10 @@ impl Bills {
         }
     }
 
-    fn summary(&self, day: Period, doubt: Option<String>) -> Summary {
+    fn summary(&self, day: Period, doubt: Option<Bilingual>) -> Summary {
         Summary {
-            gateway: self.gateway.to_owned(),
-            merchants: BTreeSet::new(),
-            periods: vec![day],
-            contents: Contents::All,
-            pending_payments: 0,
-            is_assumed_empty: false,
             doubt,
+            ..Summary::new(self.gateway, vec![day])
         }
     }
 }
@@ -189,6 +186,24 @@ mod tests {
             );
             assert_eq!(*pacer.waits.lock(), attempts);
             assert_eq!(*pacer.errors.lock(), vec![error; attempts]);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_limit_on_bills_is_waited_out_with_one_request_per_minute() {
+        for (limited_s, expected, requests) in [(50, Ok(()), 2), (110, Ok(()), 3), (600, Err("limited"), 3)] {
+            let (pacer, start) = (FakePacer::default(), tokio::time::Instant::now());
+            let download = || async {
+                if start.elapsed().as_secs() < limited_s {
+                    return Err(StatementError::Limited(String::new()));
+                }
+                Ok(None)
+            };
+
+            let result = waiting_out_limits(&pacer, download).await;
+
+            assert_eq!(result.map(drop).map_err(statement_error_kind), expected);
+            assert_eq!(*pacer.waits.lock(), requests);
         }
     }
 

@@ -1,9 +1,10 @@
-//! Finds the statements in a plain file, a gzip file or a ZIP archive.
+//! Finds the statements in a plain file, a gzip file, a ZIP archive or a workbook.
 
 use std::cell::Cell;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
 use flate2::read::MultiGzDecoder;
+use support::both;
 use zip::ZipArchive;
 use zip::result::ZipError;
 
@@ -12,6 +13,7 @@ use super::detect::{self, Content};
 use super::error::FileError;
 use super::limits::{ENTRIES_MAX, FILE_BYTES_MAX, UNPACKED_BYTES_MAX};
 use super::metered::Metered;
+use super::{stripe, unsupported, workbook};
 use crate::summary::Summary;
 
 /// Allows an archive of the gateways' own archives.
@@ -23,7 +25,7 @@ pub(super) trait Input: Read + Seek {}
 impl<T: Read + Seek> Input for T {}
 
 /// Reads all statements of a file. There is at least one.
-pub(super) fn read(file: &mut dyn Input, sink: Sink<'_>) -> Result<Vec<Summary>, FileError> {
+pub(super) fn read(file: &mut dyn Input, name: &str, sink: Sink<'_>) -> Result<Vec<Summary>, FileError> {
     let bytes_left = &Cell::new(UNPACKED_BYTES_MAX);
     let mut unpacker = Unpacker {
         sink,
@@ -31,20 +33,26 @@ pub(super) fn read(file: &mut dyn Input, sink: Sink<'_>) -> Result<Vec<Summary>,
         entries: 0,
         bills: Vec::new(),
         overviews: Vec::new(),
+        exports: Vec::new(),
         has_fund_flow: false,
         unread: None,
+    };
+    let origin = Origin {
+        name,
+        depth: 0,
+        is_sheet: false,
     };
 
     match file.seek(SeekFrom::End(0)) {
         Ok(bytes) if bytes > FILE_BYTES_MAX => return Err(FileError::TooLarge),
-        Ok(_) => unpacker.file(file)?,
+        Ok(_) => unpacker.file(file, origin)?,
         Err(error) if error.kind() == io::ErrorKind::NotSeekable => {
             unpacker.stream(
                 &mut Metered {
                     reader: file,
                     bytes_left,
                 },
-                0,
+                origin,
             )?;
         }
         Err(error) => return Err(error.into()),
@@ -53,84 +61,124 @@ pub(super) fn read(file: &mut dyn Input, sink: Sink<'_>) -> Result<Vec<Summary>,
     unpacker.finish()
 }
 
+/// Place of some bytes.
+#[derive(Clone, Copy)]
+struct Origin<'a> {
+    name: &'a str,
+    /// Number of archives around them.
+    depth: u8,
+    is_sheet: bool,
+}
+
 struct Unpacker<'a> {
     sink: Sink<'a>,
     bytes_left: &'a Cell<u64>,
     entries: usize,
     bills: Vec<Bill>,
     overviews: Vec<Overview>,
+    /// Statements of Stripe, which have no totals.
+    exports: Vec<Summary>,
     has_fund_flow: bool,
     /// First entry that may be a statement in an unsupported form.
     unread: Option<FileError>,
 }
 
 impl Unpacker<'_> {
-    fn file(&mut self, file: &mut dyn Input) -> Result<(), FileError> {
+    fn file(&mut self, file: &mut dyn Input, origin: Origin<'_>) -> Result<(), FileError> {
         file.rewind()?;
         let head = detect::head(file)?;
         file.rewind()?;
 
         if detect::is_zip(&head) {
-            self.archive(file, 0)
+            self.archive(file, origin)
         } else {
-            self.stream(file, 0)
+            self.stream(file, origin)
         }
     }
 
-    fn stream(&mut self, input: &mut dyn Read, depth: u8) -> Result<(), FileError> {
+    fn stream(&mut self, input: &mut dyn Read, origin: Origin<'_>) -> Result<(), FileError> {
         let head = detect::head(input)?;
         let mut whole = head.as_slice().chain(input);
 
         match detect::content(&head)? {
-            Content::Zip | Content::Gzip if depth == DEPTH_MAX => {
-                return Err(FileError::Unsupported(
+            Content::Zip | Content::Gzip if origin.depth >= DEPTH_MAX => {
+                return Err(FileError::Unsupported(both!(
                     "the archives are nested too deeply; unpack the outer one",
-                ));
+                    "压缩包嵌套过深；请先解压最外层",
+                )));
             }
             Content::Zip => {
                 let mut copy = tempfile::spooled_tempfile(4 << 20);
                 io::copy(&mut whole, &mut copy)?;
-                self.archive(&mut copy, depth)?;
+                self.archive(&mut copy, origin)?;
             }
-            Content::Gzip => self.unpacked(MultiGzDecoder::new(whole), depth)?,
-            Content::Bill(format, header) => self.bills.push(bill::read(format, &header, &mut whole, self.sink)?),
-            Content::Overview(header) => self.overviews.push(Overview::read(&header, &mut whole)?),
+            Content::Gzip => self.unpacked(&mut MultiGzDecoder::new(whole), origin)?,
+            Content::Bill(format, mut header) => {
+                header.is_from_sheet = origin.is_sheet;
+                let bill = bill::read(format, &header, origin.name, &mut whole, self.sink)?;
+                self.bills.push(bill);
+            }
+            Content::Overview(header) => self.overviews.push(Overview::read(&header, origin.name, &mut whole)?),
+            Content::StripePayments(header) => self.exports.push(stripe::read(&header, &mut whole, self.sink)?),
             Content::FundFlow => self.has_fund_flow = true,
         }
         Ok(())
     }
 
-    fn unpacked(&mut self, reader: impl Read, depth: u8) -> Result<(), FileError> {
+    fn unpacked(&mut self, reader: &mut dyn Read, mut origin: Origin<'_>) -> Result<(), FileError> {
         let bytes_left = self.bytes_left;
+        origin.depth += 1;
 
-        self.stream(&mut Metered { reader, bytes_left }, depth + 1)
+        self.stream(&mut Metered { reader, bytes_left }, origin)
     }
 
-    fn archive(&mut self, file: &mut dyn Input, depth: u8) -> Result<(), FileError> {
+    fn archive(&mut self, file: &mut dyn Input, origin: Origin<'_>) -> Result<(), FileError> {
         let mut archive = ZipArchive::new(BufReader::new(file)).map_err(zip_error)?;
         self.check_directory(&mut archive)?;
 
-        for index in 0..archive.len() {
-            let entry = archive.by_index(index).map_err(zip_error)?;
-            let name = entry_name(entry.name_raw());
-            if entry.is_dir() || is_system_file(&name) {
-                continue;
-            }
-
-            let Err(error) = self.unpacked(entry, depth) else {
-                continue;
+        if workbook::is_workbook(&archive) {
+            let origin = Origin {
+                is_sheet: true,
+                ..origin
             };
-            let is_unsupported = matches!(error, FileError::Unsupported(_));
-            let error = FileError::Entry {
-                name,
-                error: Box::new(error),
-            };
-
-            if !is_unsupported {
-                return Err(error);
-            }
-            self.unread.get_or_insert(error);
+            return workbook::read(archive, self.bytes_left, &mut |name, sheet| {
+                self.entry(name, sheet, origin)
+            });
         }
+        if ["[Content_Types].xml", "META-INF/manifest.xml"]
+            .iter()
+            .any(|name| archive.index_for_name(name).is_some())
+        {
+            return Err(FileError::Unsupported(unsupported::OTHER_DOCUMENT));
+        }
+
+        for index in 0..archive.len() {
+            let mut entry = archive.by_index(index).map_err(zip_error)?;
+            let name = entry_name(entry.name_raw());
+
+            if !entry.is_dir() && !is_system_file(&name) {
+                let path = &format!("{}/{name}", origin.name);
+                self.entry(&name, &mut entry, Origin { name: path, ..origin })?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads an entry of an archive or a sheet of a workbook. One of an unsupported kind is only remembered.
+    fn entry(&mut self, name: &str, reader: &mut dyn Read, origin: Origin<'_>) -> Result<(), FileError> {
+        let Err(error) = self.unpacked(reader, origin) else {
+            return Ok(());
+        };
+        let is_unsupported = matches!(error, FileError::Unsupported(_));
+        let error = FileError::Entry {
+            name: support::text::escape(name),
+            error: Box::new(error),
+        };
+
+        if !is_unsupported {
+            return Err(error);
+        }
+        self.unread.get_or_insert(error);
         Ok(())
     }
 
@@ -141,15 +189,10 @@ impl Unpacker<'_> {
             return Err(FileError::Damaged);
         }
         if archive.has_duplicate_names() {
-            return Err(FileError::Unsupported(
+            return Err(FileError::Unsupported(both!(
                 "the archive has entries with the same name; pass the files separately",
-            ));
-        }
-        if ["[Content_Types].xml", "META-INF/manifest.xml"]
-            .iter()
-            .any(|name| archive.index_for_name(name).is_some())
-        {
-            return Err(FileError::Unsupported(detect::WORKBOOK));
+                "压缩包内有同名文件；请分别传入这些文件",
+            )));
         }
 
         let mut bytes = 0_u64;
@@ -165,45 +208,46 @@ impl Unpacker<'_> {
     }
 
     fn finish(mut self) -> Result<Vec<Summary>, FileError> {
-        let Some(first) = self.bills.first_mut() else {
+        if self.bills.is_empty() && self.exports.is_empty() {
             let reason = if self.has_fund_flow {
-                detect::FUND_FLOW
+                unsupported::FUND_FLOW
             } else if self.overviews.is_empty() {
-                "the archive is empty; download the statement again"
+                unsupported::EMPTY
             } else {
-                detect::ONLY_TOTALS
+                unsupported::ONLY_TOTALS
             };
             return Err(self.unread.unwrap_or(FileError::Unsupported(reason)));
-        };
-
-        if let Some(error) = self.unread {
-            first.add_doubt(&format!("an entry of the archive was skipped: {error}"));
         }
+
         for overview in &self.overviews {
             overview.verify(&mut self.bills)?;
         }
+        let mut summaries = Vec::from_iter(self.bills.into_iter().map(Bill::into_summary).chain(self.exports));
 
-        Ok(self.bills.into_iter().map(|bill| bill.summary).collect())
+        if let Some(error) = self.unread {
+            let skipped = both!("an entry or sheet was skipped: ", "已跳过一个文件或工作表：");
+            summaries[0].add_doubt(skipped + error.message());
+        }
+        Ok(summaries)
     }
 }
 
 fn zip_error(error: ZipError) -> FileError {
     match error {
         ZipError::Io(error) if error.raw_os_error().is_some() => FileError::Io(error),
-        ZipError::UnsupportedArchive(ZipError::PASSWORD_REQUIRED) => {
-            FileError::Unsupported("the archive is encrypted; unpack it with its password, and pass the CSV files")
-        }
+        ZipError::UnsupportedArchive(ZipError::PASSWORD_REQUIRED) => FileError::Unsupported(both!(
+            "the archive is encrypted; unpack it with its password, and pass the CSV files",
+            "压缩包已加密；请用密码解压，再传入其中的 CSV 文件",
+        )),
         ZipError::UnsupportedArchive(_) | ZipError::CompressionMethodNotSupported(_) => {
-            FileError::Unsupported(detect::OTHER_ARCHIVE)
+            FileError::Unsupported(unsupported::OTHER_ARCHIVE)
         }
         _ => FileError::Damaged,
     }
 }
 
 fn entry_name(raw: &[u8]) -> String {
-    let name = str::from_utf8(raw).map_or_else(|_| encoding_rs::GB18030.decode(raw).0, Into::into);
-
-    support::text::escape(&name)
+    str::from_utf8(raw).map_or_else(|_| encoding_rs::GB18030.decode(raw).0.into_owned(), str::to_owned)
 }
 
 /// Returns true for the files that macOS and Windows add to a folder.

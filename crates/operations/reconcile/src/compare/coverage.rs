@@ -6,11 +6,17 @@ use std::path::PathBuf;
 use gateway_statements::{Contents, Period, Summary};
 use time::{Duration, OffsetDateTime};
 
+use crate::inputs::ListedOrder;
+
 /// Allowance for different clocks of shop and gateway.
 pub(super) const CLOCK_MARGIN: Duration = Duration::minutes(5);
 
 /// Time by which a payment commonly follows its deadline, or a refund its payment.
 pub(super) const FOLLOW_UP_MARGIN: Duration = Duration::HOUR;
+
+/// Time after its deadline during which an order may still be paid, because a shop closes it late or never, and its
+/// trade outlives it.
+const LATE_PAYMENT_MARGIN: Duration = Duration::hours(6);
 
 /// Kind of rows.
 #[derive(Debug, Clone, Copy)]
@@ -49,6 +55,10 @@ impl Coverage {
 
     /// Adds the periods of a gateway's statement.
     pub(super) fn add(&mut self, name: &str, summary: &Summary) {
+        if summary.contents == Contents::BalanceRefunds {
+            return;
+        }
+
         for mut period in summary.periods.iter().copied() {
             if period.contains(self.now) {
                 period.until = self.now.to_offset(period.since.offset());
@@ -83,10 +93,7 @@ impl Coverage {
 
     /// Returns the time from the start of the first statement to the end of the last.
     pub(super) fn span(&self) -> Option<Period> {
-        self.periods().into_values().flatten().reduce(|span, period| Period {
-            since: span.since.min(period.since),
-            until: span.until.max(period.until),
-        })
+        self.periods().into_values().flatten().reduce(Period::through)
     }
 
     /// Returns the sorted periods for which a gateway's rows were read.
@@ -109,6 +116,13 @@ impl Coverage {
             .any(|name| self.includes(name, Rows::Payments, time))
     }
 
+    /// Returns true if a gateway's payments were read for times before and after this one, but not for itself.
+    pub(super) fn skips(&self, gateway: &str, time: OffsetDateTime) -> bool {
+        let mut breaks = self.of(gateway, Rows::Payments).array_windows();
+
+        breaks.any(|[before, after]| (before.until..after.since).contains(&time))
+    }
+
     /// Returns true if the statements must have the row of an event that is known to have happened in this span.
     pub(super) fn must_list(&self, gateway: &str, rows: Rows, span: Period) -> bool {
         let since = span.since.saturating_sub(CLOCK_MARGIN);
@@ -119,6 +133,20 @@ impl Coverage {
     pub(super) fn rules_out(&self, gateway: &str, rows: Rows, span: Period) -> bool {
         let until = span.until.saturating_add(FOLLOW_UP_MARGIN).min(self.now);
         self.is_complete(gateway, rows, span.since, until)
+    }
+
+    /// Returns true if a missing row shows that an order was not paid at a gateway. `lateness` is the time by which
+    /// other payments have followed their deadline.
+    pub(super) fn rules_out_payment(&self, gateway: &str, order: &ListedOrder, lateness: Duration) -> bool {
+        let margin = match order.paid_at {
+            Some(_) => CLOCK_MARGIN,
+            None => lateness.max(LATE_PAYMENT_MARGIN),
+        };
+
+        order.payable.is_some_and(|payable| {
+            let until = payable.until.saturating_add(margin).min(self.now);
+            self.is_complete(gateway, Rows::Payments, payable.since, until)
+        })
     }
 
     fn is_complete(&self, gateway: &str, rows: Rows, since: OffsetDateTime, until: OffsetDateTime) -> bool {

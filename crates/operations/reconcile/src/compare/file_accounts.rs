@@ -8,6 +8,8 @@ use std::path::Path;
 use gateway_clients::WeChatPay;
 use shop_types::{GatewayName, Provider, configured_gateways};
 use store::money::gateways::is_account_of;
+use support::bilingual::Bilingual;
+use support::both;
 
 use crate::error::ReconcileError;
 
@@ -40,7 +42,7 @@ impl Owner {
 
 impl FileAccounts {
     /// Returns the owner of a file's rows, or why it is unclear. `provider` is the name of the plain account.
-    fn owner(&self, provider: &str, merchant: Option<u64>) -> Result<Owner, String> {
+    fn owner(&self, provider: &str, merchant: Option<u64>) -> Result<Owner, Bilingual> {
         let at_provider = |name: &&String| GatewayName(name).plain() == provider;
         let current = |name: &String| GatewayName(name).current().to_owned();
         let merchant = merchant.map(|number| WeChatPay::merchant_name(&number.to_string()));
@@ -55,24 +57,28 @@ impl FileAccounts {
         {
             let name = current(name);
             if !given.is_empty() && !given.contains(&name) {
-                return Err(format!("belongs to {merchant}, which is {name}; omit --account"));
+                return Err(both!(
+                    "the statement belongs to {merchant}, which is {name}; omit --account",
+                    "账单属于 {merchant}，即 {name}；请去掉 --account"
+                ));
             }
             return Ok(Owner::Named(vec![name]));
         }
 
+        let configured = configured_gateways(&known);
         match (&known[..], &merchant) {
             _ if !given.is_empty() => Ok(Owner::Named(given)),
             ([], _) => Ok(Owner::Assumed(provider.to_owned())),
             // The plain account may have had another merchant before.
             ([only], _) if merchant.is_none() || only == provider => Ok(Owner::Assumed(only.clone())),
-            (_, Some(merchant)) => Err(format!(
-                "belongs to {merchant}, which no account has ({}); add its settings, or name its account with \
-                 --account",
-                configured_gateways(&known)
+            (_, Some(merchant)) => Err(both!(
+                "the statement belongs to {merchant}, which no account has ({configured}); add its settings, or name \
+                 its account with --account",
+                "账单属于 {merchant}，但没有对应的账户（{configured}）；请添加其配置，或用 --account 指定账户",
             )),
-            (_, None) => Err(format!(
-                "does not name its account ({}); name it with --account",
-                configured_gateways(&known)
+            (_, None) => Err(both!(
+                "the statement does not name its account ({configured}); name it with --account",
+                "账单未注明所属账户（{configured}）；请用 --account 指定",
             )),
         }
     }
@@ -120,7 +126,9 @@ mod tests {
             known: Vec::from_iter(known.iter().map(|&(name, account)| (name.into(), account.into()))),
             given: Vec::from_iter(given.iter().map(|&name| name.into())),
         };
-        accounts.owner("wechat", merchant)
+        accounts
+            .owner("wechat", merchant)
+            .map_err(|problem| problem.to_string())
     }
 
     fn named(name: &str) -> Result<Owner, String> {

@@ -1,11 +1,13 @@
 //! The facts about some orders and the trades that they share. Most groups are one order and its payment.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use gateway_statements::{Row, RowKind};
 use serde::{Deserialize, Serialize};
 
 use super::copies::{AccountRow, merge_copies};
+use super::ledger;
 use crate::inputs::{Handling, ListedOrder, ListedTrade, RecordedRefund, Subject, TradeKey};
 use crate::report::{Item, ItemOrder, Total};
 
@@ -22,8 +24,12 @@ pub(super) enum Record {
 #[derive(Default)]
 pub(super) struct Group {
     pub(super) payments: Vec<Payment>,
-    /// Refunds of the statements.
+    /// Refunds and reversals of the statements.
     pub(super) refunds: Vec<Row>,
+    /// Transaction IDs of the payments that were reversed.
+    pub(super) reversed: BTreeSet<String>,
+    /// True if a statement has a row of an unknown type.
+    pub(super) has_unclear_row: bool,
     pub(super) orders: Vec<ListedOrder>,
     pub(super) own_refunds: Vec<OwnRefund>,
     /// Number of repeated rows that had another amount.
@@ -120,6 +126,8 @@ impl Group {
     }
 
     fn add_rows(&mut self, mut rows: Vec<AccountRow>) {
+        self.has_unclear_row = rows.extract_if(.., |(row, _)| row.kind == RowKind::Unclear).count() > 0;
+
         // A transaction that two accounts list stays with the one under which Overdue or the shop has it.
         merge_copies(&mut rows, |gateway, trade_no| {
             let mut trades = self.orders.iter().flat_map(|order| &order.trades);
@@ -131,11 +139,14 @@ impl Group {
             )
         });
 
-        // Each payment is followed by its refunds.
-        rows.sort_by(|(one, _), (other, _)| identity(one).cmp(&identity(other)));
+        ledger::merge_refunds(&mut rows);
+
+        // Each payment is followed by its refunds. Of repeated rows, the most informative one stays.
+        rows.sort_by(|(one, _), (other, _)| (identity(one), rank(one)).cmp(&(identity(other), rank(other))));
         rows.dedup_by(|(one, _), (other, _)| {
             let is_repeated = identity(one) == identity(other);
-            self.conflicting_rows += u64::from(is_repeated && one.amount != other.amount);
+            self.conflicting_rows +=
+                u64::from(is_repeated && one.amount != other.amount && one.is_from_ledger == other.is_from_ledger);
             is_repeated
         });
 
@@ -155,6 +166,9 @@ impl Group {
             {
                 listed_minor = listed_minor.saturating_add(row.amount.minor);
                 payment.refunded_minor = payment.refunded_minor.max(listed_minor);
+            }
+            if row.kind == RowKind::Reversal {
+                self.reversed.insert(row.transaction_id.clone());
             }
             self.refunds.push(row);
         }
@@ -189,10 +203,28 @@ impl Group {
         links
     }
 
-    /// Returns the trades that have a payment, or a refund, which implies one.
+    /// Returns the trades that have a payment, or a refund, which implies one. A reversed payment does not count.
     pub(super) fn paid_trades(&self) -> BTreeSet<TradeKey<'_>> {
-        let payments = self.payments.iter().map(|payment| &payment.row);
-        payments.chain(&self.refunds).flat_map(trade_keys).collect()
+        self.rows()
+            .filter(|row| !self.is_reversed(row))
+            .flat_map(trade_keys)
+            .collect()
+    }
+
+    /// Returns the trades that have a reversed payment.
+    pub(super) fn reversed_trades(&self) -> BTreeSet<TradeKey<'_>> {
+        self.rows()
+            .filter(|row| self.is_reversed(row))
+            .flat_map(trade_keys)
+            .collect()
+    }
+
+    pub(super) fn is_reversed(&self, row: &Row) -> bool {
+        self.reversed.contains(&row.transaction_id)
+    }
+
+    fn rows(&self) -> impl Iterator<Item = &Row> {
+        self.payments.iter().map(|payment| &payment.row).chain(&self.refunds)
     }
 
     /// Returns true if a query has shown that the trade is unpaid.
@@ -270,7 +302,7 @@ impl Link<'_> {
 pub(super) fn trade_keys(row: &Row) -> impl Iterator<Item = TradeKey<'_>> {
     let others = match &row.kind {
         RowKind::Payment { other_numbers, .. } => other_numbers.as_slice(),
-        RowKind::Refund { .. } => &[],
+        RowKind::Refund { .. } | RowKind::Reversal | RowKind::Unclear => &[],
     };
 
     [&row.trade_no]
@@ -279,10 +311,11 @@ pub(super) fn trade_keys(row: &Row) -> impl Iterator<Item = TradeKey<'_>> {
         .map(|number| (row.gateway.as_str(), number.as_str()))
 }
 
-/// Returns the number of a row that is a refund.
+/// Returns the number of a row that is a refund. A payment has at most one reversal.
 pub(super) fn refund_no(row: &Row) -> Option<&str> {
     match &row.kind {
-        RowKind::Payment { .. } => None,
+        RowKind::Payment { .. } | RowKind::Unclear => None,
+        RowKind::Reversal => Some("reversal"),
         RowKind::Refund { refund_no } => Some(refund_no),
     }
 }
@@ -294,4 +327,12 @@ pub(super) fn payment_key(row: &Row) -> [&str; 3] {
 
 fn identity(row: &Row) -> ([&str; 3], Option<&str>) {
     (payment_key(row), refund_no(row))
+}
+
+/// Sorts a trade bill before a ledger, and a later export of Stripe before one that has fewer refunds.
+fn rank(row: &Row) -> (bool, Reverse<Option<i64>>) {
+    match row.kind {
+        RowKind::Payment { refunded_minor, .. } => (row.is_from_ledger, Reverse(refunded_minor)),
+        RowKind::Refund { .. } | RowKind::Reversal | RowKind::Unclear => (row.is_from_ledger, Reverse(None)),
+    }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_statements::Period;
 use shop_types::GatewayName;
+use support::both;
 use time::Duration;
 
 use super::coverage::{Coverage, Rows};
@@ -75,7 +76,10 @@ fn check_assumed_accounts(orders: &[ListedOrder], coverage: &Coverage) -> Result
         if let Some(ListedTrade { gateway, .. }) = trades.find(is_at_other) {
             return Err(ReconcileError::Account {
                 path: path.clone(),
-                problem: format!("may belong to {assumed} or {gateway}; name its account with --account"),
+                problem: both!(
+                    "the statement may belong to {assumed} or {gateway}; name its account with --account",
+                    "账单可能属于 {assumed} 或 {gateway}；请用 --account 指定账户",
+                ),
             });
         }
     }
@@ -128,14 +132,17 @@ impl Seen {
     fn into_gaps(self, has_unknown_payment: bool) -> impl Iterator<Item = Gap> {
         let named = self.unreadable.iter().take(UNREADABLE_MAX);
         let mut reasons: Vec<_> = named
-            .map(|(id, reason)| format!("order {id} cannot be read: {reason}"))
+            .map(|(id, reason)| both!("order {id} cannot be read: {reason}", "无法读取订单 {id}：{reason}"))
             .collect();
 
         if self.unreadable.len() > UNREADABLE_MAX {
-            reasons.push("further orders cannot be read".to_owned());
+            reasons.push(both!("further orders cannot be read", "还有其他订单无法读取"));
         }
         if has_unknown_payment && !self.has_comparable_trade {
-            reasons.push("no order has a trade at the gateways of the statements, so nothing was compared".to_owned());
+            reasons.push(both!(
+                "no order has a trade at the gateways of the statements, so nothing was compared",
+                "没有任何订单在这些账单的支付网关有交易，因此未能核对"
+            ));
         }
 
         reasons.into_iter().map(|reason| Gap::new(GapKind::Doubt, reason))

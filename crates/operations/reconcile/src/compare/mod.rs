@@ -9,12 +9,14 @@ mod coverage;
 mod file_accounts;
 mod group;
 mod join;
+mod ledger;
 mod listing;
 mod request;
 mod rules;
 mod statements;
 #[cfg(test)]
 mod tests;
+mod timing;
 mod uncompared;
 
 use support::boxed;
@@ -25,10 +27,11 @@ pub use self::file_accounts::FileAccounts;
 use self::group::Group;
 use self::join::Join;
 pub use self::request::{Progress, Reconciliation, Statements};
+use self::timing::Timing;
 use self::uncompared::Uncompared;
 use crate::error::ReconcileError;
 use crate::inputs::Handling;
-use crate::report::{ItemKind, Report};
+use crate::report::{Item, ItemKind, Report};
 
 /// Number of groups whose orders and records are read again together.
 const BATCH_GROUPS: usize = 500;
@@ -63,38 +66,37 @@ impl Reconciliation<'_> {
     ) -> Result<(), ReconcileError> {
         let mut checks = Checks::new(self, coverage);
         let mut uncompared = Uncompared::default();
+        let mut timing = Timing::default();
         let mut suspects = Vec::new();
 
         while let Some(group) = join.next_group()? {
             group.add_to(&mut report.totals);
             uncompared.count(&group, coverage);
+            timing.observe(&group);
 
             if checks.admit(&group) {
                 suspects.push(group);
             }
             if suspects.len() == BATCH_GROUPS {
-                report_suspects(std::mem::take(&mut suspects), &mut checks, join, report).await?;
+                let judged = checks.run(std::mem::take(&mut suspects), &timing).await?;
+                add_items(judged, join, report)?;
             }
 
             // The daily run shares its threads with the other loops.
             tokio::task::consume_budget().await;
         }
-        report_suspects(suspects, &mut checks, join, report).await?;
+        add_items(checks.run(suspects, &timing).await?, join, report)?;
 
+        report.gaps.extend(timing.gap());
         report.gaps.extend(checks.into_gaps());
         uncompared.add_to(report);
         Ok(())
     }
 }
 
-/// Checks the groups, and adds the items that remain.
-async fn report_suspects(
-    suspects: Vec<Group>,
-    checks: &mut Checks<'_>,
-    join: &mut Join,
-    report: &mut Report,
-) -> Result<(), ReconcileError> {
-    for (group, items) in checks.run(suspects).await? {
+/// Adds the items that remain after the checks.
+fn add_items(judged: Vec<(Group, Vec<Item>)>, join: &mut Join, report: &mut Report) -> Result<(), ReconcileError> {
+    for (group, items) in judged {
         for mut item in items {
             if item.handling == Some(Handling::Resolved) {
                 report.resolved += 1;

@@ -100,6 +100,6 @@ fn details(item: &Item) -> String {
         parts.push(format!("order {} of {} was {state}", order.id, order.amount.readable()));
     }
 
-    parts.extend(item.remark.clone());
+    parts.extend(item.remark.as_ref().map(ToString::to_string));
     parts.join("; ")
 }

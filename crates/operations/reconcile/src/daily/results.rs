@@ -35,9 +35,9 @@ impl Results {
             let gateway = gap.gateway.as_deref().map(|name| GatewayName(name).current());
 
             match gap.kind {
-                GapKind::NotReady | GapKind::Failed => self.fail(gateway, &gap.reason),
-                GapKind::Doubt => self.retry(gateway, &gap.reason),
-                GapKind::Expired => self.add_problem(gateway, &gap.reason),
+                GapKind::NotReady | GapKind::Failed => self.fail(gateway, gap.reason.english()),
+                GapKind::Doubt => self.retry(gateway, gap.reason.english()),
+                GapKind::Expired => self.add_problem(gateway, gap.reason.english()),
                 GapKind::Pending => self.compare_again(gateway),
                 GapKind::OutOfScope => {}
             }
@@ -123,7 +123,7 @@ mod tests {
                     kind,
                     gateway: Some("wechat@old".to_owned()),
                     period: None,
-                    reason: "cause".to_owned(),
+                    reason: support::both!("cause", "原因"),
                 }],
                 ..Report::default()
             };

@@ -6,6 +6,7 @@ use gateway_statements::{MoneyFields, Period};
 use order::Money;
 use serde::{Deserialize, Serialize};
 pub use shop_types::CreationRange;
+use support::bilingual::Bilingual;
 use time::OffsetDateTime;
 
 use crate::error::ReconcileError;
@@ -22,7 +23,7 @@ pub trait OrderSource: Send + Sync {
     async fn current(&self, ids: &[String]) -> Result<Vec<ListedOrder>, ReconcileError>;
 
     /// Returns a sentence for each class of the period's orders that the list lacks, such as pruned ones.
-    async fn omissions(&self, period: Period) -> Result<Vec<String>, ReconcileError>;
+    async fn omissions(&self, period: Period) -> Result<Vec<Bilingual>, ReconcileError>;
 }
 
 /// Part of a list of orders, with up to a few thousand.
@@ -50,6 +51,8 @@ pub struct ListedOrder {
     pub payable: Option<Period>,
     /// Time of creation, if it is known.
     pub created_at: Option<OffsetDateTime>,
+    /// Time at which the order was recorded as paid, if it is known.
+    pub paid_at: Option<OffsetDateTime>,
     /// Trades that the shop names, and those that Overdue remembers.
     pub trades: Vec<ListedTrade>,
     /// Trade number or transaction ID of the payment that the shop has recorded. [`OrderSource::page`] may omit it.

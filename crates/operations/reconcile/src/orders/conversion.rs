@@ -28,6 +28,7 @@ pub(super) fn of_shop(order: ShopOrder, unqueried_gateways: &[String]) -> Listed
             state(order.status)
         },
         created_at: order.created_at,
+        paid_at: None,
         payable: payable(order.created_at, Some(order.deadline.instant())),
         trades: listed_trades(order.trades(), unqueried_gateways),
         amount: order.amount,
@@ -55,6 +56,7 @@ pub(super) fn of_records(records: Vec<OrderRecord>) -> OrderPage {
             state: state(status),
             amount,
             created_at: record.created_at,
+            paid_at: record.paid_at,
             payable: payable(record.created_at.or(record.paid_at), record.paid_at.or(record.deadline)),
             trades: listed_trades(trades, &[]),
             paid_with: record.transaction_id,

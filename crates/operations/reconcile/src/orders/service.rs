@@ -11,6 +11,8 @@ use shop_orders::{OrderBackend, take_result};
 use shop_types::{PaymentAttempt, ShopOrder, ShopStatus};
 use store::StoreError;
 use store::orders::history::{OrderHistory, OrderRecord};
+use support::bilingual::Bilingual;
+use support::both;
 
 use super::conversion::{add_remembered_trades, default_trade, of_records, of_shop, order_ids};
 use super::stored::pruning_omissions;
@@ -20,8 +22,11 @@ use crate::inputs::{CreationRange, ListedOrder, OrderPage, OrderSource};
 /// Start of the positions among the orders of a dry run, which follow the copies. No ID contains a line break.
 const WATCHED: &str = "watched\n";
 
-const ONLY_SEEN_ORDERS: &str = "the shop's service cannot list all orders, so only those that Overdue has seen are \
-                                covered, and a later change, such as the cancellation of a paid order, may be missed";
+const ONLY_SEEN_ORDERS: Bilingual = Bilingual::new(
+    "the shop's service cannot list all orders, so only those that Overdue has seen are covered, and a later change, \
+     such as the cancellation of a paid order, may be missed",
+    "商城的服务无法列出全部订单，因此只核对 Overdue 见过的订单；之后的变化（例如已付款的订单被取消）可能被遗漏",
+);
 
 /// Orders of a service, as far as Overdue has seen them. Pages come from the copies, whose state may be outdated.
 pub struct ServiceOrders {
@@ -90,9 +95,9 @@ impl OrderSource for ServiceOrders {
         Ok(self.load(&ids).await?.orders)
     }
 
-    async fn omissions(&self, period: Period) -> Result<Vec<String>, ReconcileError> {
-        let mut omissions = pruning_omissions(&self.history, period, "its copies").await?;
-        omissions.push(ONLY_SEEN_ORDERS.to_owned());
+    async fn omissions(&self, period: Period) -> Result<Vec<Bilingual>, ReconcileError> {
+        let mut omissions = pruning_omissions(&self.history, period, both!("its copies", "副本")).await?;
+        omissions.push(ONLY_SEEN_ORDERS);
         Ok(omissions)
     }
 }

@@ -11,14 +11,20 @@ use order::Deadline;
 use shop_types::{Listing, ShopOrder, ShopStatus};
 use store::orders::history::{OrderHistory, OrderRecord};
 use store::orders::remote::KnownOrder;
+use support::bilingual::Bilingual;
 
 use super::conversion::{add_remembered_trades, of_shop, order_ids};
 use super::stored::pruning_omissions;
 use crate::error::ReconcileError;
 use crate::inputs::{CreationRange, ListedOrder, OrderPage, OrderSource};
 
-const WITHOUT_TRADES: &str = "the shop file has no `trades`, so payments cannot be matched with its orders: add that \
-                              key under [orders] (docs/shop-file.md)";
+const WITHOUT_TRADES: Bilingual = Bilingual::new(
+    "the shop file has no `trades`, so payments cannot be matched with its orders: add that key under [orders] \
+     (docs/shop-file.md)",
+    "配置文件中没有 `trades`，无法将付款与订单匹配：请在 [orders] 下添加该项（docs/shop-file.md）",
+);
+
+const PRUNED: Bilingual = Bilingual::new("the overwritten trade numbers", "被覆盖的交易号");
 
 /// Orders in the shop's own database. The default gateway does not apply to them.
 pub struct ShopOrders {
@@ -112,13 +118,13 @@ impl OrderSource for ShopOrders {
         Ok(self.complete(listing).await?.orders)
     }
 
-    async fn omissions(&self, period: Period) -> Result<Vec<String>, ReconcileError> {
+    async fn omissions(&self, period: Period) -> Result<Vec<Bilingual>, ReconcileError> {
         if !self.connector.profile().has_trades {
-            return Ok(vec![WITHOUT_TRADES.to_owned()]);
+            return Ok(vec![WITHOUT_TRADES]);
         }
 
         match &self.history {
-            Some(history) => pruning_omissions(history, period, "the overwritten trade numbers").await,
+            Some(history) => pruning_omissions(history, period, PRUNED).await,
             None => Ok(Vec::new()),
         }
     }

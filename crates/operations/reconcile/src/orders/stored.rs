@@ -4,6 +4,8 @@ use async_trait::async_trait;
 use database::Client;
 use gateway_statements::Period;
 use store::orders::history::OrderHistory;
+use support::bilingual::Bilingual;
+use support::both;
 
 use super::conversion::of_records;
 use crate::error::ReconcileError;
@@ -56,8 +58,8 @@ impl OrderSource for StoredOrders {
         Ok(self.read(&ids).await?.orders)
     }
 
-    async fn omissions(&self, period: Period) -> Result<Vec<String>, ReconcileError> {
-        pruning_omissions(&self.history, period, "the records").await
+    async fn omissions(&self, period: Period) -> Result<Vec<Bilingual>, ReconcileError> {
+        pruning_omissions(&self.history, period, both!("the records", "记录")).await
     }
 }
 
@@ -65,14 +67,18 @@ impl OrderSource for StoredOrders {
 pub(super) async fn pruning_omissions(
     history: &OrderHistory,
     period: Period,
-    records: &str,
-) -> Result<Vec<String>, ReconcileError> {
+    records: Bilingual,
+) -> Result<Vec<Bilingual>, ReconcileError> {
     let Some(before) = history.pruned_before().await?.filter(|before| *before > period.since) else {
         return Ok(Vec::new());
     };
 
     let day = before.to_offset(period.since.offset()).date();
-    Ok(vec![format!(
-        "Overdue has deleted {records} of orders that ended up to {day}, so their payments may appear as unknown"
-    )])
+    let start = both!("Overdue has deleted ", "对于 {day} 及之前结束的订单，Overdue 已删除其");
+    let end = both!(
+        " of orders that ended up to {day}, so their payments may appear as unknown",
+        "，因此这些订单的付款可能显示为交易号未知",
+    );
+
+    Ok(vec![start + records + end])
 }

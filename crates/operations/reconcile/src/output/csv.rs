@@ -59,7 +59,9 @@ fn write_row(writer: &mut CsvWriter<impl Write>, item: &Item) -> io::Result<()> 
         Cell::Text(&list(&item.orders, |order| order.amount.readable())),
         Cell::Text(&list(&item.candidates, |candidate| candidate.order.id.clone())),
         item.handling.map(code).map_or(Cell::Empty, Cell::Text),
-        item.remark.as_deref().map_or(Cell::Empty, Cell::Text),
+        item.remark
+            .as_ref()
+            .map_or(Cell::Empty, |remark| Cell::Text(remark.english())),
     ])
 }
 

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use serde_json::{Value, json};
+use support::bilingual::Bilingual;
 use terminal::export::JsonArray;
 use terminal::output::timestamp;
 use time::{OffsetDateTime, UtcOffset};
@@ -75,7 +76,7 @@ fn gap(gap: &Gap) -> Value {
         "gateway": gap.gateway,
         "since": gap.period.map(|period| utc(period.since)),
         "until": gap.period.map(|period| utc(period.until)),
-        "reason": gap.reason,
+        "reason": gap.reason.english(),
     })
 }
 
@@ -96,7 +97,7 @@ fn item(item: &Item) -> Value {
         "orders": item.orders.iter().map(order).collect::<Value>(),
         "candidates": item.candidates.iter().map(candidate).collect::<Value>(),
         "handling": item.handling.map(code),
-        "remark": item.remark,
+        "remark": item.remark.as_ref().map(Bilingual::english),
     })
 }
 

@@ -5,3 +5,4 @@ mod fields;
 pub mod json;
 pub mod summary;
 pub mod text;
+mod wording;

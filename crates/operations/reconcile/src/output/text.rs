@@ -2,39 +2,47 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
+use std::ops::Add;
 
-use support::plural::counted;
+use support::bilingual::Bilingual;
+use support::language::Language;
+use support::{both, localized};
 use terminal::output::{escape, table};
 
-use super::fields::{code, money, refund_no, transaction_id};
+use super::fields::{money, refund_no, transaction_id};
 use super::summary::{self, Sum, time_text};
-use crate::{CandidateReason, Certainty, Handling, Item, ItemKind, ItemOrder, Items, Report, Tally};
+use super::wording;
+use crate::{CandidateReason, Item, ItemKind, ItemOrder, Items, Report, Tally};
 
 const ROWS_PER_KIND_MAX: usize = 10;
 
 /// Writes the report. `sources` is its first line.
-pub fn write(mut output: impl Write, report: &mut Report, sources: &str) -> io::Result<()> {
-    let mut paragraphs = vec![summary::coverage(report), totals(report)];
+pub fn write(mut output: impl Write, report: &mut Report, sources: &str, language: Language) -> io::Result<()> {
+    let mut paragraphs = vec![summary::coverage(report, language), totals(report, language)];
     if !report.periods.is_empty() {
-        paragraphs.push(summary::headline(report));
+        paragraphs.push(summary::headline(report, language));
     }
     for (kind, items) in first_items(&mut report.items)? {
-        paragraphs.push(section(report, kind, &items));
+        paragraphs.push(section(report, kind, &items, language));
     }
-    paragraphs.push(summary::gaps(report));
+    paragraphs.push(summary::gaps(report, language));
 
     writeln!(output, "{sources}")?;
     for lines in paragraphs.iter().filter(|lines| !lines.is_empty()) {
         writeln!(output, "{}\n", lines.join("\n"))?;
     }
-    writeln!(output, "{}", summary::verdict(report))
+    writeln!(output, "{}", summary::verdict(report, language))
 }
 
-fn totals(report: &Report) -> Vec<String> {
+fn totals(report: &Report, language: Language) -> Vec<String> {
     if report.totals.is_empty() {
         return Vec::new();
     }
 
+    let header = match language {
+        Language::English => ["gateway", "payments", "with an order", "refunds"],
+        Language::Chinese => ["支付网关", "付款", "匹配到订单", "退款"],
+    };
     let rows = report.totals.iter().map(|((gateway, currency), total)| {
         let cell = |tally: Tally| format!("{} ({})", tally.count, money(tally.amount_minor, currency).readable());
         [
@@ -44,7 +52,7 @@ fn totals(report: &Report) -> Vec<String> {
             cell(total.refunds),
         ]
     });
-    vec![table(&["gateway", "payments", "with an order", "refunds"], rows).trim_fmt()]
+    vec![table(&header, rows).trim_fmt()]
 }
 
 /// Returns the items to print. Those with candidates come first, so that the payments of other shops do not hide them.
@@ -63,137 +71,90 @@ fn first_items(items: &mut Items) -> io::Result<BTreeMap<ItemKind, Vec<Item>>> {
     Ok(by_kind)
 }
 
-fn section(report: &Report, kind: ItemKind, items: &[Item]) -> Vec<String> {
-    let (title, noun, mut advice) = wording(kind);
-    let sum = Sum::of(report, |total| total.kind == kind);
-    if Sum::of(report, |total| total.kind == kind && total.is_verified).count == 0 {
-        advice = "look these up at the gateway and in the shop; this report alone is no reason to act";
-    }
+fn section(report: &Report, kind: ItemKind, items: &[Item], language: Language) -> Vec<String> {
+    let Sum { count, amounts } = Sum::of(report, language, |total| total.kind == kind);
+    let verified = Sum::of(report, language, |total| total.kind == kind && total.is_verified);
 
-    let mut lines = vec![format!("{title}: {}, {}", counted(sum.count, noun), sum.amounts)];
+    let title = wording::title(kind) + both!(": ", "：") + wording::items(kind, count);
+    let mut lines = vec![title.get(language).to_owned() + &localized!(language, ", {amounts}", "，{amounts}")];
     for item in items {
-        lines.push(format!("- {}", escape(&item_line(report, item))));
-        lines.extend(details(item).iter().map(|line| format!("    {}", escape(line))));
+        lines.push(format!("- {}", escape(&item_line(report, item, language))));
+        lines.extend(
+            details(item)
+                .iter()
+                .map(|line| format!("    {}", escape(line.get(language)))),
+        );
     }
 
-    let omitted = sum.count - items.len() as u64;
-    if omitted > 0 {
-        lines.push(format!("- and {omitted} more; --csv lists all rows"));
+    if let omitted @ 1.. = count - items.len() as u64 {
+        lines.push(localized!(
+            language,
+            "- and {omitted} more; --csv lists all rows",
+            "- 另有 {omitted} 条；用 --csv 可列出全部",
+        ));
     }
 
-    lines.push(format!("-> {advice}"));
+    lines.push(format!(
+        "-> {}",
+        wording::advice(kind, verified.count > 0).get(language)
+    ));
     lines
 }
 
-/// Returns the title of a kind, the noun for its items, and the advice.
-fn wording(kind: ItemKind) -> (&'static str, &'static str, &'static str) {
-    match kind {
-        ItemKind::PaidButCancelled => (
-            "Paid, but the order is cancelled",
-            "payment",
-            "check that the customer has no refund yet, then deliver the order or refund the payment",
-        ),
-        ItemKind::PaidButUnpaid => (
-            "Paid, but the order is not marked as paid",
-            "payment",
-            "check that the customer has no refund yet, then mark the order as paid or refund the payment",
-        ),
-        ItemKind::PaidTwice => (
-            "Paid twice",
-            "extra payment",
-            "check all payments of the order in the merchant portal, then refund the extra one",
-        ),
-        ItemKind::WrongAmount => (
-            "Paid with another amount than the order's",
-            "payment",
-            "check for a changed price or a discount, then refund or collect the difference",
-        ),
-        ItemKind::PaymentMissing => (
-            "Marked as paid, but no payment was found",
-            "order",
-            "check whether the customer paid on another day, to another account or in another way",
-        ),
-        ItemKind::RefundMissing => (
-            "Refunded by Overdue, but no refund was found",
-            "refund",
-            "look up the refund number in the merchant portal before you refund again",
-        ),
-        ItemKind::UnknownPayment => (
-            "Unknown trade number",
-            "payment",
-            "expected if other shops or tills use the account; otherwise find the order with the merchant portal",
-        ),
-    }
-}
-
-fn item_line(report: &Report, item: &Item) -> String {
+fn item_line(report: &Report, item: &Item, language: Language) -> String {
     // The merchant portal shows times in the zone of the statements.
     let period = report.periods.get(&item.gateway).and_then(|periods| periods.first());
     let at = period.and_then(|period| item.at.checked_to_offset(period.since.offset()));
 
     let mut parts = vec![time_text(at.unwrap_or(item.at)), item.amount.readable()];
-    parts.extend(item.orders.iter().map(order_text));
+    parts.extend(
+        item.orders
+            .iter()
+            .map(|order| order_text(order).get(language).to_owned()),
+    );
     parts.join("  ")
 }
 
-fn details(item: &Item) -> Vec<String> {
-    let amount = |minor| money(minor, &item.amount.currency).readable();
+fn details(item: &Item) -> Vec<Bilingual> {
+    let [refunded, open] =
+        [item.refunded_minor, item.open_minor].map(|minor| money(minor, &item.amount.currency).readable());
 
-    let account = item.account.as_ref().unwrap_or(&item.gateway);
-    let mut numbers = vec![format!("{account} trade {}", item.trade_no)];
-    numbers.extend(transaction_id(item).map(|id| format!("transaction {id}")));
-    numbers.extend(refund_no(item).map(|number| format!("refund {number}")));
-
-    let mut lines = vec![numbers.join(", ")];
+    let mut lines = vec![numbers(item)];
     if item.refunded_minor != 0 {
-        lines.push(format!("{} is already refunded", amount(item.refunded_minor)));
+        lines.push(both!("{refunded} is already refunded", "已退款 {refunded}"));
     }
     if item.open_minor != item.amount.minor {
-        lines.push(format!("{} counts towards the sum", amount(item.open_minor)));
+        lines.push(both!("{open} counts towards the sum", "计入合计的金额为 {open}"));
     }
-    lines.push(evidence(item));
-    lines.extend(item.handling.map(|handling| handling_text(handling).to_owned()));
+
+    let evidence = [wording::evidence(item.certainty)];
+    lines.extend(Bilingual::clauses(evidence.into_iter().chain(item.remark.clone())));
+    lines.extend(item.handling.map(wording::handling));
 
     for candidate in &item.candidates {
         let reason = match candidate.reason {
-            CandidateReason::Named => "is named by the payment",
-            CandidateReason::AmountAndTime => "fits by amount and time",
+            CandidateReason::Named => both!(" is named by the payment", "在付款信息中被提及"),
+            CandidateReason::AmountAndTime => both!(" fits by amount and time", "的金额和时间相符"),
         };
-        lines.push(format!("hint: {} {reason}", order_text(&candidate.order)));
+        lines.push(both!("hint: ", "提示：") + order_text(&candidate.order) + reason);
     }
 
     lines
 }
 
-fn order_text(order: &ItemOrder) -> String {
-    format!(
-        "order {} ({}, {})",
-        order.id,
-        code(order.state),
-        order.amount.readable()
-    )
+fn numbers(item: &Item) -> Bilingual {
+    let (account, trade_no) = (item.account.as_ref().unwrap_or(&item.gateway), &item.trade_no);
+    let transaction = transaction_id(item).map(|id| both!(", transaction {id}", "，支付单号 {id}"));
+    let refund = refund_no(item).map(|number| both!(", refund {number}", "，退款单号 {number}"));
+
+    let trade = both!("{account} trade {trade_no}", "{account} 交易号 {trade_no}");
+    transaction.into_iter().chain(refund).fold(trade, Add::add)
 }
 
-fn evidence(item: &Item) -> String {
-    let evidence = match item.certainty {
-        Certainty::Confirmed => "confirmed by a query",
-        Certainty::Statement => "by the statement only, later events not verified",
-        Certainty::NotVerified => "not verified",
-    };
+fn order_text(order: &ItemOrder) -> Bilingual {
+    let (id, amount) = (&order.id, order.amount.readable());
 
-    match &item.remark {
-        Some(remark) => format!("{evidence}; {remark}"),
-        None => evidence.to_owned(),
-    }
-}
-
-fn handling_text(handling: Handling) -> &'static str {
-    match handling {
-        Handling::InProgress => "Overdue is handling it, so do not refund it yourself",
-        Handling::Refunded => "Overdue has refunded it",
-        Handling::Open => "an entry waits for an operator; see `overdue refunds list`",
-        Handling::Resolved | Handling::Applied | Handling::Explained => "an operator has resolved it",
-    }
+    both!("order {id} (", "订单 {id}（") + wording::state(order.state) + both!(", {amount})", "，{amount}）")
 }
 
 #[cfg(test)]
@@ -202,7 +163,7 @@ mod tests {
     use time::{OffsetDateTime, UtcOffset};
 
     use super::*;
-    use crate::{Candidate, OrderState, Subject};
+    use crate::{Candidate, Certainty, OrderState, Subject};
 
     fn item(kind: ItemKind, certainty: Certainty, currency: &str) -> Item {
         Item {
@@ -232,7 +193,7 @@ mod tests {
         }
 
         let mut output = Vec::new();
-        write(&mut output, &mut report, "").unwrap();
+        write(&mut output, &mut report, "", Language::English).unwrap();
         String::from_utf8(output).unwrap()
     }
 

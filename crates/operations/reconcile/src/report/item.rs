@@ -3,6 +3,7 @@
 use gateway_statements::MoneyFields;
 use order::Money;
 use serde::{Deserialize, Serialize};
+use support::bilingual::Bilingual;
 use time::OffsetDateTime;
 
 use crate::inputs::{Handling, ListedOrder, OrderState, Subject};
@@ -17,7 +18,7 @@ pub struct Item {
     /// Strength of the evidence.
     pub certainty: Certainty,
     /// Detail that the other fields lack, such as the part that is not verified. It is in lower case.
-    pub remark: Option<String>,
+    pub remark: Option<Bilingual>,
     /// Name of the gateway; for an order without a payment, that of its first trade.
     pub gateway: String,
     /// [Name](crate::Account::name) of the account that has the payment, if a download or query has shown it.
@@ -94,7 +95,7 @@ pub enum ItemKind {
     PaidTwice,
     /// The amount or currency is not that of the paid order.
     WrongAmount,
-    /// The order is paid, but none of its trades is.
+    /// The order is paid, but none of its trades is, or its payment was reversed.
     PaymentMissing,
     /// The gateway lacks a refund that Overdue has recorded.
     RefundMissing,

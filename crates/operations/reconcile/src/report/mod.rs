@@ -6,6 +6,7 @@ mod items;
 use std::collections::BTreeMap;
 
 use gateway_statements::Period;
+use support::bilingual::Bilingual;
 
 pub use self::item::{Candidate, CandidateReason, Certainty, Item, ItemKind, ItemOrder};
 pub use self::items::{ItemTotal, Items, Tally};
@@ -89,16 +90,16 @@ pub struct Gap {
     /// Period, if the gap concerns one.
     pub period: Option<Period>,
     /// Cause, in lower case and without the gateway and period.
-    pub reason: String,
+    pub reason: Bilingual,
 }
 
 impl Gap {
-    pub(crate) fn new(kind: GapKind, reason: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: GapKind, reason: Bilingual) -> Self {
         Self {
             kind,
             gateway: None,
             period: None,
-            reason: reason.into(),
+            reason,
         }
     }
 

@@ -5,6 +5,9 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use reconcile::Progress;
+use support::bilingual::Bilingual;
+use support::both;
+use support::language::Language;
 use support::plural::counted;
 use terminal::output::{escape, print_to_stderr, show_status};
 
@@ -14,13 +17,15 @@ const LINE_EVERY: Duration = Duration::from_secs(5);
 
 /// Throttled display of the current step.
 pub(super) struct ProgressLine {
+    language: Language,
     is_terminal: bool,
     shown_at: Mutex<Instant>,
 }
 
 impl ProgressLine {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(language: Language) -> Self {
         Self {
+            language,
             is_terminal: stderr().is_terminal(),
             shown_at: Mutex::new(Instant::now()),
         }
@@ -41,18 +46,30 @@ impl ProgressLine {
         *shown_at = Instant::now();
 
         if self.is_terminal {
-            show_status(line(progress));
+            show_status(line(progress).get(self.language));
         } else {
-            print_to_stderr(line(progress));
+            print_to_stderr(line(progress).get(self.language));
         }
     }
 }
 
-fn line(progress: Progress<'_>) -> String {
+fn line(progress: Progress<'_>) -> Bilingual {
     match progress {
-        Progress::Download(account, period) => format!("downloading {} from {}", period.since.date(), escape(account)),
-        Progress::Rows(count) => format!("read {}", counted(count, "statement row")),
-        Progress::Orders(count) => format!("read {}", counted(count, "order")),
-        Progress::Checks(count) => format!("checked {}", counted(count, "possible difference")),
+        Progress::Download(account, period) => {
+            let (account, day) = (escape(account), period.since.date());
+            both!("downloading {day} from {account}", "正在从 {account} 下载 {day} 的账单")
+        }
+        Progress::Rows(count) => {
+            let rows = counted(count, "statement row");
+            both!("read {rows}", "已读取 {count} 条账单记录")
+        }
+        Progress::Orders(count) => {
+            let orders = counted(count, "order");
+            both!("read {orders}", "已读取 {count} 个订单")
+        }
+        Progress::Checks(count) => {
+            let differences = counted(count, "possible difference");
+            both!("checked {differences}", "已核实 {count} 处可能的差异")
+        }
     }
 }

@@ -13,7 +13,7 @@ use time::{OffsetDateTime, UtcOffset};
 // The times stay text until the gateways, and thus the zone, are known.
 #[derive(Debug, clap::Args)]
 pub(super) struct Selection {
-    /// Statements from the merchant portal of WeChat Pay or Alipay, zipped or not. They need no credentials
+    /// Statements of WeChat Pay, Alipay or Stripe as CSV or XLSX, zipped or not. They need no credentials
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
     /// Account that the files belong to, such as alipay:app, if there are several and the files do not name theirs.

@@ -12,6 +12,8 @@ use settings::failure::Failure;
 use settings::{DatabaseSettings, GatewaySettings, ShopSettings};
 use shop_orders::ShopHooks;
 use store::registered_services::ServiceKind;
+use support::bilingual::Bilingual;
+use support::both;
 use terminal::output::{escape, print_to_stderr};
 use worker::Gateways;
 
@@ -26,7 +28,7 @@ pub(super) struct Sources {
     pub(super) orders: Arc<dyn OrderSource>,
     pub(super) records: Option<Box<dyn Records>>,
     /// Line of the report that names the orders and records.
-    pub(super) description: String,
+    pub(super) description: Bilingual,
 }
 
 impl Sources {
@@ -67,13 +69,22 @@ impl Sources {
             .into_iter()
             .filter_map(|gateway| Some((gateway.name, gateway.account?)));
 
-        let place = location.shop().unwrap_or_else(|| "Overdue's database".to_owned());
+        let description = match location.shop().map(|place| escape(&place)) {
+            Some(place) => both!(
+                "Orders: {place}, with Overdue's records",
+                "订单来源：{place}，含 Overdue 的记录"
+            ),
+            None => both!(
+                "Orders: Overdue's database, with Overdue's records",
+                "订单来源：Overdue 的数据库，含 Overdue 的记录",
+            ),
+        };
         Ok(Self {
             accounts: reconcile::accounts(&gateways),
             known_accounts: registered.chain(configured_accounts(&gateways)).collect(),
             orders: location.order_source(&client),
             records: Some(Box::new(StoredRecords::new(client))),
-            description: format!("Orders: {}, with Overdue's records", escape(&place)),
+            description,
         })
     }
 
@@ -93,7 +104,10 @@ impl Sources {
             known_accounts: configured_accounts(&gateways).collect(),
             orders: Arc::new(ShopOrders::new(tables)),
             records: None,
-            description: format!("Orders: the shop's database at {address}, without Overdue's records"),
+            description: both!(
+                "Orders: the shop's database at {address}, without Overdue's records",
+                "订单来源：商城数据库 {address}，不含 Overdue 的记录"
+            ),
         })
     }
 }

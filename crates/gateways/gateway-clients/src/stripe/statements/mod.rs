@@ -7,9 +7,9 @@ mod sessions;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeSet;
-
-use gateway_statements::{Contents, Period, Row, RowKind, RowSender, Summary};
+use gateway_statements::{Period, Row, RowKind, RowSender, Summary};
+use support::bilingual::Bilingual;
+use support::both;
 
 use self::list::{List, Listed};
 use self::objects::{Charge, ChargeState, Refund};
@@ -20,8 +20,11 @@ use crate::gateway::{Pacer, StatementError};
 
 const GATEWAY: &str = "stripe";
 
-const SESSIONS_FORBIDDEN: &str = "payments are not matched by their session, because the key cannot read Checkout \
-                                  Sessions: add that permission (docs/stripe.md)";
+const SESSIONS_FORBIDDEN: Bilingual = Bilingual::new(
+    "payments are not matched by their session, because the key cannot read Checkout Sessions: add that permission \
+     (docs/stripe.md)",
+    "密钥无权读取 Checkout Sessions，因此无法按会话匹配付款：请添加该权限（docs/stripe.md）",
+);
 
 /// Sends the rows of the charges and refunds that were created in the period.
 pub(super) async fn read(
@@ -56,7 +59,7 @@ pub(super) async fn read(
     }
 
     if sessions.is_forbidden {
-        statement.summary.doubt = Some(SESSIONS_FORBIDDEN.to_owned());
+        statement.summary.doubt = Some(SESSIONS_FORBIDDEN);
     }
     Ok(statement.summary)
 }
@@ -70,18 +73,8 @@ struct Statement {
 
 impl Statement {
     fn new(period: Period, rows: RowSender) -> Self {
-        let summary = Summary {
-            gateway: GATEWAY.to_owned(),
-            merchants: BTreeSet::new(),
-            periods: vec![period],
-            contents: Contents::All,
-            pending_payments: 0,
-            is_assumed_empty: false,
-            doubt: None,
-        };
-
         Self {
-            summary,
+            summary: Summary::new(GATEWAY, vec![period]),
             batch: Vec::new(),
             rows,
         }
@@ -110,7 +103,12 @@ impl Statement {
     fn add(&mut self, id: &str, row: Result<Row, String>) {
         match row {
             Ok(row) => self.batch.push(row),
-            Err(problem) => self.summary.doubt = Some(format!("some rows are left out, such as {id}: {problem}")),
+            Err(problem) => {
+                self.summary.doubt = Some(both!(
+                    "some rows are left out, such as {id}: {problem}",
+                    "部分记录未计入，例如 {id}：{problem}"
+                ))
+            }
         }
     }
 
@@ -149,6 +147,7 @@ fn payment_row(id: &str, charge: Charge, session: Option<&Session>) -> Result<Ro
         transaction_id: payment_id,
         at: charge.created,
         amount: from_stripe(captured, &charge.currency)?,
+        is_from_ledger: false,
         kind: RowKind::Payment {
             other_numbers,
             order_hints,
@@ -167,6 +166,7 @@ fn refund_row(id: &str, refund: Refund, payment_id: String) -> Result<Row, Strin
         transaction_id: payment_id,
         at: refund.created,
         amount: from_stripe(refund.amount, &refund.currency)?,
+        is_from_ledger: false,
         kind: RowKind::Refund {
             refund_no: own_number.unwrap_or_else(|| id.to_owned()),
         },

@@ -17,23 +17,26 @@ pub(super) use self::outcome::Bill;
 pub(super) use self::overview::Overview;
 use self::rows::Rows;
 use super::error::FileError;
-use super::limits::LINE_BYTES_MAX;
+use super::limits::ROW_BYTES_MAX;
 use super::table::{Header, Layout, Line, Lines, Splitter};
-use crate::period::{BEIJING, Period};
+use crate::period::Period;
 use crate::row::Row;
 use crate::summary::Summary;
 
 /// Maximum number of consecutive lines that are not rows.
 const FRAGMENTS_MAX: usize = 64;
 
-/// Maximum length of a row with line breaks.
-const ROW_BYTES_MAX: usize = 2 * LINE_BYTES_MAX;
-
 /// Receiver of single rows.
 pub(super) type Sink<'a> = &'a mut dyn FnMut(Row) -> Result<(), FileError>;
 
 /// Sends the rows of a text, and verifies them.
-pub(super) fn read(format: Format, header: &Header, input: &mut dyn Read, sink: Sink<'_>) -> Result<Bill, FileError> {
+pub(super) fn read(
+    format: Format,
+    header: &Header,
+    name: &str,
+    input: &mut dyn Read,
+    sink: Sink<'_>,
+) -> Result<Bill, FileError> {
     let mut lines = Lines::new(header, input);
     let mut period = None;
     let mut reader = Reader {
@@ -41,7 +44,7 @@ pub(super) fn read(format: Format, header: &Header, input: &mut dyn Read, sink: 
         layout: format.layout(header)?,
         splitter: Splitter::new(header.delimiter),
         sink,
-        rows: Rows::default(),
+        rows: Rows::new(header.is_from_sheet),
         notes: Notes::default(),
         has_ended: false,
         fragments: Vec::new(),
@@ -57,7 +60,7 @@ pub(super) fn read(format: Format, header: &Header, input: &mut dyn Read, sink: 
         }
     }
 
-    reader.finish(period)
+    reader.finish(name, period)
 }
 
 struct Reader<'a> {
@@ -128,7 +131,7 @@ impl Reader<'_> {
 
         // The rest of a row with line breaks can have its times and amounts in the right columns by chance.
         if !self.fragments.is_empty()
-            && let Err(error) = self.format.movement(&record)
+            && let Err(error) = self.format.check_start(&record)
         {
             return Ok(Attempt::Mismatch(error));
         }
@@ -164,7 +167,7 @@ impl Reader<'_> {
         self.skipped = self.skipped.take().or(error);
     }
 
-    fn finish(mut self, period: Option<Period>) -> Result<Bill, FileError> {
+    fn finish(mut self, name: &str, period: Option<Period>) -> Result<Bill, FileError> {
         self.skip_fragments();
 
         match (
@@ -175,25 +178,19 @@ impl Reader<'_> {
             (result, _) => result?,
         }
 
-        let days = self.rows.days.iter().map(|day| Period::day(*day, BEIJING));
         let summary = Summary {
-            gateway: self.format.gateway().to_owned(),
             merchants: self.rows.merchants,
-            periods: period.map_or_else(|| days.collect(), |period| vec![period]),
             contents: self.format.contents(),
-            pending_payments: 0,
-            is_assumed_empty: false,
-            doubt: self.rows.numbers.finish()?.map(str::to_owned),
-        };
-        let mut bill = Bill {
-            summary,
-            format: self.format,
-            sums: self.rows.sums,
+            doubt: self.rows.numbers.finish()?,
+            ..Summary::new(self.format.gateway(), Vec::from_iter(period.or(self.rows.days)))
         };
 
-        if self.format == Format::WechatOrders {
-            bill.add_doubt("an export of the order search may be filtered; use the trade bill (交易账单)");
-        }
-        Ok(bill)
+        Ok(Bill {
+            summary,
+            name: name.to_owned(),
+            format: self.format,
+            sums: self.rows.sums,
+            has_overview: false,
+        })
     }
 }

@@ -15,6 +15,8 @@ pub(super) const COUNT: &str = "总交易单数";
 pub(super) const PAYMENTS: &str = "交易合计";
 pub(super) const REFUNDS: &str = "退款合计";
 pub(super) const ORDERS: &str = "交易金额合计";
+pub(super) const INCOMES: &str = "收入合计";
+pub(super) const EXPENSES: &str = "支出合计";
 
 /// Totals that a file states.
 #[derive(Default)]
@@ -38,7 +40,7 @@ impl Notes {
         }
 
         let text = pieces.join(",");
-        let sentence = [PAYMENTS, REFUNDS, ORDERS]
+        let sentence = [PAYMENTS, REFUNDS, ORDERS, INCOMES, EXPENSES]
             .into_iter()
             .find_map(|label| Some((label, count_and_sum(text.split_once(label)?.1)?)));
 

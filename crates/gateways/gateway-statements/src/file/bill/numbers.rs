@@ -1,6 +1,9 @@
 //! Detects trade, transaction and refund numbers that a spreadsheet has changed. It keeps 15 digits of a number and
 //! drops leading zeros, unless a mark such as a backtick makes the value text.
 
+use support::bilingual::Bilingual;
+use support::both;
+
 use crate::file::error::FileError;
 use crate::file::table::{Field, Record};
 
@@ -9,14 +12,20 @@ const DIGITS_KEPT: usize = 15;
 /// Number of zeros after the kept digits that is taken as proof of rounding in a single value.
 const ZEROS_CONCLUSIVE: usize = 8;
 
-const ROUNDED: &str =
-    "a spreadsheet such as Excel has rounded the number (to a form like 4.2E+27, or to 15 digits and zeros)";
+const ROUNDED: Bilingual = Bilingual::new(
+    "a spreadsheet such as Excel has rounded the number (to a form like 4.2E+27, or to 15 digits and zeros)",
+    "单号已被 Excel 等表格软件舍入（变成 4.2E+27 这样的形式，或第 15 位之后全为零）",
+);
+
+const ZEROS_REMOVED: Bilingual = Bilingual::new(
+    "a spreadsheet may have removed leading zeros from trade numbers; use the original file",
+    "表格软件可能去掉了交易号开头的零；请使用原始文件",
+);
 
 /// Evidence about the numbers of one statement.
-#[derive(Default)]
 pub(super) struct Numbers {
     columns: [Evidence; Field::COUNT],
-    /// True if an amount has lost its two decimals, so that a spreadsheet has converted unmarked values.
+    /// True if a spreadsheet has converted unmarked values, which shows in amounts that have lost their two decimals.
     is_converted: bool,
 }
 
@@ -31,6 +40,13 @@ struct Evidence {
 }
 
 impl Numbers {
+    pub(super) fn new(is_converted: bool) -> Self {
+        Self {
+            columns: Default::default(),
+            is_converted,
+        }
+    }
+
     /// Returns a number, unless it is missing or certainly rounded.
     pub(super) fn read(&mut self, record: &Record<'_>, field: Field) -> Result<String, FileError> {
         let text = record.text(field);
@@ -39,7 +55,11 @@ impl Numbers {
             return Err(record.error(field, ROUNDED));
         }
         if !order::is_transaction_id(text) {
-            return Err(record.error(field, "the number is missing, too long, or has control characters"));
+            let problem = both!(
+                "the number is missing, too long, or has control characters",
+                "单号缺失、过长或含有控制字符",
+            );
+            return Err(record.error(field, problem));
         }
         if text == record.raw(field) && is_digits(text) {
             self.observe(record, field)?;
@@ -71,10 +91,9 @@ impl Numbers {
     }
 
     /// Rejects a column whose long numbers all end in zeros. Returns a doubt if leading zeros may be lost.
-    pub(super) fn finish(self) -> Result<Option<&'static str>, FileError> {
+    pub(super) fn finish(self) -> Result<Option<Bilingual>, FileError> {
         let trades = &self.columns[Field::TradeNo as usize];
-        let doubt = (self.is_converted && trades.has_short_number && !trades.is_intact)
-            .then_some("a spreadsheet may have removed leading zeros from trade numbers; use the original file");
+        let doubt = (self.is_converted && trades.has_short_number && !trades.is_intact).then_some(ZEROS_REMOVED);
 
         let mut suspects = self.columns.into_iter().filter(|evidence| !evidence.is_intact);
         suspects.find_map(|evidence| evidence.rounded).map_or(Ok(doubt), Err)

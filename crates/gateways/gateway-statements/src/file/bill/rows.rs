@@ -4,20 +4,22 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::BuildHasher;
 
 use order::Money;
-use time::{Date, OffsetDateTime};
+use support::both;
+use time::OffsetDateTime;
 
 use super::format::{Format, Movement};
 use super::numbers::Numbers;
 use super::totals::Sums;
 use crate::file::error::FileError;
 use crate::file::table::{Field, Record};
+use crate::period::{BEIJING, Period};
 use crate::row::{Row, RowKind};
 
 /// Facts about the rows so far.
-#[derive(Default)]
 pub(super) struct Rows {
     pub(super) sums: Sums,
-    pub(super) days: BTreeSet<Date>,
+    /// Days from the first row to the last.
+    pub(super) days: Option<Period>,
     pub(super) merchants: BTreeSet<Option<u64>>,
     pub(super) numbers: Numbers,
     /// Counts of the refunds without a number, by a hash of payment, minute and amount.
@@ -25,12 +27,24 @@ pub(super) struct Rows {
 }
 
 impl Rows {
+    pub(super) fn new(is_from_sheet: bool) -> Self {
+        Self {
+            sums: Sums::default(),
+            days: None,
+            merchants: BTreeSet::new(),
+            numbers: Numbers::new(is_from_sheet),
+            unnumbered: HashMap::new(),
+        }
+    }
+
     /// Counts a record, and returns its row if money has moved.
     pub(super) fn add(&mut self, format: Format, record: &Record<'_>) -> Result<Option<Row>, FileError> {
         let movement = format.movement(record)?;
         let mut at = record.time(Field::Time)?;
         self.sums.add(movement, record)?;
-        self.days.insert(at.date());
+
+        let day = Period::day(at.date(), BEIJING);
+        self.days = Some(day.through(self.days.unwrap_or(day)));
 
         let merchant = record.text(Field::Merchant).parse().ok();
         self.merchants.insert(merchant);
@@ -42,7 +56,10 @@ impl Rows {
             at = record.time(Field::PaidAt)?;
         }
 
-        let transaction_id = self.numbers.read(record, Field::TransactionId)?;
+        let transaction_id = match movement {
+            Movement::Unclear => record.text(Field::TransactionId).to_owned(),
+            _ => self.numbers.read(record, Field::TransactionId)?,
+        };
         let trade_no = match record.raw(Field::TradeNo) {
             // Alipay's own empty value must not invalidate the statement, unlike a cell that was cleared later.
             "\t" => transaction_id.clone(),
@@ -55,7 +72,9 @@ impl Rows {
                 order_hints: Vec::new(),
                 refunded_minor: None,
             },
-            _ => RowKind::Refund {
+            Movement::Reversal => RowKind::Reversal,
+            Movement::Unclear => RowKind::Unclear,
+            Movement::Refund | Movement::Void => RowKind::Refund {
                 refund_no: self.refund_no(record, at, amount.minor)?,
             },
         };
@@ -67,6 +86,7 @@ impl Rows {
             transaction_id,
             at,
             amount,
+            is_from_ledger: format == Format::AlipayLedger,
             kind,
         }))
     }
@@ -94,6 +114,8 @@ impl Rows {
 
 fn amount(format: Format, movement: Movement, record: &Record<'_>) -> Result<Money, FileError> {
     let field = match movement {
+        _ if format == Format::AlipayLedger && record.money(Field::Income)?.minor == 0 => Field::Expense,
+        _ if format == Format::AlipayLedger => Field::Income,
         Movement::Refund if format != Format::Alipay => Field::RefundAmount,
         Movement::Reversal if record.money(Field::RefundAmount)?.minor != 0 => Field::RefundAmount,
         _ => Field::Amount,
@@ -101,7 +123,7 @@ fn amount(format: Format, movement: Movement, record: &Record<'_>) -> Result<Mon
     let mut amount = record.money(field)?;
 
     if movement == Movement::Payment && amount.minor < 0 {
-        return Err(record.error(field, "the amount of a payment is negative"));
+        return Err(record.error(field, both!("the amount of a payment is negative", "付款金额为负数")));
     }
 
     amount.minor = amount.minor.abs();

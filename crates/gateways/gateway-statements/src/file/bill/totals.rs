@@ -6,7 +6,13 @@ use crate::file::error::FileError;
 use crate::file::table::value::Decimal;
 use crate::file::table::{Field, Layout, Record};
 
-const ALL: &[Movement] = &[Movement::Payment, Movement::Refund, Movement::Reversal, Movement::Void];
+pub(super) const ALL: &[Movement] = &[
+    Movement::Payment,
+    Movement::Refund,
+    Movement::Reversal,
+    Movement::Void,
+    Movement::Unclear,
+];
 
 /// Labels of WeChat Pay's totals, with the field that each adds up.
 const WECHAT_SUMS: [(&str, Field); 6] = [
@@ -61,6 +67,10 @@ impl Sums {
             Format::Wechat(_) => self.verify_table(layout, notes),
             Format::WechatOrders => sentence(notes::ORDERS, &[Movement::Payment], Field::Amount)
                 .or_else(|_| sentence(notes::ORDERS, ALL, Field::Amount)),
+            // Whether the counts include entries of zero is not verified, and no other entry can be lost unnoticed.
+            Format::AlipayLedger => [(notes::INCOMES, Field::Income), (notes::EXPENSES, Field::Expense)]
+                .into_iter()
+                .try_for_each(|(label, field)| compare(label, notes.sentence(label)?.1, self.sum(ALL, field))),
             Format::Alipay if !layout.has(Field::Settled) => Err(FileError::MissingColumn("商家实收")),
             Format::Alipay => {
                 sentence(notes::PAYMENTS, &[Movement::Payment], Field::Settled)?;

@@ -13,6 +13,8 @@ pub(crate) struct Header {
     pub(crate) line: u64,
     /// Names without units. A spreadsheet may have added empty ones.
     pub(crate) names: Vec<String>,
+    /// True for a workbook, whose numeric cells have no leading zeros.
+    pub(crate) is_from_sheet: bool,
 }
 
 impl Header {
@@ -27,23 +29,37 @@ impl Header {
                     .iter()
                     .copied()
                     .find(|byte| text.matches(char::from(*byte)).count() > 2)?;
-                let names = text.split(char::from(delimiter)).map(value::column_name).collect();
 
-                Some(Self {
+                // The zeros are those of UTF-16 that is read in another encoding.
+                (!text.contains('\0')).then(|| Self {
                     encoding,
                     line_end,
                     delimiter,
                     line,
-                    names,
+                    names: names(text, delimiter),
+                    is_from_sheet: false,
                 })
             })
     }
 
     pub(crate) fn position(&self, name: &str) -> Option<usize> {
-        self.names.iter().position(|own| own == name)
+        let name = value::column_name(name);
+
+        self.names.iter().position(|own| own.eq_ignore_ascii_case(&name))
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.position(name).is_some()
     }
+}
+
+/// Splits a line at the delimiters outside of quotes.
+fn names(line: &str, delimiter: u8) -> Vec<String> {
+    let mut is_quoted = false;
+    let is_delimiter = |character| {
+        is_quoted ^= character == '"';
+        !is_quoted && character == char::from(delimiter)
+    };
+
+    line.split(is_delimiter).map(value::column_name).collect()
 }

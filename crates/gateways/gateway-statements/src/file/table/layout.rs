@@ -22,12 +22,7 @@ impl Layout {
 
         for (field, names) in fields {
             let column = names.iter().find_map(|name| Some((*name, header.position(name)?)));
-            let is_optional = matches!(
-                field,
-                Field::Merchant | Field::Settled | Field::RefundSettled | Field::RefundId
-            );
-
-            if column.is_none() && !is_optional {
+            if column.is_none() && !field.is_optional() {
                 return Err(FileError::MissingColumn(names[0]));
             }
             columns[*field as usize] = column;
@@ -52,6 +47,14 @@ impl Layout {
     /// Returns true if a line with this many pieces has one per column.
     pub(super) fn has_width(&self, pieces: usize) -> bool {
         pieces == self.shapes.len() && !self.is_padded
+    }
+
+    /// Returns the values of a row whose free text is quoted, so that each column has one piece.
+    pub(super) fn exact_record<'a>(&self, line: u64, pieces: &[&'a str]) -> Result<Record<'a>, FileError> {
+        match pieces.get(self.shapes.len()..) {
+            Some(rest) if rest.iter().all(|piece| piece.is_empty()) => self.pick(line, pieces, |column| column),
+            _ => Err(FileError::Columns(line)),
+        }
     }
 
     /// Returns the values of a row, or the reason why the pieces are not one.
@@ -159,11 +162,11 @@ impl Shape {
     fn of(name: &str) -> Self {
         match name {
             "商品名称" | "商户数据包" | "备注" => Self::FreeText,
-            "门店名称" | "对方账户" | "券名称" => Self::Name,
+            "门店名称" | "对方账户" | "对方账号" | "券名称" => Self::Name,
             "退款批次号/请求号" => Self::RefundNumber,
-            "交易时间" | "创建时间" | "完成时间" => Self::Time,
+            "交易时间" | "创建时间" | "完成时间" | "发生时间" => Self::Time,
             "门店编号" => Self::StoreNumber,
-            _ if ["金额", "实收", "红包", "集分宝", "优惠", "费", "分润"]
+            _ if ["金额", "余额", "实收", "红包", "集分宝", "优惠", "费", "分润"]
                 .iter()
                 .any(|end| name.ends_with(end)) =>
             {

@@ -50,6 +50,11 @@ impl Splitter {
         }
     }
 
+    /// Splits a row that follows the rules of CSV.
+    pub(crate) fn exact_record(&mut self, layout: &Layout, line: u64, text: &str) -> Result<Record<'_>, FileError> {
+        layout.exact_record(line, &self.quoted(text)?)
+    }
+
     /// Splits by the rules of CSV.
     pub(crate) fn quoted(&mut self, text: &str) -> io::Result<Vec<&str>> {
         text.as_bytes().clone_into(self.reader.get_mut().get_mut());

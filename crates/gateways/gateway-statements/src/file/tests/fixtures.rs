@@ -63,6 +63,7 @@ impl Trade {
             transaction_id: self.id(),
             at: datetime!(2026-01-02 08:05 +8),
             amount: cny(self.fen),
+            is_from_ledger: false,
             kind,
         }
     }
@@ -158,6 +159,134 @@ pub(super) fn alipay(trades: &[Trade]) -> Sheet {
     );
     sheet.add(&end, "");
     sheet
+}
+
+/// Returns Alipay's ledger, in which a fee follows each payment and a withdrawal ends the day.
+pub(super) fn ledger(trades: &[Trade]) -> Sheet {
+    let mut sheet = Sheet::default();
+    sheet.add(
+        "#支付宝账务明细查询\n$\n#----账务明细列表----\n\
+         账务流水号,业务流水号,商户订单号,商品名称,发生时间,对方账号,收入金额（+元）,支出金额（-元）,账户余额（元）,\
+         交易渠道,业务类型,备注",
+        PERIOD,
+    );
+
+    let mut entries = Vec::new();
+    for trade in trades {
+        let numbers = format!("{}\t,T{}\t", trade.id(), trade.index);
+        if trade.is_refund {
+            entries.push((numbers, -trade.fen, "交易退款", trade.text.as_str()));
+        } else {
+            entries.push((numbers.clone(), trade.fen, "在线支付", &trade.text));
+            entries.push((numbers, -1, "收费", &trade.text));
+        }
+    }
+    entries.push(("77\t,\t".to_owned(), -700, "提现", ""));
+
+    for (numbers, fen, kind, text) in &entries {
+        let (income, expense) = (yuan(*fen.max(&0)), yuan(*fen.min(&0)));
+        let line =
+            format!("300000000000001\t,{numbers},$,{TIME},{CUSTOMER}\t,{income},{expense},50.00,支付宝,{kind},$");
+        sheet.add(&line, text);
+    }
+
+    for (label, sign) in [("支出", -1), ("收入", 1)] {
+        let amounts = entries.iter().map(|entry| entry.1).filter(|fen| fen.signum() == sign);
+        let (count, sum) = (amounts.clone().count(), yuan(amounts.sum()));
+        sheet.add(&format!("#{label}合计：{count}笔，共{sum}元"), "");
+    }
+    sheet
+}
+
+/// Returns Stripe's export in dollars. A refunded trade is a charge whose whole amount has gone back.
+pub(super) fn stripe(trades: &[Trade]) -> Sheet {
+    let mut sheet = Sheet::default();
+    sheet.add(
+        "id,Created date (UTC),Amount,Amount Refunded,Currency,Captured,Description,Status,Customer Email,\
+         PaymentIntent ID",
+        "",
+    );
+
+    for Trade {
+        index,
+        fen,
+        is_refund,
+        text,
+    } in trades
+    {
+        let (amount, refunded) = (yuan(*fen), yuan(fen * i64::from(*is_refund)));
+        sheet.add(
+            &format!("ch_{index},{TIME},{amount},{refunded},usd,true,$,Paid,{CUSTOMER},pi_{index}"),
+            text,
+        );
+    }
+    sheet
+}
+
+/// Styles of which the second is a date with a time.
+const STYLES: &str = r#"<styleSheet><cellXfs><xf numFmtId="0"/><xf numFmtId="22"/></cellXfs></styleSheet>"#;
+
+/// Returns a workbook with inline strings. `cell` returns the rest of a cell's element after `<c r="A1"`.
+pub(super) fn workbook(sheets: &[&Sheet], cell: fn(&str) -> String) -> Vec<u8> {
+    let (mut names, mut links, mut parts) = (String::new(), String::new(), Vec::new());
+
+    for (number, sheet) in sheets.iter().enumerate() {
+        let mut rows = String::new();
+        for (cells, row) in sheet.0.iter().zip(1..) {
+            let filled = cells.iter().zip(0_u8..).filter(|(text, _)| !text.is_empty());
+            let cells = filled.map(|(text, column)| {
+                let (high, low) = (["", "A", "B"][usize::from(column / 26)], char::from(b'A' + column % 26));
+                format!(r#"<c r="{high}{low}{row}"{}</c>"#, cell(text))
+            });
+            rows += &format!(r#"<row r="{row}">{}</row>"#, String::from_iter(cells));
+        }
+
+        names += &format!(r#"<sheet name="Sheet{number}" r:id="r{number}"/>"#);
+        links += &link(&format!("r{number}"), "worksheet", &format!("worksheets/{number}.xml"));
+        let content = format!("<worksheet><sheetData>{rows}</sheetData></worksheet>");
+        parts.push((format!("xl/worksheets/{number}.xml"), content));
+    }
+
+    let root = link("r", "officeDocument", "xl/workbook.xml");
+    for (name, content) in [
+        ("[Content_Types].xml", "<Types/>".to_owned()),
+        ("xl/styles.xml", STYLES.to_owned()),
+        ("_rels/.rels", format!("<Relationships>{root}</Relationships>")),
+        (
+            "xl/workbook.xml",
+            format!("<workbook><sheets>{names}</sheets></workbook>"),
+        ),
+        (
+            "xl/_rels/workbook.xml.rels",
+            format!("<Relationships>{links}</Relationships>"),
+        ),
+    ] {
+        parts.push((name.to_owned(), content));
+    }
+    zip(&Vec::from_iter(
+        parts.iter().map(|(name, content)| (name.as_str(), content)),
+    ))
+}
+
+fn link(id: &str, kind: &str, target: &str) -> String {
+    let kinds = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
+
+    format!(r#"<Relationship Id="{id}" Type="{kinds}/{kind}" Target="{target}"/>"#)
+}
+
+pub(super) fn text_cell(text: &str) -> String {
+    format!(r#" t="inlineStr"><is><t xml:space="preserve">{text}</t></is>"#)
+}
+
+/// Stores times and amounts as numbers, the latter with a binary error.
+pub(super) fn typed_cell(text: &str) -> String {
+    let bare = text.trim_matches(['`', '\t']);
+
+    match bare.parse::<f64>() {
+        Ok(number) if bare.contains('.') => format!("><v>{}</v>", number.next_up()),
+        _ if bare == TIME => r#" s="1"><v>46024.336805555555</v>"#.to_owned(),
+        _ => text_cell(text),
+    }
 }
 
 /// Returns Alipay's summary of [`trades`].

@@ -3,38 +3,28 @@
 use time::macros::datetime;
 
 use super::fixtures::{TIME, Trade, alipay, overview, trades, wechat, zip};
-use super::read;
-use crate::{Contents, Row, RowKind};
-
-/// Returns each row as its trade or refund number, day and amount.
-fn brief(file: impl AsRef<[u8]>) -> Vec<String> {
-    let describe = |row: &Row| {
-        let number = match &row.kind {
-            RowKind::Payment { .. } => &row.trade_no,
-            RowKind::Refund { refund_no } => refund_no,
-        };
-        format!("{number} {} {}", row.at.day(), row.amount.readable())
-    };
-
-    read(file).unwrap().0.iter().map(describe).collect()
-}
-
-fn doubt(file: impl AsRef<[u8]>) -> String {
-    read(file).unwrap().1.remove(0).doubt.unwrap_or_default()
-}
+use super::{assert_rejected, brief, doubt, read};
+use crate::Contents;
 
 #[test]
-fn an_old_bill_of_payments_covers_only_the_days_of_its_rows() {
+fn an_old_bill_of_payments_covers_the_days_from_its_first_row_to_its_last() {
     let file = "交易时间,微信订单号,商户订单号,交易状态,货币种类,总金额\n\
         `2026-01-02 00:00:00,`41,`007,`SUCCESS,`JPY,`1500.00\n\
         `2026-01-04 23:59:59,`42,`4E27,`SUCCESS,`HKD,`1.5\n\
         总交易单数,总交易额,总退款金额\n`2,`1501.50,`0.00";
     let summary = read(file).unwrap().1.remove(0);
-    let starts: Vec<_> = summary.periods.iter().map(|period| period.since).collect();
+    let periods: Vec<_> = summary
+        .periods
+        .iter()
+        .map(|period| (period.since, period.until))
+        .collect();
 
     assert_eq!(brief(file), ["007 2 1500 JPY", "4E27 4 1.50 HKD"]);
     assert_eq!(summary.contents, Contents::Payments);
-    assert_eq!(starts, [datetime!(2026-01-02 0:00 +8), datetime!(2026-01-04 0:00 +8)]);
+    assert_eq!(
+        periods,
+        [(datetime!(2026-01-02 0:00 +8), datetime!(2026-01-05 0:00 +8))]
+    );
 }
 
 #[test]
@@ -45,6 +35,11 @@ fn a_bill_of_refunds_dates_them_by_their_request() {
 
     assert_eq!(brief(file), ["R1 9 3.00 CNY"]);
     assert_eq!(read(file).unwrap().1[0].contents, Contents::Refunds);
+
+    let from_balance = file
+        .replace("退款状态", "退款状态,返还手续费")
+        .replace("SUCCESS", "SUCCESS,`0.02");
+    assert_eq!(read(from_balance).unwrap().1[0].contents, Contents::BalanceRefunds);
 }
 
 #[test]
@@ -60,18 +55,15 @@ fn an_order_search_has_only_paid_orders_and_may_be_incomplete() {
 }
 
 #[test]
-fn a_reversal_is_a_refund_and_a_failed_refund_is_not() {
+fn a_reversal_has_its_own_kind_and_a_failed_refund_no_row() {
     let refund = wechat(&[Trade::refund(1, 250)]).text();
     let payment = wechat(&[Trade::payment(1, 250)]).text();
 
     assert_eq!(
         brief(refund.replace("REFUND", "REVOKED").replace("R1", "0")),
-        ["W1 2 2.50 CNY"]
+        ["Reversal T1 2 2.50 CNY"]
     );
-    assert_eq!(
-        brief(payment.replace("SUCCESS", "REVOKED")),
-        ["2026-01-02T08:05/250/1 2 2.50 CNY"]
-    );
+    assert_eq!(brief(payment.replace("SUCCESS", "REVOKED")), ["Reversal T1 2 2.50 CNY"]);
     assert!(brief(refund.replace("PROCESSING", "FAIL")).is_empty());
 }
 
@@ -147,4 +139,27 @@ fn other_entries_of_an_archive_are_verified_or_reported() {
     assert!(beside(&overview().replace("22.40", "22.41")).contains("contradicts"));
     assert!(beside(&overview().replace("合计", "")).contains("incomplete"));
     assert!(beside("").contains("汇总\\u{1b}: the file is empty"));
+}
+
+#[test]
+fn the_summary_of_an_archive_shows_whether_a_part_is_missing() {
+    let [first, second, third] = trades().map(|trade| alipay(&[trade]).text());
+    let overview = overview();
+    let entries = [
+        ("业务明细_1.csv", &first),
+        ("业务明细_2.csv", &second),
+        ("业务明细_3.csv", &third),
+        ("业务明细(汇总).csv", &overview),
+    ];
+    let without = |index| {
+        let mut entries = entries.to_vec();
+        entries.remove(index);
+        zip(&entries)
+    };
+
+    assert_eq!(brief(zip(&entries)), brief(alipay(&trades()).text()));
+    assert_eq!(doubt(zip(&[("1.zip", zip(&entries)), ("2.zip", zip(&entries))])), "");
+    assert_rejected(without(1), "交易订单总笔数 is 2");
+    assert!(doubt(without(2)).contains("contradicts"));
+    assert!(doubt(without(3)).contains("one part"));
 }

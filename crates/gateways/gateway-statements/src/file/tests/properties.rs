@@ -4,11 +4,13 @@ use encoding_rs::GB18030;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
-use time::macros::{date, offset};
+use time::macros::{date, datetime, offset};
 
-use super::fixtures::{CUSTOMER, Sheet, TIME, Trade, alipay, gzip, trades, wechat, zip};
+use super::fixtures::{
+    CUSTOMER, Sheet, TIME, Trade, alipay, gzip, ledger, stripe, text_cell, trades, typed_cell, wechat, workbook, zip,
+};
 use super::read;
-use crate::{Contents, Period};
+use crate::{Contents, Period, Row, RowKind};
 
 type Gateway = (&'static str, fn(&[Trade]) -> Sheet);
 type Saver = fn(Sheet) -> String;
@@ -16,6 +18,19 @@ type Encoder = fn(&str) -> Vec<u8>;
 type Packer = fn(Vec<u8>) -> Vec<u8>;
 
 const GATEWAYS: &[Gateway] = &[("wechat", wechat), ("alipay", alipay)];
+
+/// Formats with totals.
+const BILLS: &[fn(&[Trade]) -> Sheet] = &[wechat, alipay, ledger];
+
+const CELLS: &[fn(&str) -> String] = &[text_cell, typed_cell];
+
+/// Ways to save a file whose free text is quoted.
+const QUOTING_SAVERS: &[Saver] = &[
+    |sheet| saved(&sheet, b',', str::to_owned),
+    |sheet| format!("January\n\n{}\n,,,\n", saved(&sheet, b',', converted)),
+    |sheet| saved(&sheet, b';', |cell| converted(cell).replace('.', ",")),
+    |sheet| saved(&sheet, b'\t', str::to_owned),
+];
 
 const SAVERS: &[Saver] = &[
     |sheet| sheet.text(),
@@ -71,9 +86,76 @@ proptest! {
     }
 
     #[test]
+    fn every_form_of_a_ledger_has_the_payments_and_refunds(
+        trades in any_trades(),
+        (save, encode, pack) in (select(SAVERS), select(ENCODERS), select(PACKERS)),
+    ) {
+        let text = save(ledger(&trades));
+        let (rows, summaries) = read(pack(encode(&text))).unwrap_or_else(|error| panic!("{error}\n{text}"));
+        let facts = |row: Row| {
+            (row.trade_no, row.transaction_id, row.at, row.amount, matches!(row.kind, RowKind::Refund { .. }))
+        };
+
+        let expected = trades.iter().map(|trade| facts(trade.row("alipay")));
+        prop_assert_eq!(Vec::from_iter(rows.into_iter().map(facts)), Vec::from_iter(expected), "{}", text);
+        prop_assert_eq!(&summaries[0].doubt, &None);
+    }
+
+    #[test]
+    fn every_form_of_an_export_has_the_charges(
+        trades in any_trades(),
+        (save, encode, pack) in (select(QUOTING_SAVERS), select(ENCODERS), select(PACKERS)),
+        cell in proptest::option::of(select(CELLS)),
+    ) {
+        let file = match cell {
+            Some(cell) => workbook(&[&stripe(&trades)], cell),
+            None => pack(encode(&save(stripe(&trades)))),
+        };
+        let rows = read(file).unwrap().0;
+
+        prop_assert_eq!(rows.len(), trades.len());
+        for (row, Trade { index, fen, is_refund, .. }) in rows.into_iter().zip(trades) {
+            let kind = RowKind::Payment {
+                other_numbers: vec![format!("ch_{index}")],
+                order_hints: Vec::new(),
+                refunded_minor: Some(fen * i64::from(is_refund)),
+            };
+            prop_assert_eq!((row.trade_no, row.amount.minor, row.kind), (format!("pi_{index}"), fen, kind));
+            prop_assert_eq!(row.at, datetime!(2026-01-02 8:05 UTC));
+        }
+    }
+
+    #[test]
+    fn a_workbook_gives_the_same_result_as_its_text(
+        trades in any_trades(),
+        (write, cell, pack) in (select(BILLS), select(CELLS), select(&PACKERS[..3])),
+        (was_opened, title_rows) in (any::<bool>(), 0..3_usize),
+    ) {
+        let text = write(&trades).text();
+        let mut sheet = if was_opened { opened(&write(&trades)) } else { write(&trades) };
+        sheet.0.splice(..0, [vec!["一月".to_owned()], Vec::new()].into_iter().take(title_rows));
+
+        let result = read(pack(workbook(&[&sheet], cell))).unwrap_or_else(|error| panic!("{error}\n{text}"));
+        prop_assert_eq!(result, read(text).unwrap());
+    }
+
+    #[test]
+    fn a_damaged_workbook_is_rejected_or_has_every_row(index: Index, byte: u8, is_cut: bool) {
+        let mut file = workbook(&[&wechat(&trades())], typed_cell);
+        let expected = read(&file).unwrap().0;
+        let position = index.index(file.len());
+        file[position] = byte;
+        file.truncate(if is_cut { position } else { file.len() });
+
+        if let Ok((rows, _)) = read(file) {
+            prop_assert_eq!(rows, expected);
+        }
+    }
+
+    #[test]
     fn a_truncated_file_is_rejected_or_has_every_row(
         trades in any_trades(),
-        (_, write) in select(GATEWAYS),
+        write in select(BILLS),
         (save, encode, pack) in (select(SAVERS), select(ENCODERS), select(PACKERS)),
         cut: Index,
     ) {

@@ -3,22 +3,12 @@
 use std::cell::Cell;
 use std::io;
 
+use super::assert_rejected;
 use super::fixtures::{CUSTOMER, TIME, alipay, gzip, overview, trades, wechat, zip};
-use super::read;
 use crate::file::limits::{ENTRIES_MAX, LINE_BYTES_MAX};
 use crate::file::metered::Metered;
 use crate::file::unpack;
 use crate::{FILE_BYTES_MAX, FileError};
-
-#[track_caller]
-fn assert_rejected(file: impl AsRef<[u8]>, cause: &str) {
-    let message = read(file).expect_err(cause).to_string();
-
-    assert!(
-        message.contains(cause) && !message.contains(CUSTOMER),
-        "expected {cause}: {message}"
-    );
-}
 
 /// Returns an archive with one changed byte in its directory entry.
 fn patched_archive(offset: usize, byte: u8) -> Vec<u8> {
@@ -40,7 +30,20 @@ fn other_kinds_of_files_are_named() {
             "day without a statement",
         ),
         (r#"{"code":"SIGN_ERROR"}"#, "error response"),
-        ("id,Created date (UTC),Amount,Currency", "--since"),
+        (
+            "id,Created date (UTC),Amount,Currency",
+            "lacks the column PaymentIntent ID",
+        ),
+        (
+            "balance_transaction_id,created_utc,gross,payment_intent_id",
+            "balance report",
+        ),
+        ("id,Amount,Created (UTC),Available On (UTC)", "balance report"),
+        ("交易时间,微信订单号,标价币种,订单金额(标价币种)", "cross-border"),
+        (
+            "Time,App,Merchant,Vendor order number(out_transaction_id)",
+            "cross-border",
+        ),
         ("记账时间,微信支付业务单号,资金流水单号,业务名称", "fund-flow"),
         ("交易时间,交易类型,交易对方,收/支", "personal wallet"),
         ("????,????ID,???", "encoding"),
@@ -149,7 +152,7 @@ fn sizes_are_limited() {
     let mut sparse = tempfile::tempfile().unwrap();
     sparse.set_len(FILE_BYTES_MAX + 1).unwrap();
     assert!(matches!(
-        unpack::read(&mut sparse, &mut |_| Ok(())),
+        unpack::read(&mut sparse, "", &mut |_| Ok(())),
         Err(FileError::TooLarge)
     ));
 

@@ -6,6 +6,7 @@ mod queries;
 mod reread;
 
 use futures_util::future::join_all;
+use support::both;
 
 use self::later_refunds::LaterRefunds;
 use self::queries::Queries;
@@ -13,6 +14,7 @@ use super::coverage::Coverage;
 use super::group::Group;
 use super::request::{Progress, Reconciliation};
 use super::rules;
+use super::timing::Timing;
 use crate::error::ReconcileError;
 use crate::report::{Gap, GapKind, Item, ItemKind};
 
@@ -75,7 +77,11 @@ impl<'a> Checks<'a> {
     }
 
     /// Returns each group with the items that remain after the checks.
-    pub(super) async fn run(&mut self, mut groups: Vec<Group>) -> Result<Vec<(Group, Vec<Item>)>, ReconcileError> {
+    pub(super) async fn run(
+        &mut self,
+        mut groups: Vec<Group>,
+        timing: &Timing,
+    ) -> Result<Vec<(Group, Vec<Item>)>, ReconcileError> {
         reread::handling(self.request.records, &mut groups).await?;
         self.query(&mut groups).await?;
 
@@ -85,7 +91,11 @@ impl<'a> Checks<'a> {
 
         let mut judged = Vec::new();
         for group in groups {
-            let items = rules::judge(&group, self.coverage);
+            let mut items = rules::judge(&group, self.coverage);
+            for item in &mut items {
+                timing.review(item, &group, self.coverage);
+            }
+
             let is_new = |item: &&Item| {
                 item.kind != ItemKind::UnknownPayment && item.handling.is_none() && self.has_account(&item.gateway)
             };
@@ -131,17 +141,17 @@ impl<'a> Checks<'a> {
     pub(super) fn into_gaps(self) -> Vec<Gap> {
         let mut gaps = self.queries.into_gaps();
 
-        if self.skipped_precautions > 0 {
-            let reason = format!(
-                "paid orders with a further trade that these statements do not cover: {}",
-                self.skipped_precautions
+        if let count @ 1.. = self.skipped_precautions {
+            let reason = both!(
+                "paid orders with a further trade that these statements do not cover: {count}",
+                "另有交易不在这些账单范围内的已付款订单：{count} 个",
             );
             gaps.push(Gap::new(GapKind::OutOfScope, reason));
         }
-        if self.skipped_groups > 0 {
-            let reason = format!(
-                "trades that were not queried, because at least {QUERIED_ITEMS_MAX} other rows need attention: {}",
-                self.skipped_groups
+        if let count @ 1.. = self.skipped_groups {
+            let reason = both!(
+                "trades that were not queried, because at least {QUERIED_ITEMS_MAX} other rows need attention: {count}",
+                "因已有至少 {QUERIED_ITEMS_MAX} 条记录需要处理而未查询的交易：{count} 笔",
             );
             gaps.push(Gap::new(GapKind::Doubt, reason));
         }

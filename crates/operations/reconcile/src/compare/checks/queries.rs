@@ -8,6 +8,7 @@ use gateway_statements::{Row, RowKind};
 use order::TradeState;
 use parking_lot::Mutex;
 use shop_types::GatewayName;
+use support::both;
 
 use crate::compare::coverage::Coverage;
 use crate::compare::group::{Group, Payment, RefundEvidence, Source, trade_keys};
@@ -64,7 +65,9 @@ impl<'a> Queries<'a> {
         let failures = self.failures.into_inner().into_iter();
 
         failures
-            .map(|(gateway, (_, error))| Gap::new(GapKind::Failed, format!("a query failed: {error}")).at(&gateway))
+            .map(|(gateway, (_, error))| {
+                Gap::new(GapKind::Failed, both!("a query failed: {error}", "查询失败：{error}")).at(&gateway)
+            })
             .collect()
     }
 
@@ -170,6 +173,13 @@ impl<'a> Queries<'a> {
         }
 
         match &response {
+            Response::Revoked if is_known => {
+                let payments = group.payments.iter().map(|payment| &payment.row);
+                let reversed = payments.filter(|row| trade_keys(row).any(|other| other == key));
+
+                group.reversed.extend(reversed.map(|row| row.transaction_id.clone()));
+                group.unpaid_trades.insert((gateway.to_owned(), trade_no.to_owned()));
+            }
             _ if is_known => {}
             Response::Paid(_, report) => {
                 if let Some(row) = self.found_row(key, report) {
@@ -194,6 +204,7 @@ impl<'a> Queries<'a> {
             transaction_id: report.trade.transaction_id.clone()?,
             at: report.trade.paid_at.unwrap_or(self.coverage.now),
             amount: report.trade.amount.clone()?,
+            is_from_ledger: false,
             kind: RowKind::Payment {
                 other_numbers: report.other_ids.clone(),
                 order_hints: Vec::new(),
@@ -205,13 +216,14 @@ impl<'a> Queries<'a> {
 
 /// Returns gateway and number of the trades of a group's orders. At an unqueried gateway, only those with a row count.
 fn trades_to_query(group: &Group) -> BTreeSet<(String, String)> {
-    let paid_trades = group.paid_trades();
+    let mut listed_trades = group.paid_trades();
+    listed_trades.extend(group.reversed_trades());
 
     group
         .orders
         .iter()
         .flat_map(|order| &order.trades)
-        .filter(|trade| trade.is_queried || paid_trades.contains(&trade.key()))
+        .filter(|trade| trade.is_queried || listed_trades.contains(&trade.key()))
         .map(|trade| (trade.gateway.clone(), trade.trade_no.clone()))
         .collect()
 }

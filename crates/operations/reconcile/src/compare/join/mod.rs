@@ -29,7 +29,7 @@ pub(super) struct Join {
     members: Vec<Position>,
     sets: Sets,
     rows_by_trade: HashIndex,
-    /// For each row, whether it is a payment that no order has claimed.
+    /// For each row, whether it is a payment or its reversal that no order has claimed.
     lacks_order: Vec<bool>,
     payments_without_order: usize,
     orders_by_id: HashIndex,
@@ -66,7 +66,8 @@ impl Join {
         for key in trade_keys(&row) {
             self.rows_by_trade.insert(key, position);
         }
-        self.lacks_order.push(matches!(row.kind, RowKind::Payment { .. }));
+        self.lacks_order
+            .push(matches!(row.kind, RowKind::Payment { .. } | RowKind::Reversal));
 
         self.store(&Record::Row(row, account.map(str::to_owned)))
     }

@@ -6,7 +6,9 @@ mod orders;
 mod payments;
 mod refunds;
 
-pub(super) use self::orders::{Unlisted, unlisted_orders};
+use support::both;
+
+pub(super) use self::orders::{IN_ANOTHER_STATEMENT, Unlisted, unlisted_orders};
 pub(super) use self::refunds::is_unlisted;
 use super::coverage::{Coverage, Rows};
 use super::group::Group;
@@ -23,12 +25,16 @@ pub(super) fn judge(group: &Group, coverage: &Coverage) -> Vec<Item> {
         item.handling = handling_of(item, group);
 
         let doubt = match item.handling {
-            Some(Handling::InProgress) => "Overdue is still handling the payment",
-            _ if group.has_stale_order => "the order could not be read again",
+            Some(Handling::InProgress) => both!("Overdue is still handling the payment", "Overdue 仍在处理这笔付款"),
+            _ if group.has_stale_order => both!("the order could not be read again", "未能再次读取订单"),
+            _ if group.has_unclear_row && item.certainty != Certainty::Confirmed => both!(
+                "the statement has a row of an unknown type for this trade, which may be a payment or a refund",
+                "账单中这笔交易有一条类型未知的记录，可能是付款或退款",
+            ),
             _ => continue,
         };
         item.certainty = Certainty::NotVerified;
-        item.remark = Some(doubt.to_owned());
+        item.remark = Some(doubt);
     }
 
     items

@@ -13,7 +13,7 @@ type PaymentsByOrder<'a> = BTreeMap<&'a str, Vec<&'a Link<'a>>>;
 
 pub(super) fn judge(group: &Group, coverage: &Coverage) -> Vec<Item> {
     let mut links = group.links();
-    links.retain(|link| handling(group, link) != Some(Handling::Refunded));
+    links.retain(|link| handling(group, link) != Some(Handling::Refunded) && !group.is_reversed(&link.payment.row));
 
     // A payment that the shop has refunded may be a part whose goods were returned, or a surplus one.
     let adds_up_with_refunded = is_paid_in_parts(group, &links);

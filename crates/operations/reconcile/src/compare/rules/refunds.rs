@@ -1,6 +1,7 @@
 //! Finds refunds of Overdue's that the gateway lacks.
 
 use gateway_statements::Row;
+use support::both;
 
 use crate::compare::coverage::{Coverage, Rows};
 use crate::compare::group::{Group, OwnRefund, RefundEvidence, refund_no};
@@ -42,24 +43,33 @@ fn item(refund: &OwnRefund, coverage: &Coverage) -> Option<Item> {
         Some(RefundEvidence::Missing) => (Certainty::Confirmed, None),
         Some(RefundEvidence::Found) if must_be_listed => (
             Certainty::NotVerified,
-            Some("a query finds the refund, but the statement lacks it"),
+            Some(both!(
+                "a query finds the refund, but the statement lacks it",
+                "查询到了这笔退款，但账单中没有"
+            )),
         ),
         Some(RefundEvidence::Found | RefundEvidence::Replaced) => return None,
         Some(RefundEvidence::Unclear) => (
             Certainty::NotVerified,
-            Some("a query does not show whether all the money has gone back"),
+            Some(both!(
+                "a query does not show whether all the money has gone back",
+                "查询结果未显示是否已全额退回"
+            )),
         ),
         None if must_be_listed => (Certainty::Statement, None),
         None => (
             Certainty::NotVerified,
-            Some("it may be in the statement of another day"),
+            Some(both!(
+                "it may be in the statement of another day",
+                "可能在另一天的账单中"
+            )),
         ),
     };
 
     let subject = Subject::Refund(refund_no.clone());
     Some(Item {
         certainty,
-        remark: remark.map(str::to_owned),
+        remark,
         orders: refund.order.iter().cloned().collect(),
         ..Item::new(
             ItemKind::RefundMissing,

@@ -1,15 +1,18 @@
 //! Reads the statements from files or gateways into the join.
 
+mod empty_days;
 mod plan;
 
 use std::fs::File;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use gateway_statements::{Period, Row, RowSender, Summary};
+use gateway_statements::{Contents, Period, Row, RowSender, Summary};
+use support::both;
 use time::OffsetDateTime;
 use tokio::sync::mpsc;
 
+use self::empty_days::EmptyDays;
 pub(super) use self::plan::Plan;
 use super::coverage::{Coverage, Rows};
 use super::file_accounts::{FileAccounts, Owner, Owners};
@@ -37,10 +40,7 @@ pub(super) async fn read(
 
     match &request.statements {
         Statements::Files(paths, accounts) => {
-            for path in paths {
-                reader.read_file(path, accounts).await?;
-            }
-            reader.note_partial_contents();
+            reader.read_files(paths, accounts).await?;
         }
         Statements::Download { since, until } => {
             for account in request.accounts {
@@ -77,40 +77,65 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    async fn read_file(&mut self, path: &Path, accounts: &FileAccounts) -> Result<(), ReconcileError> {
-        let mut owners = Owners::new(path, accounts);
+    async fn read_files(&mut self, paths: &[PathBuf], accounts: &FileAccounts) -> Result<(), ReconcileError> {
+        let mut empty_days = EmptyDays::default();
+        let mut has_balance_refunds = false;
 
-        let source = |rows| async move { gateway_statements::read_file(File::open(path)?, rows).await };
+        for path in paths {
+            for summary in self.read_file(path, accounts).await? {
+                empty_days.observe(path, &summary);
+                has_balance_refunds |= summary.contents == Contents::BalanceRefunds;
+                self.add_file_summary(path, summary, accounts)?;
+            }
+        }
+
+        for (path, summary, gap) in empty_days.finish(accounts) {
+            self.add_gap(gap);
+            self.add_file_summary(&path, summary, accounts)?;
+        }
+
+        self.note_partial_contents(has_balance_refunds);
+        Ok(())
+    }
+
+    async fn read_file(&mut self, path: &Path, accounts: &FileAccounts) -> Result<Vec<Summary>, ReconcileError> {
+        let mut owners = Owners::new(path, accounts);
+        let name = path.to_string_lossy().into_owned();
+
+        let source = |rows| async move { gateway_statements::read_file(File::open(path)?, name, rows).await };
         let summaries = receive(source, |rows| self.add_file_rows(rows, &mut owners)).await?;
-        let summaries = summaries.map_err(|error| ReconcileError::File {
+
+        summaries.map_err(|error| ReconcileError::File {
             path: path.to_owned(),
             error,
-        })?;
+        })
+    }
 
-        if summaries.iter().all(|summary| summary.periods.is_empty()) {
-            let reason = format!("{} has no rows, and does not state its period", path.display());
-            self.add_gap(Gap::new(GapKind::OutOfScope, reason));
-        }
-        for mut summary in summaries
-            .into_iter()
-            .filter(|summary| summary.doubt.is_some() || !summary.periods.is_empty())
-        {
-            // A statement without rows names no merchant.
-            if summary.merchants.is_empty() {
-                summary.merchants.insert(None);
-            }
-
-            for merchant in &summary.merchants {
-                let owner = owners.of(&summary.gateway, *merchant)?;
-                if let Owner::Assumed(gateway) = owner {
-                    self.coverage.assumed.insert(gateway.clone(), path.to_owned());
-                }
-                for gateway in owner.gateways() {
-                    self.add_summary(gateway, &summary);
-                }
-            }
+    fn add_file_summary(
+        &mut self,
+        path: &Path,
+        mut summary: Summary,
+        accounts: &FileAccounts,
+    ) -> Result<(), ReconcileError> {
+        if summary.doubt.is_none() && summary.periods.is_empty() {
+            return Ok(());
         }
 
+        // A statement without rows names no merchant.
+        if summary.merchants.is_empty() {
+            summary.merchants.insert(None);
+        }
+
+        let mut owners = Owners::new(path, accounts);
+        for merchant in &summary.merchants {
+            let owner = owners.of(&summary.gateway, *merchant)?;
+            if let Owner::Assumed(gateway) = owner {
+                self.coverage.assumed.insert(gateway.clone(), path.to_owned());
+            }
+            for gateway in owner.gateways() {
+                self.add_summary(gateway, &summary);
+            }
+        }
         Ok(())
     }
 
@@ -128,11 +153,18 @@ impl Reader<'_> {
     }
 
     /// Adds a gap for each gateway whose files have only refunds for some time, since these cannot show a difference.
-    fn note_partial_contents(&mut self) {
+    fn note_partial_contents(&mut self, has_balance_refunds: bool) {
+        let reason = both!(
+            "a statement lists only refunds; add that of the payments",
+            "有账单只列出退款；请加入付款的账单",
+        );
+
+        if has_balance_refunds && self.coverage.span().is_none() {
+            self.add_gap(Gap::new(GapKind::Doubt, reason.clone()));
+        }
         for (gateway, periods) in self.coverage.periods() {
             if self.coverage.of(&gateway, Rows::Payments) != periods {
-                let reason = "a statement lists only refunds; add that of the payments";
-                self.add_gap(Gap::new(GapKind::Doubt, reason).at(&gateway));
+                self.add_gap(Gap::new(GapKind::Doubt, reason.clone()).at(&gateway));
             }
         }
     }
@@ -145,15 +177,19 @@ impl Reader<'_> {
     ) -> io::Result<()> {
         let name = account.name();
         let Some(schedule) = account.schedule() else {
-            self.add_gap(Gap::new(GapKind::OutOfScope, "this gateway has no statements").at(name));
+            let reason = both!("this gateway has no statements", "该支付网关不提供账单");
+            self.add_gap(Gap::new(GapKind::OutOfScope, reason).at(name));
             return Ok(());
         };
 
         let plan = Plan::new(schedule, since, until, self.request.now);
-        let gap = |kind, reason: &str, period| Gap::new(kind, reason).at(name).during(period);
+        let gap = |kind, reason, period| Gap::new(kind, reason).at(name).during(period);
 
         if let Some(period) = plan.expired {
-            let reason = "the statements are too old to download; export them from the merchant portal";
+            let reason = both!(
+                "the statements are too old to download; export them from the merchant portal",
+                "账单过旧，已无法下载；请从商户平台导出"
+            );
             self.add_gap(gap(GapKind::Expired, reason, period));
         }
 
@@ -161,22 +197,24 @@ impl Reader<'_> {
         for period in plan.periods {
             if failures == FAILURES_MAX {
                 self.coverage.distrust(account.gateway(), period);
-                self.add_gap(gap(
-                    GapKind::Failed,
+                let reason = both!(
                     "skipped, because the previous downloads failed",
-                    period,
-                ));
+                    "因之前的下载失败而跳过"
+                );
+                self.add_gap(gap(GapKind::Failed, reason, period));
                 continue;
             }
 
             match self.download(account, period).await? {
                 Some(StatementError::Gateway(_)) => failures += 1,
+                Some(StatementError::Limited(_)) => failures = FAILURES_MAX,
                 _ => failures = 0,
             }
         }
 
         if let Some(period) = plan.not_due {
-            self.add_gap(gap(GapKind::OutOfScope, "the statement is not due yet", period));
+            let reason = both!("the statement is not due yet", "尚未到出账单的时间");
+            self.add_gap(gap(GapKind::OutOfScope, reason, period));
         }
         Ok(())
     }
@@ -193,14 +231,9 @@ impl Reader<'_> {
         match &result {
             Ok(summary) => self.add_summary(account.gateway(), summary),
             Err(error) => {
-                let kind = match error {
-                    StatementError::NotReady => GapKind::NotReady,
-                    _ => GapKind::Failed,
-                };
-
                 self.join.discard_rows_since(checkpoint);
                 self.coverage.distrust(account.gateway(), period);
-                self.add_gap(Gap::new(kind, error.to_string()).at(name).during(period));
+                self.add_gap(failure_gap(error).at(name).during(period));
             }
         }
         Ok(result.err())
@@ -219,16 +252,22 @@ impl Reader<'_> {
         self.coverage.add(gateway, summary);
 
         if let Some(doubt) = &summary.doubt {
-            self.add_gap(Gap::new(GapKind::Doubt, doubt).at(gateway));
+            self.add_gap(Gap::new(GapKind::Doubt, doubt.clone()).at(gateway));
+        }
+        if let Some(limitation) = &summary.limitation {
+            self.add_gap(Gap::new(GapKind::OutOfScope, limitation.clone()).at(gateway));
         }
         if let (true, [period]) = (summary.is_assumed_empty, &summary.periods[..]) {
-            let reason = "the gateway has no statement, which is taken to mean that there were no trades";
+            let reason = both!(
+                "the gateway has no statement, which is taken to mean that there were no trades",
+                "支付网关没有账单，视为没有交易"
+            );
             self.add_gap(Gap::new(GapKind::OutOfScope, reason).at(gateway).during(*period));
         }
-        if summary.pending_payments > 0 {
-            let reason = format!(
-                "payments that have not succeeded or failed yet: {}",
-                summary.pending_payments
+        if let count @ 1.. = summary.pending_payments {
+            let reason = both!(
+                "payments that have not succeeded or failed yet: {count}",
+                "尚无结果的付款：{count} 笔"
             );
             self.gaps.push(Gap {
                 period: summary.periods.first().copied(),
@@ -237,16 +276,32 @@ impl Reader<'_> {
         }
     }
 
-    /// Adds a gap, or extends the previous one if it has the same cause.
+    /// Adds a new gap, or extends the previous one if it has the same cause.
     fn add_gap(&mut self, gap: Gap) {
+        if self.gaps.contains(&gap) {
+            return;
+        }
+
         let has_same_cause =
             |last: &&mut Gap| (last.kind, &last.gateway, &last.reason) == (gap.kind, &gap.gateway, &gap.reason);
         let previous = self.gaps.last_mut().filter(has_same_cause);
 
         match (previous.map(|last| &mut last.period), gap.period) {
             (Some(Some(previous)), Some(next)) if previous.until == next.since => previous.until = next.until,
-            (Some(None), None) => {}
             _ => self.gaps.push(gap),
+        }
+    }
+}
+
+fn failure_gap(error: &StatementError) -> Gap {
+    match error {
+        StatementError::NotReady => Gap::new(GapKind::NotReady, both!("{error}", "账单尚未生成")),
+        StatementError::Limited(code) => Gap::new(
+            GapKind::Failed,
+            both!("{error}", "支付网关限制了账单请求的频率（{code}）；请几分钟后重试"),
+        ),
+        StatementError::Invalid(_) | StatementError::Gateway(_) => {
+            Gap::new(GapKind::Failed, both!("{error}", "下载失败：{error}"))
         }
     }
 }

@@ -2,4 +2,6 @@
 
 mod differences;
 mod evidence;
+mod formats;
+mod timing;
 mod world;

@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use async_trait::async_trait;
 use gateway_clients::{GatewayError, Refund, RefundRequest, RefundState, TradeReport};
-use gateway_statements::{Contents, Period, Row, RowKind, RowSender, Schedule, Summary};
+use gateway_statements::{Period, Row, RowKind, RowSender, Schedule, Summary};
 use order::{Money, Trade, TradeState};
+use support::bilingual::Bilingual;
 use time::macros::{datetime, offset};
 use time::{Duration, OffsetDateTime};
 
@@ -70,6 +71,7 @@ impl World {
             state,
             amount: yuan(100),
             created_at: Some(time(minute)),
+            paid_at: None,
             payable: Some(Period {
                 since: time(minute),
                 until: time(minute + 30),
@@ -88,6 +90,7 @@ impl World {
             transaction_id: format!("T{trade_no}"),
             at: time(minute),
             amount: yuan(minor),
+            is_from_ledger: false,
             kind: RowKind::Payment {
                 other_numbers: Vec::new(),
                 order_hints: Vec::new(),
@@ -208,20 +211,15 @@ impl Account for World {
 
         match &self.statement_error {
             Some(error) if period.since == time(0) => Err(error.clone()),
-            _ => Ok(Summary {
-                gateway: "wechat".to_owned(),
-                merchants: [].into(),
-                periods: vec![period],
-                contents: Contents::All,
-                pending_payments: 0,
-                is_assumed_empty: false,
-                doubt: None,
-            }),
+            _ => Ok(Summary::new("wechat", vec![period])),
         }
     }
 
     async fn trade(&self, trade_no: &str) -> Result<TradeReport, GatewayError> {
         let rows = self.query(trade_no)?;
+        if rows.iter().any(|row| row.kind == RowKind::Reversal) {
+            return Ok(Trade::in_state(TradeState::Revoked).into());
+        }
         let Some(payment) = rows.iter().find(|row| refund_no(row).is_none()) else {
             return Ok(Trade::in_state(TradeState::NotFound).into());
         };
@@ -282,7 +280,7 @@ impl OrderSource for World {
         Ok(self.later_orders.as_ref().unwrap_or(&self.orders).clone())
     }
 
-    async fn omissions(&self, _period: Period) -> Result<Vec<String>, ReconcileError> {
+    async fn omissions(&self, _period: Period) -> Result<Vec<Bilingual>, ReconcileError> {
         Ok(Vec::new())
     }
 }
