@@ -27,7 +27,7 @@ pub struct Summary {
     pub is_assumed_empty: bool,
     /// Reason why the statement may be incomplete although its rows are valid, such as a format without totals.
     pub doubt: Option<Bilingual>,
-    /// Facts that the format cannot show.
+    /// Facts that the format cannot show, and parts of a file that were left out.
     pub limitation: Option<Bilingual>,
 }
 

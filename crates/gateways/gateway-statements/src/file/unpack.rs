@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::io::{self, BufReader, Read, Seek, SeekFrom};
 
 use flate2::read::MultiGzDecoder;
+use support::bilingual::Bilingual;
 use support::both;
 use zip::ZipArchive;
 use zip::result::ZipError;
@@ -36,6 +37,7 @@ pub(super) fn read(file: &mut dyn Input, name: &str, sink: Sink<'_>) -> Result<V
         exports: Vec::new(),
         has_fund_flow: false,
         unread: None,
+        unread_sheet: None,
     };
     let origin = Origin {
         name,
@@ -81,6 +83,8 @@ struct Unpacker<'a> {
     has_fund_flow: bool,
     /// First entry that may be a statement in an unsupported form.
     unread: Option<FileError>,
+    /// First sheet that is not a statement. It is no reason for doubt, because people add notes and pivot tables.
+    unread_sheet: Option<FileError>,
 }
 
 impl Unpacker<'_> {
@@ -178,7 +182,12 @@ impl Unpacker<'_> {
         if !is_unsupported {
             return Err(error);
         }
-        self.unread.get_or_insert(error);
+        let first = if origin.is_sheet {
+            &mut self.unread_sheet
+        } else {
+            &mut self.unread
+        };
+        first.get_or_insert(error);
         Ok(())
     }
 
@@ -216,7 +225,10 @@ impl Unpacker<'_> {
             } else {
                 unsupported::ONLY_TOTALS
             };
-            return Err(self.unread.unwrap_or(FileError::Unsupported(reason)));
+            return Err(self
+                .unread
+                .or(self.unread_sheet)
+                .unwrap_or(FileError::Unsupported(reason)));
         }
 
         for overview in &self.overviews {
@@ -225,8 +237,12 @@ impl Unpacker<'_> {
         let mut summaries = Vec::from_iter(self.bills.into_iter().map(Bill::into_summary).chain(self.exports));
 
         if let Some(error) = self.unread {
-            let skipped = both!("an entry or sheet was skipped: ", "已跳过一个文件或工作表：");
+            let skipped = both!("an entry of the archive was skipped: ", "已跳过压缩包中的一个文件：");
             summaries[0].add_doubt(skipped + error.message());
+        }
+        if let Some(error) = self.unread_sheet {
+            let skipped = both!("a sheet was skipped: ", "已跳过一个工作表：") + error.message();
+            summaries[0].limitation = Bilingual::clauses(summaries[0].limitation.take().into_iter().chain([skipped]));
         }
         Ok(summaries)
     }

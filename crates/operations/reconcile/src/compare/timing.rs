@@ -49,7 +49,7 @@ impl Timing {
 
         // A late payment is the usual reason why its order is not paid, and says nothing about the zone.
         let steps = match order.state {
-            _ if steps < 0 || !lateness.is_positive() => steps.min(0),
+            _ if steps < 0 || lateness <= CLOCK_MARGIN => steps.min(0),
             OrderState::Paid => steps,
             OrderState::Unpaid | OrderState::Cancelled | OrderState::Unclassified => return,
         };

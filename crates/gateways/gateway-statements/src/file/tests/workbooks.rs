@@ -46,8 +46,10 @@ fn each_sheet_is_read_or_reported() {
     let sheets = [&wechat(&trades()), &Sheet::default(), &alipay(&trades()), &notes];
 
     assert_eq!(read(workbook(&sheets[..3], text_cell)).unwrap().0.len(), 6);
-    assert_eq!(doubt(workbook(&sheets[..3], text_cell)), "");
-    assert!(doubt(workbook(&sheets, text_cell)).contains("skipped: Sheet3"));
+    assert_eq!(doubt(workbook(&sheets, text_cell)), "");
+
+    let limitation = read(workbook(&sheets, text_cell)).unwrap().1.remove(0).limitation;
+    assert!(limitation.unwrap().english().contains("skipped: Sheet3"));
     assert_rejected(workbook(&sheets[1..2], text_cell), "empty");
 }
 

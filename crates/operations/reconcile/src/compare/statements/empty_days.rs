@@ -56,12 +56,12 @@ impl EmptyDays {
             };
 
             summary.periods.extend(summary.named_period);
-            summary.doubt = (summary.named_period.is_some() && !trusts_names).then(|| {
-                both!(
+            if summary.named_period.is_some() && !trusts_names {
+                summary.doubt.get_or_insert(both!(
                     "the other files do not confirm that the date in a name is that of the statement",
                     "无法从其他文件确认文件名中的日期就是账单日期",
-                )
-            });
+                ));
+            }
             (path, summary, Gap::new(GapKind::OutOfScope, reason))
         })
     }
