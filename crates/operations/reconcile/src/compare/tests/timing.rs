@@ -50,6 +50,7 @@ async fn only_a_consistent_offset_is_named_as_a_wrong_time_zone() {
             Some("3 of 4 matched payments follow their orders by about 8 h"),
         ),
         (Paid, &[-479, -478, 1, 2, 3], None),
+        (Paid, &[-479, -478, -200, 1, 500], None),
         (Paid, &[-2, 1, 29, 35], None),
         (Paid, &[70, 200, 481], None),
         (Cancelled, &[481, 482, 483], None),
