@@ -1,6 +1,6 @@
 //! WeChat Pay's bill of a day without trades does not state that day, so only the name of its file can.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use gateway_statements::{Contents, Summary};
@@ -15,8 +15,8 @@ pub(super) struct EmptyDays {
     statements: Vec<(PathBuf, Summary)>,
     /// Merchant numbers in the other statements.
     merchants: BTreeSet<u64>,
-    has_right_name: bool,
-    has_wrong_name: bool,
+    /// For each gateway whose other files have dates in their names, whether all of those are right.
+    has_right_names: BTreeMap<String, bool>,
 }
 
 impl EmptyDays {
@@ -27,14 +27,16 @@ impl EmptyDays {
         match (&summary.periods[..], summary.named_period) {
             _ if summary.contents == Contents::BalanceRefunds => {}
             ([], _) => self.statements.push((path.to_owned(), summary.clone())),
-            ([period], Some(named)) if named.encloses(*period) => self.has_right_name = true,
-            (_, named) => self.has_wrong_name |= named.is_some(),
+            (periods, Some(named)) => {
+                let is_right = periods.iter().all(|period| named.encloses(*period));
+                *self.has_right_names.entry(summary.gateway.clone()).or_insert(true) &= is_right;
+            }
+            (_, None) => {}
         }
     }
 
     /// Returns the files with their statements, which now have the days of their names, and a gap for each.
     pub(super) fn finish(self, accounts: &FileAccounts) -> impl Iterator<Item = (PathBuf, Summary, Gap)> {
-        let trusts_names = self.has_right_name && !self.has_wrong_name;
         let merchant = self.merchants.first().copied().filter(|_| self.merchants.len() == 1);
 
         self.statements.into_iter().map(move |(path, mut summary)| {
@@ -56,7 +58,7 @@ impl EmptyDays {
             };
 
             summary.periods.extend(summary.named_period);
-            if summary.named_period.is_some() && !trusts_names {
+            if summary.named_period.is_some() && self.has_right_names.get(&summary.gateway) != Some(&true) {
                 summary.doubt.get_or_insert(both!(
                     "the other files do not confirm that the date in a name is that of the statement",
                     "无法从其他文件确认文件名中的日期就是账单日期",
