@@ -159,6 +159,9 @@ grant insert on order_log to overdue_console;
 grant update (due_at) on timers to overdue_console;
 grant insert, update on processes, process_minutes, minute_totals, probes, operator_actions, checks to overdue_console;
 grant delete on processes to overdue_console;
+-- "Check now" queries the gateway and stores a payment that it finds. A worker then records it.
+grant insert, update on order_checks to overdue_console;
+grant update (order_id, decide_by) on received_payments to overdue_console;
 
 -- Daily reconciliation: the sweep stores its results, and operators dismiss unknown payments. Assigning one needs the console's role.
 grant select, insert, update, delete on statement_days to overdue_worker;

@@ -1,8 +1,16 @@
 // Optional features of the pages: automatic refresh, and times in the reader's time zone.
 "use strict";
 
+// A refresh renews the tokens of the forms, so the second click of a double click would count as a new submission.
+let isSubmitting = false;
+document.addEventListener("submit", () => {
+  isSubmitting = true;
+  setTimeout(() => (isSubmitting = false), 30_000);
+});
+
 // The page is not refreshed while it is hidden, or while the user is about to press a button in it.
 const isBusy = () => {
+  if (isSubmitting) return true;
   const live = document.getElementById("live");
   return live !== null && live.querySelector("input:focus, select:focus, button:focus, .button:focus, button:hover, .button:hover") !== null;
 };

@@ -1,6 +1,6 @@
 //! Functions for `attention_item.html` and `attention_actions.html`, which several pages include.
 
-use helpdesk::{AttentionAction, AttentionItem, AttentionSubject, park_reason_name};
+use helpdesk::{AttentionItem, AttentionSubject, park_reason_name};
 
 use crate::format::{encode, money, plain};
 use crate::layout::Layout;
@@ -61,19 +61,5 @@ impl Layout {
             fields.push(("trade_no", payment.trade_no.clone()));
         }
         fields
-    }
-
-    pub(crate) fn attention_button(&self, action: &AttentionAction) -> &'static str {
-        let texts = self.attention_texts();
-
-        match action {
-            AttentionAction::Check => texts.check(),
-            AttentionAction::Accept => texts.accept(),
-            AttentionAction::Return => texts.refund(),
-            AttentionAction::Retry => texts.retry(),
-            AttentionAction::Resolve => texts.resolve(),
-            AttentionAction::Assign => texts.assign(),
-            AttentionAction::Dismiss => texts.dismiss(),
-        }
     }
 }

@@ -43,8 +43,8 @@ pub struct Context {
     pub deadlines: Deadlines,
     /// Accepts and returns payments.
     pub decisions: Decisions,
-    /// Queries the gateway when an operator checks an order. With `None`, the order is passed to a worker.
-    pub checker: Option<OrderChecker>,
+    /// True if [`CheckRunner::order_checker`] can query a gateway.
+    pub has_gateways: bool,
     /// Name of the shop's own service or database, if the orders are stored there.
     pub shop: Option<String>,
     /// Service of the shop, if it has the orders. It lists the pending ones.
@@ -78,6 +78,9 @@ pub trait CheckRunner: Send + Sync {
 
     /// Returns the report of `overdue watch`, or `None` if the deployment has never watched.
     async fn watch(&self) -> Result<Option<dry_run::Report>, String>;
+
+    /// Returns a checker that only queries, for a process that settles no orders.
+    async fn order_checker(&self) -> Result<OrderChecker, String>;
 }
 
 /// Extractor of the [`Console`], for handlers.
@@ -128,6 +131,11 @@ impl Console {
     /// Returns a handle to the database, for the tables of `store`.
     pub(crate) fn client(&self) -> Client {
         self.context.client.clone()
+    }
+
+    /// Returns true if this process can query the gateway about an order.
+    pub(crate) fn can_query(&self) -> bool {
+        self.context.deadlines.checker.is_some() || self.context.has_gateways
     }
 
     /// Returns true if the orders are stored in the shop's own service or database.

@@ -76,8 +76,7 @@ async fn order_label(console: &Console, row: &ActionRow) -> Option<String> {
         _ => return None,
     };
 
-    let number = console.context.helpdesk.numbers(&[&id]).await.remove(&id);
-    Some(number.unwrap_or(id))
+    Some(console.context.helpdesk.label(&id).await)
 }
 
 /// Returns the CSS class for the state of an action.

@@ -70,6 +70,7 @@ pub fn router(context: Context) -> Router {
         .route("/console/parked/{id}", get(parked::message::show))
         .route("/console/refunds", get(refunds::show))
         .route("/console/refunds/confirm", get(refunds::show).post(confirm_action))
+        .route("/console/confirm", get(home::show).post(confirm_action))
         .route("/console/gateways", get(gateways::show))
         .route("/console/processes", get(processes::show))
         .route("/console/timers", get(timers::show))

@@ -6,6 +6,7 @@ use support::finding::Finding;
 use support::format::number;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
+use uuid::Uuid;
 
 use crate::asset;
 use crate::format::{duration_in, money, order_path, plain};
@@ -20,6 +21,11 @@ impl Layout {
 
     pub(crate) fn link(&self, path: &str) -> String {
         self.request.link(path)
+    }
+
+    /// Returns the URL to which the form of an action is posted. Its token makes a repeated submission harmless.
+    pub(crate) fn action(&self, slug: &str) -> String {
+        self.link(&format!("/console/act/{slug}?once={}", Uuid::now_v7().simple()))
     }
 
     /// Returns the link to a style sheet, a script or the icon.

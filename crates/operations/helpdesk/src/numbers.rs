@@ -12,6 +12,11 @@ use crate::helpdesk::{Helpdesk, ShopAccess};
 const NUMBERS_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Helpdesk {
+    /// Returns the number of an order, or else its ID.
+    pub async fn label(&self, id: &str) -> String {
+        self.numbers(&[id]).await.remove(id).unwrap_or_else(|| id.to_owned())
+    }
+
     /// Returns the numbers of these orders by their IDs. The result is empty if the shop file has no `number`, or if
     /// the shop does not respond in time.
     pub async fn numbers(&self, ids: &[&str]) -> HashMap<String, String> {

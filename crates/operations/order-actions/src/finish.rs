@@ -47,12 +47,17 @@ impl Deadlines {
         by: Actor,
         wait: Duration,
     ) -> Result<Vec<TradeWarning>, ChangeError> {
-        let warning = self.joint_warning(id, TradeWarning::ClosesTogether).await?;
+        let warning = self.close_warning(id).await?;
 
         if let Some(checker) = &self.checker {
             checker.passive().settle_if_due(id, Some(by), wait).await;
         }
         Ok(Vec::from_iter(warning))
+    }
+
+    /// Returns a warning if closing the order concerns other orders.
+    pub async fn close_warning(&self, id: &OrderId) -> Result<Option<TradeWarning>, ChangeError> {
+        self.joint_warning(id, TradeWarning::ClosesTogether).await
     }
 
     /// Returns a warning if other pending orders share a trade with this one. Only a shop file's orders also share

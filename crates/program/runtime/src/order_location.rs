@@ -17,10 +17,12 @@ use settings::failure::Failure;
 use settings::{DatabaseSettings, ShopSettings};
 use shop_orders::{OrderBackend, RemoteStore, ShopHooks, ShopService, ShopServiceSettings, TableBackend};
 use signed_http::Environment;
+use store::orders::order_checks::OrderChecks;
 use store::orders::remote::RemoteOrderTable;
 use store::orders::{OrderStore, PostgresStore};
 use store::registered_services::ServiceKind;
-use worker::Gateways;
+use tokio_util::sync::CancellationToken;
+use worker::{Gateways, OrderChecker, PassiveClose, SharedStore};
 
 use crate::servers;
 
@@ -71,6 +73,15 @@ impl OrderLocation {
     /// Returns read-only access to the orders.
     pub fn reader(&self, client: &Client) -> OrderReader {
         OrderReader::new(client, self.remote(client))
+    }
+
+    /// Returns a checker with an order store of its own. `stop` ends the closes that continue in the background.
+    pub fn checker(&self, client: &Client, gateways: &Gateways, stop: CancellationToken) -> OrderChecker {
+        let store = SharedStore::new(self.store(client));
+        let passive = PassiveClose::new(&store, gateways, stop);
+        let preview = Arc::new(self.reader(client));
+
+        OrderChecker::new(&passive, &store, gateways, preview, OrderChecks::new(client.clone()))
     }
 
     /// Returns the orders for a reconciliation, with the trades that Overdue has recorded.

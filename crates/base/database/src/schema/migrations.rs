@@ -15,7 +15,7 @@ pub(super) const FILES: &[(&str, &str)] = sql_files! { "migrations":
     "0032_pruning" "0033_console_history" "0034_shop_sightings" "0035_replaced_orders" "0036_received_payments"
     "0037_stored_mode" "0038_payments_under_way" "0039_unclassified_orders" "0040_refund_holds"
     "0041_delayed_loops" "0042_early_queries" "0043_hook_calls" "0044_reconciliation" "0045_helpdesk"
-    "0046_operation" "0047_groups" "0048_shop_exceptions" "0049_named_accounts"
+    "0046_operation" "0047_groups" "0048_shop_exceptions" "0049_named_accounts" "0050_submissions"
 };
 
 /// Table that records the applied migrations. It is Overdue's own, because a shop may also use sqlx in the same

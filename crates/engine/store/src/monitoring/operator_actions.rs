@@ -74,8 +74,8 @@ pub enum ActionEnd {
 pub enum ActionStart {
     /// The action started under this ID.
     Started(i64),
-    /// The action did not start, because only one may run at a time and one is running under this ID.
-    AlreadyRunning(i64),
+    /// The action did not start, because the one with this ID has the same submission, or runs and excludes others.
+    Repeated(i64),
 }
 
 /// Time without an update after which a running action counts as abandoned: its process died, or could not record the
@@ -102,14 +102,22 @@ impl OperatorActions {
     }
 
     /// Records that an action starts. The actions `doctor.run` and `audit.run` may each run only once at a time in the
-    /// whole deployment, so a second one does not start. `result` stays in the row if no end is recorded.
+    /// whole deployment, and so may each `submission`. `result` stays in the row if no end is recorded.
     ///
     /// # Errors
     /// [`StoreError`] if the action cannot be recorded. It must not start then.
-    pub async fn begin(&self, action: &NewAction, result: &Value) -> Result<ActionStart, StoreError> {
+    pub async fn begin(
+        &self,
+        action: &NewAction,
+        submission: Option<&[u8]>,
+        result: &Value,
+    ) -> Result<ActionStart, StoreError> {
         loop {
-            if let Some(id) = self.insert(action, "begun", None, result).await? {
+            if let Some(id) = self.insert(action, "begun", None, submission, result).await? {
                 return Ok(ActionStart::Started(id));
+            }
+            if let Some(row) = self.rows("where submission = $1", &[&submission]).await?.pop() {
+                return Ok(ActionStart::Repeated(row.id));
             }
 
             // The same action is already stored as running. If that run was abandoned, or ends at this moment, the
@@ -117,22 +125,25 @@ impl OperatorActions {
             self.fail_abandoned(Some(&action.action), ACTION_DEAD_AFTER).await?;
             let condition = "where state = 'begun' and action = $1 order by id desc limit 1";
             if let Some(row) = self.rows(condition, &[&action.action]).await?.pop() {
-                return Ok(ActionStart::AlreadyRunning(row.id));
+                return Ok(ActionStart::Repeated(row.id));
             }
         }
     }
 
     /// Records that an action was denied.
     pub async fn record_denied(&self, action: &NewAction, reason: &str, result: &Value) -> Result<(), StoreError> {
-        self.insert(action, "refused", Some(reason), result).await.map(drop)
+        self.insert(action, "refused", Some(reason), None, result)
+            .await
+            .map(drop)
     }
 
-    /// Inserts an action and returns its ID, or `None` if only one may run at a time and one is running.
+    /// Inserts an action and returns its ID, or `None` if it repeats another one.
     async fn insert(
         &self,
         action: &NewAction,
         state: &str,
         after: Option<&str>,
+        submission: Option<&[u8]>,
         result: &Value,
     ) -> Result<Option<i64>, StoreError> {
         let NewAction {
@@ -147,14 +158,25 @@ impl OperatorActions {
         } = action;
         let result = result.to_string();
         let values: Arguments<'_> = &[
-            operator, role, address, action, subject, note, before, total, &state, &after, &result,
+            operator,
+            role,
+            address,
+            action,
+            subject,
+            note,
+            before,
+            total,
+            &state,
+            &after,
+            &result,
+            &submission,
         ];
 
         let insert = "
             insert into operator_actions
-                (operator, role, address, action, subject, note, before, total, state, after, result)
-            values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11::text::jsonb)
-            on conflict (action) where state = 'begun' and action in ('doctor.run', 'audit.run') do nothing
+                (operator, role, address, action, subject, note, before, total, state, after, result, submission)
+            values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11::text::jsonb, $12)
+            on conflict do nothing
             returning id";
 
         let row = self.client.query(insert, values).await?.pop();

@@ -38,6 +38,8 @@ pub struct OrderChecker {
     preview: Arc<dyn OrderPreview>,
     checks: OrderChecks,
     query_permits: Arc<Semaphore>,
+    /// False if workers must sync and settle the orders.
+    settles: bool,
 }
 
 /// An order as a check has read it.
@@ -77,7 +79,15 @@ impl OrderChecker {
             preview,
             checks,
             query_permits: Arc::new(Semaphore::new(QUERIES_MAX)),
+            settles: true,
         }
+    }
+
+    /// Returns a checker that changes no order, for a process without the privileges. It stores the payments that it
+    /// finds, and a worker records them.
+    #[must_use]
+    pub fn without_settling(self) -> Self {
+        Self { settles: false, ..self }
     }
 
     /// Checks an order. Waits at most `wait` for gateways and for the close, which then continue in the background.
@@ -212,6 +222,8 @@ impl OrderChecker {
             (self.preview.preview(id).await?, Some(ReadOnly::DryRun))
         } else if let Some(reply) = self.preview.preview_if_old(id).await? {
             (reply, Some(ReadOnly::OldOrder))
+        } else if !self.settles {
+            (self.preview.preview(id).await?, None)
         } else {
             (self.store.inner.sync(std::slice::from_ref(id), None).await?, None)
         };
@@ -298,7 +310,7 @@ impl OrderChecker {
             .record_payment(id, order.facts.deadline, claim, payment)
             .await?;
 
-        if time_left == Some(Duration::ZERO) {
+        if self.settles && time_left == Some(Duration::ZERO) {
             self.passive.record_found_payment(id, until - Instant::now()).await;
         } else if payment == CheckedPayment::Unpaid {
             self.close_if_due(reading, until).await;
@@ -307,7 +319,7 @@ impl OrderChecker {
     }
 
     async fn close_if_due(&self, reading: &Reading, until: Instant) {
-        if reading.read_only.is_none() && reading.is_overdue() && !reading.order.is_paused {
+        if self.settles && reading.read_only.is_none() && reading.is_overdue() && !reading.order.is_paused {
             self.passive
                 .settle_if_due(&reading.id, None, until - Instant::now())
                 .await;

@@ -1,11 +1,12 @@
 //! Runs the action of a submitted form, and records it in `operator_actions` before it starts and when it has ended.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use helpdesk::{Action, ActionResult};
 use order::Operator;
+use sha2::{Digest as _, Sha256};
 use store::monitoring::{ActionEnd, ActionStart, NewAction, OperatorActions};
 use support::retry::Policy;
 use tokio::time::{interval, timeout};
@@ -50,6 +51,10 @@ const NOTE_CHARACTERS_MAX: usize = 1_000;
 /// Maximum time for which a response waits for an action that runs in the background.
 const RESPONSE_DELAY_MAX: Duration = Duration::from_secs(1);
 
+/// Maximum time for which a repeated submission waits for the result of the first, and the pause between its queries.
+const REPEAT_WAIT_MAX: Duration = Duration::from_secs(15);
+const REPEAT_POLL_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Interval at which the progress of a background action is stored.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -71,12 +76,14 @@ impl ActionRequest {
         }
     }
 
+    /// Returns the note of the operator. The actions on an order also accept it under the name `why`.
+    pub(super) fn note(&self) -> Option<&str> {
+        self.form.optional("note").or(self.form.optional("why"))
+    }
+
     /// Builds the row for `operator_actions`, which `execute` or `execute_in_background` stores before the action runs.
     pub(super) fn record(&self) -> NewAction {
-        let note = self
-            .form
-            .optional("note")
-            .map(|note| note.chars().take(NOTE_CHARACTERS_MAX).collect());
+        let note = self.note().map(|note| note.chars().take(NOTE_CHARACTERS_MAX).collect());
 
         NewAction {
             note,
@@ -85,8 +92,8 @@ impl ActionRequest {
     }
 
     /// Runs a short action within the request: stores `record`, awaits `work`, and stores its result in the same row.
-    /// Returns the ID of that row. Doctor and audit may each run only once at a time: for a second run, `work` is
-    /// skipped and the running action's ID is returned.
+    /// Returns the ID of that row. If the form was submitted before, `work` is skipped and the first action's ID is
+    /// returned.
     ///
     /// An error of `work` is stored as the result. This function itself fails only if `record` cannot be stored, and
     /// then the action has not started.
@@ -96,9 +103,9 @@ impl ActionRequest {
         work: impl Future<Output = Result<ActionResult>>,
     ) -> Result<ActionId> {
         let actions = OperatorActions::new(self.console.client());
-        let id = match actions.begin(&record, &ActionResult::Unknown.to_json()).await? {
+        let id = match self.begin(&record, REPEAT_WAIT_MAX).await? {
             ActionStart::Started(id) => id,
-            ActionStart::AlreadyRunning(id) => return Ok(id),
+            ActionStart::Repeated(id) => return Ok(id),
         };
 
         let result = work.await;
@@ -123,9 +130,9 @@ impl ActionRequest {
         work: impl FnOnce(ActionId, Arc<BulkProgress>) -> F,
     ) -> Result<ActionId> {
         let actions = OperatorActions::new(self.console.client());
-        let id = match actions.begin(&record, &ActionResult::Unknown.to_json()).await? {
+        let id = match self.begin(&record, RESPONSE_DELAY_MAX).await? {
             ActionStart::Started(id) => id,
-            ActionStart::AlreadyRunning(id) => return Ok(id),
+            ActionStart::Repeated(id) => return Ok(id),
         };
 
         let progress = Arc::new(BulkProgress::new(self.console.context.shutdown.clone()));
@@ -156,6 +163,28 @@ impl ActionRequest {
 
         let _ = timeout(RESPONSE_DELAY_MAX, task).await;
         Ok(id)
+    }
+
+    /// Stores the start of an action. For a repeated one, waits up to `wait` for the result of the first.
+    async fn begin(&self, record: &NewAction, wait: Duration) -> Result<ActionStart> {
+        // The fields are part of the key, so that a form with other values counts as a new submission.
+        let submission = self.page.query.optional("once").map(|token| {
+            let fields = self.form.with("", "");
+            Sha256::digest(format!("{token}\0{}\0{}\0{fields}", record.operator, record.action))
+        });
+
+        let actions = OperatorActions::new(self.console.client());
+        let start = actions
+            .begin(record, submission.as_deref(), &ActionResult::Unknown.to_json())
+            .await?;
+
+        if let ActionStart::Repeated(id) = start {
+            let until = Instant::now() + wait;
+            while Instant::now() < until && actions.get(id).await?.is_some_and(|row| row.is_under_way()) {
+                tokio::time::sleep(REPEAT_POLL_INTERVAL).await;
+            }
+        }
+        Ok(start)
     }
 }
 

@@ -1,87 +1,115 @@
-//! Page on which an operator confirms a decision about money. It changes nothing, but its form is posted, which keeps
-//! the note out of URLs and access logs.
+//! Page on which an operator confirms an action that cannot be undone. It changes nothing, but its form is posted,
+//! which keeps the note out of URLs and access logs.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use askama::Template;
 use axum::response::Response;
-use helpdesk::{ActionError, AttentionAction, AttentionItem, SearchText};
-use order::{Money, minor_digits};
+use helpdesk::{Action, ActionError, AttentionAction, AttentionItem, SearchText};
+use order::{Money, OrderId, minor_digits};
 use support::format::number;
 
 use super::action_request::ActionRequest;
 use super::decision::{current_offer, required_note};
-use super::errors::reason_of;
+use super::errors::{failed, invalid_form};
 use super::subject::result_page;
 use super::unknown_payments::{find_order, totals_of_day};
 use crate::format::money;
 use crate::layout::{Layout, render};
-use crate::page::failure;
 
 #[derive(Template)]
-#[template(path = "attention_confirm.html")]
-struct ConfirmPage {
+#[template(path = "confirm.html")]
+struct ConfirmPage<'a> {
     layout: Layout,
-    item: AttentionItem,
+    request: &'a ActionRequest,
     details: Details,
-    note: String,
-    consequence: String,
-    /// Address to which the form is posted.
-    target: String,
-    back: String,
+    back: &'a str,
 }
 
 /// Parts of the page that depend on the action.
 #[derive(Default)]
 struct Details {
+    /// Present state of the subject.
+    summary: String,
     /// Labels and values that the operator reads.
     facts: Vec<(&'static str, String)>,
+    /// Effect of the action.
+    consequence: String,
     /// Names and values of hidden fields.
     fields: Vec<(&'static str, String)>,
 }
 
 /// Asks for confirmation, or explains why the action is not possible.
 pub(crate) async fn confirm(request: ActionRequest) -> Response {
-    let back = result_page(request.action, &request.form);
-
-    match page(&request, &back).await {
-        Ok(page) => render(&page),
-        Err(error) => {
-            failure::failed(
-                &request.console,
-                request.page,
-                &reason_of(&error),
-                &error.to_string(),
-                &back,
-            )
-            .await
-        }
-    }
-}
-
-async fn page(request: &ActionRequest, back: &str) -> Result<ConfirmPage> {
-    let note = required_note(request)?.to_owned();
-    let (item, offer) = current_offer(request).await?;
+    let back = &result_page(request.action, &request.form);
 
     // This page cannot be opened with GET, so the frame's links lead to the page with the form.
     let layout = Layout::new(&request.console, request.page.clone().with_page(back)).await;
-    let title = layout.attention_button(&offer).to_owned();
+    let title = request.action.label(layout.language()).to_owned();
+    let layout = layout.with_title(title).without_refresh();
+
+    let details = match request.action {
+        Action::OrderClose => closing(&request, &layout).await,
+        Action::TimerFire | Action::TimerCancel => Ok(timer(&request, &layout)),
+        _ => problem(&request, &layout).await,
+    };
+    match details {
+        Ok(details) => render(&ConfirmPage {
+            layout,
+            request: &request,
+            details,
+            back,
+        }),
+        Err(error) => failed(&request.console, request.page, &error, back).await,
+    }
+}
+
+async fn closing(request: &ActionRequest, layout: &Layout) -> Result<Details> {
+    let context = &request.console.context;
+    let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
+    let state = context.helpdesk.order_state(&id).await?;
+    ensure!(state.controls.can_close, ActionError::EntryChanged);
+
+    let mut facts = vec![(layout.texts.order(), context.helpdesk.label(id.as_str()).await)];
+    let amount = state.order.amount.as_ref();
+    facts.extend(amount.map(|amount| (layout.texts.amount(), amount.in_main_unit(number))));
+
+    let mut effects = vec![layout.attention_texts().close_effect().to_owned()];
+    let joint = context.deadlines.close_warning(&id).await?;
+    effects.extend(joint.map(|warning| warning.text(&layout.locale)));
+
+    Ok(Details {
+        summary: state.headline(&layout.locale),
+        facts,
+        consequence: layout.language().join_sentences(&effects),
+        fields: vec![("order", id.to_string())],
+    })
+}
+
+fn timer(request: &ActionRequest, layout: &Layout) -> Details {
+    let texts = layout.attention_texts();
+    let id = request.field("timer");
+
+    Details {
+        summary: texts.timer(id),
+        consequence: texts.timer_effect(request.action),
+        fields: vec![("timer", id.to_owned())],
+        ..Details::default()
+    }
+}
+
+async fn problem(request: &ActionRequest, layout: &Layout) -> Result<Details> {
+    required_note(request)?;
+    let (item, offer) = current_offer(request).await?;
 
     let mut details = match offer {
-        AttentionAction::Assign => assignment(request, &layout, &item).await?,
-        AttentionAction::Dismiss => dismissal(request, &layout, &item).await?,
-        _ => decision(request, &layout, &item, offer)?,
+        AttentionAction::Assign => assignment(request, layout, &item).await?,
+        AttentionAction::Dismiss => dismissal(request, layout, &item).await?,
+        _ => decision(request, layout, &item, offer)?,
     };
+    details.summary = item.summary(&layout.locale);
+    details.consequence = item.consequence(offer, &layout.locale);
     details.fields.extend(layout.attention_fields(&item));
-
-    Ok(ConfirmPage {
-        consequence: item.consequence(offer, &layout.locale()),
-        target: layout.link(&format!("/console/act/{}", request.action.slug())),
-        back: layout.link(back),
-        layout: layout.with_title(title).without_refresh(),
-        item,
-        details,
-        note,
-    })
+    Ok(details)
 }
 
 async fn assignment(request: &ActionRequest, layout: &Layout, item: &AttentionItem) -> Result<Details> {
@@ -91,20 +119,28 @@ async fn assignment(request: &ActionRequest, layout: &Layout, item: &AttentionIt
         .context(ActionError::OrderRequired)?;
     let found = helpdesk.search(&text).await?;
 
-    // Without a single match, the text counts as an ID.
-    let id = found.certain_hit().map_or(text.as_str(), |hit| &hit.order.id);
+    let id = &found.target(&text).context(ActionError::OrderRequired)?.order.id;
     let order = find_order(request, id).await?;
-    let label = helpdesk.numbers(&[&order.id]).await.remove(&order.id);
 
     let mut facts = payment_facts(layout, item, item.amount());
-    facts.push((layout.texts.order(), label.unwrap_or_else(|| order.id.clone())));
+    facts.push((layout.texts.order(), helpdesk.label(&order.id).await));
     facts.push((
         layout.attention_texts().order_amount(),
         order.amount.in_main_unit(number),
     ));
+    for other in found.hits.iter().filter(|hit| hit.order.id != order.id) {
+        facts.push((
+            layout.attention_texts().other_match(),
+            helpdesk.label(&other.order.id).await,
+        ));
+    }
 
     let fields = vec![("order", order.id)];
-    Ok(Details { facts, fields })
+    Ok(Details {
+        facts,
+        fields,
+        ..Details::default()
+    })
 }
 
 async fn dismissal(request: &ActionRequest, layout: &Layout, item: &AttentionItem) -> Result<Details> {
@@ -123,7 +159,11 @@ async fn dismissal(request: &ActionRequest, layout: &Layout, item: &AttentionIte
     }
 
     let fields = vec![("count", count.to_string())];
-    Ok(Details { facts, fields })
+    Ok(Details {
+        facts,
+        fields,
+        ..Details::default()
+    })
 }
 
 fn decision(request: &ActionRequest, layout: &Layout, item: &AttentionItem, offer: AttentionAction) -> Result<Details> {

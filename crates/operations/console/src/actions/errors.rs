@@ -1,9 +1,19 @@
 //! Classification of the errors that actions return.
 
+use axum::response::Response;
 use helpdesk::ActionError;
 use order_actions::ChangeError;
 use shop::OrderError;
 use worker::CheckError;
+
+use crate::console::Console;
+use crate::page::failure;
+use crate::page_request::PageRequest;
+
+/// Returns the page that explains why an action was not started. `back` is the path of the page with its form.
+pub(super) async fn failed(console: &Console, page: PageRequest, error: &anyhow::Error, back: &str) -> Response {
+    failure::failed(console, page, &reason_of(error), &error.to_string(), back).await
+}
 
 /// Returns the reason that readers get for an error. An action sets it by returning an [`ActionError`], or with
 /// [`explained`].

@@ -21,30 +21,40 @@ use std::pin::Pin;
 use anyhow::Result;
 use axum::response::{IntoResponse, Redirect, Response};
 use helpdesk::Action;
+use http::StatusCode;
 
 use self::action_request::ActionId;
 pub(crate) use self::action_request::ActionRequest;
 pub(crate) use self::confirmation::confirm;
-use self::errors::reason_of;
+use self::errors::failed;
 pub(crate) use self::subject::new_record;
 use self::subject::result_page;
-use crate::page::failure;
 
 /// Runs the action of a submitted form and redirects to the page that shows its result.
 pub(crate) async fn run(request: ActionRequest) -> Response {
-    let back = result_page(request.action, &request.form);
-    let id = match dispatch(&request).await {
-        Ok(id) => id,
-        Err(error) => {
-            return failure::failed(
-                &request.console,
-                request.page,
-                &reason_of(&error),
-                &error.to_string(),
-                &back,
-            )
-            .await;
+    // At a double click, the browser drops its first connection, which would cancel an action that runs in the handler.
+    let tasks = request.console.context.tasks.clone();
+    let response = tasks.spawn(respond(request)).await;
+
+    response.unwrap_or_else(|_| StatusCode::INTERNAL_SERVER_ERROR.into_response())
+}
+
+async fn respond(mut request: ActionRequest) -> Response {
+    let started = async {
+        if matches!(
+            request.action,
+            Action::OrderClose | Action::OrderExtend | Action::OrderLook
+        ) {
+            orders::identify(&mut request).await?;
         }
+        dispatch(&request).await
+    };
+    let started = started.await;
+
+    let back = result_page(request.action, &request.form);
+    let id = match started {
+        Ok(id) => id,
+        Err(error) => return failed(&request.console, request.page, &error, &back).await,
     };
 
     // The snapshot is renewed first, so that the page shows the effect.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, bail, ensure};
-use helpdesk::{ActionError, ActionResult, TradeWarning};
+use anyhow::{Context as _, Error, Result, bail, ensure};
+use helpdesk::{ActionError, ActionResult, SearchText, TradeWarning};
 use order::{Deadline, OrderId};
 use order_actions::deadline_after;
 use shop::{OrderError, OrderView};
@@ -15,6 +15,7 @@ use worker::CheckError;
 use super::action_request::{ActionId, ActionRequest};
 use super::errors::{explained, invalid_form};
 use crate::console::Console;
+use crate::parameters::Parameters;
 
 /// Maximum time for which the response waits for a close. The close itself continues.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -75,15 +76,31 @@ pub(super) async fn extend(request: &ActionRequest) -> Result<ActionId> {
 /// Queries the gateway about an order, as `overdue order check` does. The order closes only if it is due.
 pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
     let id = OrderId::new(request.field("order")).map_err(invalid_form)?;
-    let Some(checker) = &request.console.context.checker else {
-        return pass_to_worker(request, id).await;
-    };
+    let console = &request.console;
+    if !console.can_query() {
+        // An order without a copy may be on hold, and must not get a message.
+        load(console, &id).await?;
+        let work = async {
+            pass_to_worker(console, &id)
+                .await
+                .map(|()| ActionResult::CheckRequested)
+        };
+        return request.execute(action_record(request, &id).await?, work).await;
+    }
 
     let work = async {
+        let settling = &console.context.deadlines.checker;
+        let checker = match settling {
+            Some(checker) => checker.clone(),
+            None => console.context.checks.order_checker().await.map_err(Error::msg)?,
+        };
         let report = match checker.check(&id, CHECK_WAIT_MAX).await {
             Err(CheckError::UnknownOrder(id)) => bail!(ActionError::UnknownOrder(id.to_string())),
             report => report?,
         };
+        if settling.is_none() && report.is_overdue && !report.is_finished() && load(console, &id).await.is_ok() {
+            pass_to_worker(console, &id).await?;
+        }
 
         match report.payment {
             CheckedPayment::Paid | CheckedPayment::NotCredited => Ok(ActionResult::CheckedPaid),
@@ -97,27 +114,35 @@ pub(super) async fn check_again(request: &ActionRequest) -> Result<ActionId> {
     request.execute(action_record(request, &id).await?, work).await
 }
 
-/// Publishes a timeout message for an order, in a process that has no access to the gateways.
-async fn pass_to_worker(request: &ActionRequest, id: OrderId) -> Result<ActionId> {
-    // An order without a copy may be on hold, and must not get a message.
-    load(&request.console, &id).await?;
-    let record = action_record(request, &id).await?;
+/// Publishes a timeout message that is due now, so that a worker reads the order.
+pub(super) async fn pass_to_worker(console: &Console, id: &OrderId) -> Result<()> {
+    let mut connection = console.context.pool.get().await?;
+    let now = database::read_clock(&mut connection).await?;
 
-    let work = async {
-        let mut connection = request.console.context.pool.get().await?;
-        let now = database::read_clock(&mut connection).await?;
-        outbox::arm(&mut connection, &id, Deadline::at(now)).await?;
-        Ok(ActionResult::CheckRequested)
+    outbox::arm(&mut connection, id, Deadline::at(now)).await?;
+    Ok(())
+}
+
+/// Replaces another number in the field `order` by the ID of its order. The console's own forms have IDs, and must not
+/// reach another order if theirs was deleted.
+pub(super) async fn identify(request: &mut ActionRequest) -> Result<()> {
+    let is_own_form = request.page.query.optional("once").is_some();
+    let (Ok(text), false) = (SearchText::parse(request.field("order")), is_own_form) else {
+        return Ok(());
     };
 
-    request.execute(record, work).await
+    let found = request.console.context.helpdesk.search(&text).await?;
+    if !found.hits.is_empty() {
+        let hit = found.target(&text).context(ActionError::OrderRequired)?;
+        request.form = Parameters::parse(request.form.with("order", &hit.order.id).as_bytes());
+    }
+    Ok(())
 }
 
 /// Builds the row for `operator_actions`, with the order's state before the action.
 async fn action_record(request: &ActionRequest, id: &OrderId) -> Result<NewAction> {
     let console = &request.console;
     let mut record = request.record();
-    record.note = record.note.or_else(|| request.form.optional("why").map(str::to_owned));
 
     record.before = match shop::show(&mut *console.context.pool.get().await?, id).await {
         // A remote order may have no copy yet.
@@ -139,9 +164,9 @@ fn state(order: &OrderView, warnings: Vec<TradeWarning>) -> ActionResult {
     }
 }
 
-/// Returns the author for the order log. The reason is the text of the form field `why`, or else `default_reason`.
+/// Returns the author for the order log. The reason is the note, or else `default_reason`.
 fn actor(request: &ActionRequest, default_reason: &str) -> Actor {
-    let reason = request.form.optional("why").unwrap_or(default_reason);
+    let reason = request.note().unwrap_or(default_reason);
 
     Actor {
         name: "console".to_owned(),

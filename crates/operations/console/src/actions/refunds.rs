@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use helpdesk::{Action, ActionError, ActionResult, OpenProblems};
-use order::{Deadline, OrderId};
+use order::OrderId;
 use order_actions::{DecisionKind, DecisionRequest, DecisionState};
 use shop::PaymentDecision;
 use store::money::Refunds;
@@ -13,6 +13,7 @@ use store::monitoring::NewAction;
 use super::action_request::{ActionId, ActionRequest};
 use super::decision::{current_offer, required_note, signed_note};
 use super::errors::explained;
+use super::orders::pass_to_worker;
 
 /// Maximum time for which the response waits for a gateway or a worker. The work itself continues.
 const WAIT_MAX: Duration = Duration::from_secs(5);
@@ -112,10 +113,7 @@ pub(super) async fn check(request: &ActionRequest) -> Result<ActionResult> {
         return Ok(ActionResult::EntryEnded);
     };
 
-    let mut connection = context.pool.get().await?;
-    let now = database::read_clock(&mut connection).await?;
-    outbox::arm(&mut connection, &OrderId::new(&entry.order_id)?, Deadline::at(now)).await?;
-    drop(connection);
+    pass_to_worker(&request.console, &OrderId::new(&entry.order_id)?).await?;
     Refunds::new(request.console.client())
         .groups()
         .request_review(&entry.order_id)

@@ -38,9 +38,3 @@ pub(crate) async fn show(console: ConsoleState, mut layout: Layout) -> Response 
         offer,
     })
 }
-
-impl PausePage {
-    fn target(&self, action: &Action) -> String {
-        self.layout.link(&format!("/console/act/{}", action.slug()))
-    }
-}

@@ -1,6 +1,6 @@
 //! Texts of the list of problems, and of the confirmation of a decision.
 
-use helpdesk::texts;
+use helpdesk::{Action, texts};
 
 texts! {
     nothing: "No payment, refund or message waits for a decision.", "没有等待人工处理的付款、退款或消息。";
@@ -16,19 +16,24 @@ texts! {
     note: "Note (required for a decision)", "处理说明（作决定时必填）";
     rest(currency): "Amount that is left, in {currency}", "剩余金额（{currency}）";
     order_to_assign: "Order to assign it to", "要关联的订单";
-    check: "Check the shop now", "立即核对商城";
-    accept: "Accept the payment", "接受付款";
-    refund: "Refund to the customer", "退款给顾客";
-    retry: "Retry the refund", "重试退款";
-    resolve: "Mark as resolved", "标记为已处理";
-    assign: "Assign to the order", "关联到订单";
-    dismiss: "Dismiss the whole day", "忽略当天全部";
 
     // The confirmation.
     confirm(action): "Confirm: {action}", "确认{action}";
+    other_match: "Not chosen, although it also matches", "同样匹配但未选用的订单";
     order_amount: "Amount of the order", "订单金额";
     day: "Day of the statement", "账单日期";
     payment_count: "Number of payments", "付款笔数";
+    close_effect:
+        "Unless its gateway reports a payment, the order closes now and its stock returns. The customer cannot pay \
+         for it afterwards.",
+        "除非支付网关显示已付款，否则订单将立即关闭并退回库存，顾客将无法再支付此订单。";
+    timer(id): "The timer {id} is selected.", "已选择定时器 {id}。";
+    timer_effect(action: Action) {
+        Action::TimerFire =>
+            "Its event is published now, and the shop acts on it as at the due time. This cannot be undone.",
+            "将立即发布其事件，商城会像到期时一样处理。此操作无法撤销。";
+        _ => "Its event will not be published, unless the shop sets the timer again.", "除非商城重新设置该定时器，否则不会发布其事件。";
+    }
 
     // The table of refunds.
     recent_refunds: "Recent refunds", "最近的退款";

@@ -5,6 +5,7 @@ use helpdesk::texts;
 texts! {
     invalid_id: "No order has this ID.", "没有此 ID 的订单。";
     search: "Search for this number", "搜索此号码";
+    other_match(id, fields): "Another order has {id} as its {fields}.", "另一个订单的{fields}也是 {id}。";
     amount_due: "Order amount", "订单金额";
     refunded: "Refunded", "已退款金额";
     status: "Order status", "订单状态";

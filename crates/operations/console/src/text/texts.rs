@@ -180,7 +180,8 @@ texts! {
     trade_no: "Trade number", "商户单号";
     transaction: "Transaction", "交易号";
     history: "History", "历史记录";
-    close_now: "Close now", "立即关闭";
+    close_now: "Close now…", "立即关闭…";
+    close_note: "Note on the close", "关单备注";
     close_help:
         "Closes the order as at its deadline: its gateway is queried first.",
         "与到期关闭相同：先向支付网关查单。";
@@ -188,7 +189,7 @@ texts! {
     extension: "Extension", "延长时长";
     minutes(count): "{count} minutes", "{count} 分钟";
     hours(count): "{count} hours", "{count} 小时";
-    check_now: "Check now", "立即检查";
+    check_now: "Check now", "立即查单";
 
     // Parked messages.
     groups: "Reasons", "按原因汇总";
@@ -208,7 +209,7 @@ texts! {
     chosen_requeue: "Requeue selected", "重新投递所选";
     chosen_drop: "Drop selected", "丢弃所选";
     chosen_restore: "Restore selected", "恢复所选";
-    filter_order: "Order ID or timer", "订单 ID 或定时器";
+    filter_order: "Order or timer", "订单或定时器";
     routing_key: "Routing key", "路由键";
     attempts: "Attempts", "尝试次数";
     headers: "Headers", "消息头";
@@ -291,8 +292,8 @@ texts! {
     subject: "Subject", "对象";
     due: "Due", "到期时间";
     revision: "Revision", "修订号";
-    fire: "Fire now", "立即触发";
-    cancel: "Cancel", "取消";
+    fire: "Fire now…", "立即触发…";
+    cancel: "Cancel…", "取消…";
     next_timers: "Next timers", "即将触发的定时器";
     timers_of(subject): "Timers of {subject}", "{subject} 的定时器";
     timer_armed: "armed", "待触发";

@@ -83,7 +83,7 @@ impl Action {
         self.slug().replace('-', ".")
     }
 
-    /// Returns the name for readers. It is an imperative, so that it also fits an action that has failed.
+    /// Returns the name for readers. It is an imperative, so that it fits a button, and an action that has failed.
     #[must_use]
     pub fn label(self, language: Language) -> &'static str {
         Texts::of(language).label(self)
@@ -93,20 +93,20 @@ impl Action {
 texts! {
     label(action: Action) -> &'static str {
         Action::OrderClose => "Close order", "关闭订单";
-        Action::OrderExtend => "Extend deadline", "延长支付期限";
-        Action::OrderLook => "Check order", "检查订单";
+        Action::OrderExtend => "Extend deadline", "延长截止时间";
+        Action::OrderLook => "Check the payment", "查单";
         Action::ClosingPause => "Pause closing", "暂停自动关单";
         Action::ClosingResume => "Resume closing", "恢复自动关单";
         Action::ParkedRequeue => "Requeue messages", "重新投递异常消息";
         Action::ParkedDrop => "Drop messages", "丢弃异常消息";
         Action::ParkedRestore => "Restore messages", "恢复异常消息";
         Action::RefundResolve => "Mark as resolved", "标记为已处理";
-        Action::RefundRetry => "Retry refund", "重试退款";
-        Action::PaymentAccept => "Accept payment", "接受付款";
-        Action::PaymentReturn => "Refund payment", "退还付款";
-        Action::PaymentCheck => "Check payment", "核对付款";
-        Action::PaymentAssign => "Assign payment", "关联付款";
-        Action::PaymentDismiss => "Dismiss unknown payments", "忽略未知付款";
+        Action::RefundRetry => "Retry the refund", "重试退款";
+        Action::PaymentAccept => "Accept the payment", "接受付款";
+        Action::PaymentReturn => "Refund to the customer", "退款给顾客";
+        Action::PaymentCheck => "Reload from the shop", "重新读取商城订单";
+        Action::PaymentAssign => "Assign to the order", "关联到订单";
+        Action::PaymentDismiss => "Dismiss the whole day", "忽略当天全部未知付款";
         Action::CircuitProbe => "Probe connection", "探测连接";
         Action::EndpointStop => "Stop endpoint", "停用端点";
         Action::EndpointResume => "Resume endpoint", "恢复端点";

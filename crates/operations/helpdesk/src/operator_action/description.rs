@@ -13,7 +13,7 @@ use crate::texts;
 /// Recorded action, in the language and time zone of a reader. The strings may contain untrusted text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ActionDescription {
-    /// Name of the action, such as "Refund payment".
+    /// Name of the action, such as "Close order".
     pub name: &'static str,
     /// Order, refund or other object of the action. It is empty if the action has no single one.
     pub subject: String,

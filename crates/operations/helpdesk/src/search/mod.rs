@@ -52,6 +52,11 @@ impl Helpdesk {
             result.hits.truncate(HITS_MAX);
             result.gaps.push(SearchGap::Truncated);
         }
+        if matches!(self.shop, ShopAccess::None) {
+            let location = store::orders::order_location::registered_order_location(&self.client).await?;
+            let is_remote = location.is_some_and(|location| location.is_remote());
+            result.gaps.extend(is_remote.then_some(SearchGap::ShopNotConfigured));
+        }
         if result.is_empty() {
             result.gaps.extend(self.permanent_gaps().await?);
         }
@@ -64,16 +69,22 @@ impl Helpdesk {
         let of_shop = match &self.shop {
             ShopAccess::Service(_) => Some(SearchGap::ServiceHasOnlyIds),
             ShopAccess::Tables(tables) => (!tables.profile().has_numbers).then_some(SearchGap::NoNumbers),
-            ShopAccess::None => {
-                let location = store::orders::order_location::registered_order_location(&self.client).await?;
-                location
-                    .is_some_and(|location| location.is_remote())
-                    .then_some(SearchGap::ShopNotConfigured)
-            }
+            ShopAccess::None => None,
         };
         let pruned = OrderHistory::new(&self.client).pruned_before().await?;
 
         Ok(of_shop.into_iter().chain(pruned.map(SearchGap::Pruned)).collect())
+    }
+}
+
+impl ShopAccess {
+    /// Searches only the shop, for commands that work without Overdue's database. An unreadable shop has no hits.
+    pub async fn search(&self, text: &SearchText) -> SearchResult {
+        let mut result = SearchResult::default();
+        if let Ok(found) = at_shop::find(self, text.spellings(), HITS_MAX).await {
+            add_shop_orders(&mut result, found, &Pauses::default());
+        }
+        result
     }
 }
 

@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 
 use connector::SkipReason;
+use order::OrderId;
 use store::orders::order_list::ListedOrder;
 use time::OffsetDateTime;
 
+use super::search_text::SearchText;
 use crate::search::records::{MatchedField, OrphanPayment};
 
 /// Orders and payments that have a number, and the places that were not searched.
@@ -71,6 +73,27 @@ impl SearchResult {
         (!is_doubtful).then_some(hit)
     }
 
+    /// Returns the order whose ID is the text. A UUID has several spellings.
+    #[must_use]
+    pub fn exact_hit(&self, text: &SearchText) -> Option<&SearchHit> {
+        let hit_of = |id: &str| self.hits.iter().find(|hit| hit.order.id == id);
+        let uuids = || {
+            OrderId::new(text.as_str())
+                .map(|id| id.other_spellings())
+                .unwrap_or_default()
+        };
+
+        hit_of(text.as_str()).or_else(|| uuids().iter().find_map(|id| hit_of(id.as_str())))
+    }
+
+    /// Returns the order that an action may change: the one with this ID, or else the only match, provided that the
+    /// search has covered all IDs and order numbers.
+    #[must_use]
+    pub fn target(&self, text: &SearchText) -> Option<&SearchHit> {
+        let is_complete = !self.gaps.iter().any(SearchGap::hides_orders);
+        self.exact_hit(text).or(self.certain_hit().filter(|_| is_complete))
+    }
+
     /// Returns false if the shop has failed to respond, so that a further call would only delay the caller.
     #[must_use]
     pub fn is_shop_available(&self) -> bool {
@@ -112,6 +135,15 @@ impl SearchGap {
             Self::Skipped(_, SkipReason::NoIndex(command)) => command.as_deref(),
             _ => None,
         }
+    }
+
+    fn hides_orders(&self) -> bool {
+        matches!(
+            self,
+            Self::ShopUnavailable { .. }
+                | Self::ShopNotConfigured
+                | Self::Skipped(MatchedField::Id | MatchedField::Number, _)
+        )
     }
 
     fn hides_numbers(&self) -> bool {

@@ -7,8 +7,8 @@ mod records;
 
 use askama::Template;
 use axum::extract::Path;
-use axum::response::Response;
-use helpdesk::{Controls, Fate, Locale, OrderState, Remark, Standing, Step};
+use axum::response::{IntoResponse as _, Redirect, Response};
+use helpdesk::{Controls, Fate, Helpdesk, Locale, OrderState, Remark, SearchHit, SearchText, Standing, Step};
 use http::StatusCode;
 use order::OrderId;
 use support::format::number;
@@ -32,6 +32,8 @@ struct OrderPage {
     id: String,
     /// `None` means that the text cannot be an ID.
     details: anyhow::Result<Option<OrderDetails>>,
+    /// Other orders that have the ID as one of their numbers.
+    others: Vec<SearchHit>,
 }
 
 struct OrderDetails {
@@ -51,16 +53,22 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout, Path(id): Path<S
 
 /// Returns the page of the order with this ID. The list of orders calls it for IDs that cannot be part of a path.
 pub(crate) async fn page(console: &Console, mut layout: Layout, id: &str) -> Response {
-    let ids = [id];
-    let (details, numbers) = tokio::join!(details(console, &layout, id), console.context.helpdesk.numbers(&ids));
+    let helpdesk = &console.context.helpdesk;
+    let (details, label, others) = tokio::join!(
+        details(console, &layout, id),
+        helpdesk.label(id),
+        other_matches(helpdesk, id)
+    );
 
     let status = match &details {
         Ok(details) if details.as_ref().is_none_or(OrderDetails::is_empty) => StatusCode::NOT_FOUND,
         _ => StatusCode::OK,
     };
+    if status == StatusCode::NOT_FOUND && !others.is_empty() {
+        return Redirect::to(&layout.link(&format!("/console/orders?id={}", encode(id)))).into_response();
+    }
 
-    let label = numbers.get(id).map_or(id, String::as_str);
-    layout.title = format!("{} {}", layout.texts.order(), plain(label));
+    layout.title = format!("{} {}", layout.texts.order(), plain(&label));
     if console.has_remote_orders() {
         layout.refresh_s_min = REMOTE_REFRESH_S_MIN;
     }
@@ -70,9 +78,25 @@ pub(crate) async fn page(console: &Console, mut layout: Layout, id: &str) -> Res
         texts: Texts::of(layout.language()),
         id: id.to_owned(),
         details,
+        others,
         layout,
     };
     render_with_status(status, &page)
+}
+
+async fn other_matches(helpdesk: &Helpdesk, id: &str) -> Vec<SearchHit> {
+    let Ok(text) = SearchText::parse(id) else {
+        return Vec::new();
+    };
+
+    // An error of the database is reported with the details.
+    let found = helpdesk.search(&text).await.unwrap_or_default();
+    let own = found.exact_hit(&text).map(|hit| hit.order.id.clone());
+    found
+        .hits
+        .into_iter()
+        .filter(|hit| Some(&hit.order.id) != own.as_ref())
+        .collect()
 }
 
 async fn details(console: &Console, layout: &Layout, id: &str) -> anyhow::Result<Option<OrderDetails>> {
@@ -89,10 +113,9 @@ async fn details(console: &Console, layout: &Layout, id: &str) -> anyhow::Result
         worker: layout.has_role("worker"),
     };
 
-    // Without a checker, the order goes to a worker, which queries the gateway only if the order is due.
+    // Without a query here, the order goes to a worker, which queries the gateway only if the order is due.
     let mut controls = state.controls;
-    controls.can_check &=
-        console.context.checker.is_some() || (state.step == Step::AwaitClose && records.order.is_some());
+    controls.can_check &= console.can_query() || (state.step == Step::AwaitClose && records.order.is_some());
 
     let stored = records.order.as_ref();
     let items = stored.iter().flat_map(|order| &order.items);

@@ -1,10 +1,13 @@
-//! Results of the search. A single certain hit redirects to its order. Without any hit, the page lists the orders whose
-//! ID starts with the text.
+//! Results of the search. A single certain hit redirects to its order, unless only an internal ID matches. Without any
+//! hit, the page lists the orders whose ID starts with the text.
 
 use anyhow::Result;
 use askama::Template;
 use axum::response::{IntoResponse as _, Redirect, Response};
-use helpdesk::{BadSearchText, Locale, OrphanPayment, OrphanState, SearchResult, SearchText, describe_orphan};
+use helpdesk::{
+    BadSearchText, Locale, MatchedField, OrphanPayment, OrphanState, SearchHit, SearchResult, SearchText, ShopAccess,
+    describe_orphan,
+};
 use order::{Deadline, Money};
 use shop::OrderLine;
 use store::orders::order_list::ListedOrder;
@@ -26,6 +29,8 @@ struct SearchPage {
     rejection: Option<&'static str>,
     /// Sentence for a search without an exact match.
     absence: Option<String>,
+    /// True if the only match is by an ID, which the shop's customers do not see.
+    is_only_id: bool,
     error: Option<anyhow::Error>,
     result: SearchResult,
     lines: Vec<ListedOrder>,
@@ -39,7 +44,7 @@ pub(super) async fn page(console: &Console, layout: Layout, text: Result<SearchT
         Err(problem) => page.rejection = Some(problem.sentence(page.locale.language)),
     }
 
-    if let Some(hit) = page.result.certain_hit() {
+    if let Some(hit) = page.result.certain_hit().filter(|_| !page.is_only_id) {
         return Redirect::to(&page.layout.request.link(&order_path(&hit.order.id))).into_response();
     }
 
@@ -60,6 +65,7 @@ impl SearchPage {
             texts,
             rejection: None,
             absence: None,
+            is_only_id: false,
             error: None,
             result: SearchResult::default(),
             lines: Vec::new(),
@@ -70,6 +76,13 @@ impl SearchPage {
     async fn search(&mut self, console: &Console, text: &SearchText) -> Result<()> {
         let language = self.locale.language;
         self.result = console.context.helpdesk.search(text).await?;
+
+        let has_numbers =
+            matches!(&console.context.helpdesk.shop, ShopAccess::Tables(shop) if shop.profile().has_numbers);
+        if let [SearchHit { fields, .. }] = &self.result.hits[..] {
+            self.is_only_id =
+                has_numbers && fields.contains(&MatchedField::Id) && !fields.contains(&MatchedField::Number);
+        }
 
         for hit in &self.result.hits {
             self.lines.push(hit.order.clone());

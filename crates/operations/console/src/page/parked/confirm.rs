@@ -91,7 +91,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let question = count.map(|count| (count > 0).then(|| (prompt.question)(texts, messages(count, texts))));
 
     render(&ConfirmPage {
-        target: layout.link(&format!("/console/act/{}", prompt.slug)),
+        target: layout.action(prompt.slug),
         question,
         button_label: prompt.button_label,
         ids: layout.request.query.numbers("id"),

@@ -2,11 +2,12 @@
 
 use askama::Template;
 use axum::response::Response;
+use helpdesk::SearchText;
 use store::StoreError;
 use store::parked::{IdRange, ParkedEntry, ParkedFilter, ParkedState, ParkedTable};
 
 use super::selection::operator_of;
-use crate::console::ConsoleState;
+use crate::console::{Console, ConsoleState};
 use crate::layout::{Layout, render};
 use crate::page::order_numbers::OrderNumbers;
 use crate::page::{ROWS, last_of_full_page};
@@ -51,7 +52,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let rows = match order.as_str() {
         "" => table.entries(&filter, state, IdRange::after(after), ROWS).await,
         // An order has few messages, so they fit on one page.
-        order => table.of_order(order, MESSAGES_PER_ORDER_MAX).await.map(|mut rows| {
+        order => of_order(&console, order).await.map(|mut rows| {
             rows.retain(|row| row.state == state.as_str());
             rows
         }),
@@ -79,4 +80,18 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         has_broker: console.context.broker.is_some(),
         layout,
     })
+}
+
+/// Returns the messages that name this text, or else those of the orders that have it as a number.
+async fn of_order(console: &Console, text: &str) -> Result<Vec<ParkedEntry>, StoreError> {
+    let table = ParkedTable::new(console.client());
+    let mut rows = table.of_order(text, MESSAGES_PER_ORDER_MAX).await?;
+
+    if let (Ok(text), true) = (SearchText::parse(text), rows.is_empty()) {
+        let found = console.context.helpdesk.search(&text).await.unwrap_or_default();
+        if let Some(hit) = found.target(&text) {
+            rows = table.of_order(&hit.order.id, MESSAGES_PER_ORDER_MAX).await?;
+        }
+    }
+    Ok(rows)
 }

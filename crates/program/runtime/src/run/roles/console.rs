@@ -6,13 +6,17 @@ use std::time::Duration;
 use async_trait::async_trait;
 use broker::Topology;
 use console::{Access, CheckRunner};
-use database::Purpose;
+use database::{Client, Purpose};
 use order_actions::{Deadlines, Decisions};
 use settings::failure::Failure;
 use store::check::AUDIT_GRACE;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use worker::OrderChecker;
 
 use crate::diagnosis::{self, BrokerCheck, Scope};
+use crate::gateways::{gateways, registered_gateways};
+use crate::order_location::OrderLocation;
 use crate::run::context::Context;
 use crate::servers;
 use crate::watch_report::{self, Extent};
@@ -60,6 +64,14 @@ pub(super) fn pages(
         None => Decisions::for_workers(deadlines.pool.clone(), client.clone(), context.orders.shop().is_some()),
     };
 
+    // The console also starts with unusable settings of a gateway, and its page Doctor reports them.
+    let has_gateways = gateways(&settings.gateways).is_ok_and(|gateways| !gateways.is_empty());
+    let checks = Checks {
+        scope,
+        orders: context.orders.clone(),
+        client: client.clone(),
+    };
+
     Ok(console::router(console::Context {
         helpdesk: deadlines.helpdesk.clone(),
         orders: context.orders.order_source(&client),
@@ -69,33 +81,37 @@ pub(super) fn pages(
         broker,
         topology,
         management,
-        checker: deadlines.checker.clone(),
+        has_gateways,
         deadlines,
         decisions,
         shop: context.orders.shop(),
         service: context.orders.service(),
         lanes: context.lanes.clone(),
-        checks: Arc::new(Checks(scope)),
+        checks: Arc::new(checks),
         access,
         tasks: actions,
         shutdown: context.shutdown.clone(),
     }))
 }
 
-/// Runs doctor, audit and the report of the dry run for the console, with the settings of this process.
-struct Checks(Scope);
+/// Runs checks for the console, with the settings of this process.
+struct Checks {
+    scope: Scope,
+    orders: OrderLocation,
+    client: Client,
+}
 
 #[async_trait]
 impl CheckRunner for Checks {
     async fn doctor(&self) -> Result<String, String> {
-        let report = diagnosis::examine(&self.0, BrokerCheck::IfConfigured)
+        let report = diagnosis::examine(&self.scope, BrokerCheck::IfConfigured)
             .await
             .map_err(|failure| failure.to_string())?;
         serde_json::to_string(&report).map_err(|error| error.to_string())
     }
 
     async fn audit(&self) -> Result<String, String> {
-        let client = servers::single_client(&self.0.database).map_err(|failure| failure.to_string())?;
+        let client = servers::single_client(&self.scope.database).map_err(|failure| failure.to_string())?;
         let audit = store::check::audit(&client, AUDIT_GRACE)
             .await
             .map_err(|error| error.to_string())?;
@@ -103,8 +119,17 @@ impl CheckRunner for Checks {
     }
 
     async fn watch(&self) -> Result<Option<dry_run::Report>, String> {
-        watch_report::make(&self.0, Extent::default())
+        watch_report::make(&self.scope, Extent::default())
             .await
             .map_err(|failure| failure.to_string())
+    }
+
+    /// Builds the clients for each check, so that they follow the registered accounts without a loop.
+    async fn order_checker(&self) -> Result<OrderChecker, String> {
+        let gateways = registered_gateways(&self.scope.gateways, &self.client).await;
+        let gateways = gateways.map_err(|failure| failure.to_string())?;
+
+        let checker = self.orders.checker(&self.client, &gateways, CancellationToken::new());
+        Ok(checker.without_settling())
     }
 }
