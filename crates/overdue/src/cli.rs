@@ -72,7 +72,7 @@ pub(crate) enum Command {
     Publish(publish::Args),
     /// List, requeue or drop parked messages: those that Overdue could not process or deliver
     #[command(subcommand)]
-    Parked(parked::Args),
+    Parked(Box<parked::Args>),
     /// List or export the received payments with their outcomes, and assign or dismiss unknown ones
     #[command(subcommand)]
     Payments(payments::Args),
@@ -178,7 +178,7 @@ impl Command {
             Self::Webhook(args) => webhook::run(args).await,
             Self::Stock(args) => stock::run(args).await,
             Self::Publish(args) => publish::run(args).await,
-            Self::Parked(args) => parked::run(args).await,
+            Self::Parked(args) => parked::run(*args).await,
             Self::Payments(args) => payments::run(args).await,
             Self::Reconcile(args) => reconcile::run(&args).await,
             Self::Attention(args) => attention::run(&args).await,

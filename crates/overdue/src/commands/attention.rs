@@ -5,12 +5,12 @@ use std::fmt;
 use helpdesk::{AttentionItem, AttentionKind, Helpdesk, Language, Locale};
 use runtime::servers;
 use serde::{Deserialize, Serialize};
-use settings::DatabaseSettings;
 use settings::failure::Failure;
+use settings::{DatabaseSettings, ShopSettings};
 use terminal::output::{escape, print, print_json, timestamp};
 use time::OffsetDateTime;
 
-use crate::commands::helpdesk_access::HelpdeskSettings;
+use crate::commands::helpdesk_access::open_helpdesk;
 
 /// Rows that are read at once, so that no statement reaches its time limit.
 const PAGE_ROWS: usize = 500;
@@ -26,7 +26,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     database: DatabaseSettings,
     #[command(flatten)]
-    shop: HelpdeskSettings,
+    shop: ShopSettings,
 }
 
 /// Output of `--json`, which `overdue notify` reads.
@@ -61,7 +61,7 @@ pub(super) struct Row {
 
 pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     let client = servers::migrated_client(&args.database).await?;
-    let listing = read(&args.shop.open(&client).await, args.limit as usize).await?;
+    let listing = read(&open_helpdesk(&args.shop, &client).await, args.limit as usize).await?;
     if args.json {
         return Ok(print_json(&listing)?);
     }

@@ -17,6 +17,7 @@ pub(crate) mod manual;
 pub(crate) mod migrate;
 pub(crate) mod notify;
 pub(crate) mod order;
+mod order_lookup;
 pub(crate) mod parked;
 pub(crate) mod pause;
 pub(crate) mod payments;

@@ -16,6 +16,8 @@ use terminal::output::{escape, print, print_to_stderr};
 use worker::{MoneyGate, SharedStore};
 
 use super::orders::Orders;
+use crate::commands::helpdesk_access::open_helpdesk;
+use crate::commands::order_lookup::{ORDER_HELP, order_to_change};
 
 /// Time for which the command waits for the gateway or a worker, and again until a worker has passed an accepted
 /// payment to the shop.
@@ -26,8 +28,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 pub(crate) struct DecideArgs {
     #[command(flatten)]
     orders: Orders,
-    /// ID of the order, or the trade number if the order is unknown
-    id: OrderId,
+    #[arg(help = ORDER_HELP)]
+    order: String,
     /// Transaction ID of the payment, or its number in `overdue refunds list`; required if several payments of the
     /// order need a decision
     #[arg(long, value_name = "NUMBER")]
@@ -85,10 +87,19 @@ impl DecideArgs {
     /// Connects, and also returns the ID as the table of orders spells it.
     async fn connect(&self) -> Result<(Decisions, OrderId), Failure> {
         let database = &self.orders.database;
-        let id = shop::stored_id(&mut *servers::migrated_database(database).await?, &self.id).await?;
-
+        let mut connection = servers::migrated_database(database).await?;
         let pool = servers::pool(database, 1, Purpose::Clients)?;
         let client = servers::client(database, 1, Purpose::Settle)?;
+
+        // A payment without an order is stored under its trade number.
+        let helpdesk = open_helpdesk(&self.orders.shop, &client).await;
+        let is_known = !helpdesk.attention_of(&self.order).await?.is_empty();
+        let id = shop::stored_id(
+            &mut connection,
+            &order_to_change(&helpdesk, &self.order, is_known).await?,
+        )
+        .await?;
+
         let mut decisions = Decisions::for_workers(pool, client, self.orders.remote_location().await?.is_some());
 
         // A worker has the settings that this process lacks.

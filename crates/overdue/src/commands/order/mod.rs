@@ -6,13 +6,12 @@ mod create;
 mod deadline;
 mod decide;
 mod explanation;
-mod lookup;
 mod orders;
 mod session;
 mod show;
 
 use clap::Subcommand;
-use order::{Operator, OrderId};
+use order::Operator;
 
 use self::check::{CheckArgs, check};
 use self::close_old::{OldStock, close_old};
@@ -26,6 +25,7 @@ use terminal::output::print;
 use self::decide::{DecideArgs, accept_payment, return_payment};
 use self::orders::Orders;
 use self::show::{ShowArgs, show};
+use super::order_lookup::ORDER_HELP;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
@@ -35,8 +35,8 @@ pub(crate) enum Args {
     Pay {
         #[command(flatten)]
         orders: Orders,
-        /// ID of the order
-        id: OrderId,
+        #[arg(help = ORDER_HELP, value_name = "ORDER")]
+        id: String,
         /// ID of the payment at the gateway
         #[arg(long)]
         transaction_id: Option<String>,
@@ -45,8 +45,8 @@ pub(crate) enum Args {
     Cancel {
         #[command(flatten)]
         orders: Orders,
-        /// ID of the order
-        id: OrderId,
+        #[arg(help = ORDER_HELP, value_name = "ORDER")]
+        id: String,
     },
     /// Give the customer of a pending order more time to pay
     Extend {
@@ -74,8 +74,8 @@ pub(crate) enum Args {
     Reopen {
         #[command(flatten)]
         orders: Orders,
-        /// ID of the order
-        id: OrderId,
+        #[arg(help = ORDER_HELP, value_name = "ORDER")]
+        id: String,
         /// Reason, which is stored in the log of the order
         #[arg(long, value_name = "TEXT")]
         reason: String,

@@ -7,6 +7,8 @@ use runtime::servers;
 use settings::failure::Failure;
 use settings::{DatabaseSettings, ShopSettings};
 
+use crate::commands::order_lookup::order_to_change;
+
 /// Settings that locate the orders.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Orders {
@@ -52,10 +54,12 @@ impl Orders {
         }
     }
 
-    /// Connects, and also returns the ID as the table of orders spells it, because a UUID has several spellings.
-    pub(super) async fn connect_for(&self, id: &OrderId) -> Result<(SqlxConnection, OrderId), Failure> {
+    /// Connects, and also returns the ID of the named order as its table spells it.
+    pub(super) async fn connect_for(&self, order: &str) -> Result<(SqlxConnection, OrderId), Failure> {
         let mut connection = self.connect().await?;
-        let id = shop::stored_id(&mut connection, id).await?;
+        let helpdesk = OrderLocation::Database.helpdesk(&servers::single_client(&self.database)?);
+
+        let id = shop::stored_id(&mut connection, &order_to_change(&helpdesk, order, false).await?).await?;
         Ok((connection, id))
     }
 }

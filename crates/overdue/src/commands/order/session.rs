@@ -1,7 +1,5 @@
 //! Access to the shop and the gateways, for the commands that sync or settle one order.
 
-use std::sync::Arc;
-
 use database::{Client, Purpose};
 use order::OrderId;
 use runtime::gateways::registered_gateways;
@@ -9,18 +7,18 @@ use runtime::order_location::OrderLocation;
 use runtime::servers;
 use settings::failure::Failure;
 use settings::{DatabaseSettings, GatewaySettings, ShopSettings};
-use store::orders::order_checks::OrderChecks;
 use tokio_util::sync::CancellationToken;
-use worker::{OrderChecker, PassiveClose, SharedStore};
+use worker::OrderChecker;
+
+use crate::commands::order_lookup::{ORDER_HELP, order_to_change};
 
 /// Connections for the order, and for the step log.
 const CONNECTIONS: usize = 2;
 
 #[derive(Debug, clap::Args)]
 pub(super) struct SessionArgs {
-    /// ID of the order
-    #[arg(value_name = "ID")]
-    order_id: OrderId,
+    #[arg(help = ORDER_HELP)]
+    order: String,
     #[command(flatten)]
     pub(super) database: DatabaseSettings,
     #[command(flatten)]
@@ -42,21 +40,19 @@ impl SessionArgs {
     /// Runs `work`, and then waits until its steps are in the order's history.
     pub(super) async fn run<T>(&self, work: impl AsyncFnOnce(Session) -> T) -> Result<T, Failure> {
         let mut connection = servers::migrated_database(&self.database).await?;
-        let id = shop::stored_id(&mut connection, &self.order_id).await?;
-
         let client = servers::client(&self.database, CONNECTIONS, Purpose::Settle)?;
         let location = OrderLocation::of(&self.shop)?;
         location.verify(&client).await?;
+
+        let id = order_to_change(&location.helpdesk(&client), &self.order, false).await?;
+        let id = shop::stored_id(&mut connection, &id).await?;
 
         let gateways = registered_gateways(&self.gateways, &client).await?;
         let stop = CancellationToken::new();
         let step_log = gateways.step_log().writer(client.clone());
         let step_log = step_log.map(|writer| tokio::spawn(writer.run(stop.clone())));
 
-        let store = SharedStore::new(location.store(&client));
-        let passive = PassiveClose::new(&store, &gateways, stop.clone());
-        let preview = Arc::new(location.reader(&client));
-        let checker = OrderChecker::new(&passive, &store, &gateways, preview, OrderChecks::new(client.clone()));
+        let checker = location.checker(&client, &gateways, stop.clone());
         let session = Session {
             id,
             client,

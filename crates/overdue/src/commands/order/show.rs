@@ -6,28 +6,28 @@ use order::{Deadline, OrderId};
 use runtime::servers;
 use serde::Serialize;
 use serde_json::{Value, json};
-use settings::DatabaseSettings;
 use settings::failure::Failure;
+use settings::{DatabaseSettings, ShopSettings};
 use shop::{OrderError, OrderView, TimelineEntry};
 use store::money::CurrentOutcome;
 use terminal::output::{escape, print, print_json};
 use time::OffsetDateTime;
 
 use super::explanation::Explanation;
-use super::lookup::resolve;
-use crate::commands::helpdesk_access::HelpdeskSettings;
+use crate::commands::helpdesk_access::open_helpdesk;
+use crate::commands::order_lookup::{ORDER_HELP, order_to_show};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ShowArgs {
     #[command(flatten)]
     database: DatabaseSettings,
-    /// ID of the order, or its order number, trade number, transaction ID or refund number
+    #[arg(help = ORDER_HELP, value_name = "ORDER")]
     id: String,
     /// Output as JSON
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    helpdesk: HelpdeskSettings,
+    shop: ShopSettings,
 }
 
 /// Order with its history, in the form of `GET /orders/{id}` and `GET /orders/{id}/timeline`, and its state.
@@ -51,8 +51,8 @@ type Line = (&'static str, String);
 pub(super) async fn show(args: &ShowArgs) -> Result<(), Failure> {
     let mut connection = servers::migrated_database(&args.database).await?;
     let client = servers::migrated_client(&args.database).await?;
-    let helpdesk = args.helpdesk.open(&client).await;
-    let id = shop::stored_id(&mut connection, &resolve(&helpdesk, &args.id).await?).await?;
+    let helpdesk = open_helpdesk(&args.shop, &client).await;
+    let id = shop::stored_id(&mut connection, &order_to_show(&helpdesk, &args.id).await?).await?;
 
     let state = helpdesk.order_state(&id).await?;
     if state.is_unknown() {

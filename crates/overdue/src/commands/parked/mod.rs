@@ -92,7 +92,18 @@ pub(crate) struct Servers {
     broker: BrokerSettings,
 }
 
-pub(crate) async fn run(args: Args) -> Result<(), Failure> {
+pub(crate) async fn run(mut args: Args) -> Result<(), Failure> {
+    if let Args::List { servers, selection, .. }
+    | Args::Requeue { servers, selection }
+    | Args::Drop { servers, selection, .. }
+    | Args::Restore { servers, selection } = &mut args
+        && selection.filter().order.is_some()
+    {
+        // Messages that still wait in their queue may name the order, too.
+        servers.table().await?;
+        selection.identify_order(&servers.database).await?;
+    }
+
     match args {
         Args::List {
             servers,
@@ -183,6 +194,7 @@ async fn list(
 
     let if_empty = match state {
         ParkedState::Dropped => "nothing was dropped",
+        _ if filter.order.is_some() => "no parked message names this order",
         _ => "nothing is parked",
     };
     view::list(&rows, &servers.advice().await?, json, if_empty)?;

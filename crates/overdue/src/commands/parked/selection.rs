@@ -1,10 +1,14 @@
 //! Flags with which the `overdue parked` commands select messages.
 
-use order::{OrderId, TimerId};
-use settings::HumanDuration;
+use order::TimerId;
+use runtime::servers;
 use settings::failure::Failure;
+use settings::{DatabaseSettings, HumanDuration, ShopSettings};
 use store::parked::{ParkedFilter, ParkedState, ParkedTable};
 use worker::ParkedSelection;
+
+use crate::commands::helpdesk_access::open_helpdesk;
+use crate::commands::order_lookup::order_to_change;
 
 /// Selection of parked messages: those that match all given conditions.
 #[derive(Debug, clap::Args)]
@@ -15,8 +19,8 @@ pub(crate) struct Selection {
     /// Reason for which the messages are parked, such as unknown_order
     #[arg(long)]
     reason: Option<String>,
-    /// Order or timer (KIND:SUBJECT) that the messages name
-    #[arg(long, value_name = "ID", value_parser = order_or_timer)]
+    /// Order, by any of its numbers, or timer (KIND:SUBJECT) that the messages name
+    #[arg(long)]
     order: Option<String>,
     /// Webhook endpoint to which the messages were addressed
     #[arg(long, value_name = "NAME")]
@@ -33,31 +37,32 @@ pub(crate) struct Selection {
     /// All messages
     #[arg(long)]
     all: bool,
+    #[command(flatten)]
+    shop: ShopSettings,
 }
 
 impl Selection {
+    /// Replaces another number of the order by its ID, unless a message names that number itself.
+    pub(super) async fn identify_order(&mut self, database: &DatabaseSettings) -> Result<(), Failure> {
+        let Some(order) = self.order.as_mut().filter(|text| text.parse::<TimerId>().is_err()) else {
+            return Ok(());
+        };
+
+        let client = servers::migrated_client(database).await?;
+        let is_known = !ParkedTable::new(client.clone()).of_order(order, 1).await?.is_empty();
+        *order = order_to_change(&open_helpdesk(&self.shop, &client).await, order, is_known)
+            .await?
+            .to_string();
+        Ok(())
+    }
+
     /// Requires a condition or `--all`, so that a command cannot change all messages by mistake.
     pub(super) fn check(&self) -> Result<(), Failure> {
-        let Self {
-            ids,
-            reason,
-            order,
-            endpoint,
-            event,
-            newer_than,
-            older_than,
-            all,
-        } = self;
+        let texts = [&self.reason, &self.order, &self.endpoint, &self.event];
+        let has_age = self.newer_than.or(self.older_than).is_some();
+        let has_condition = !self.ids.is_empty() || texts.iter().any(|text| text.is_some()) || has_age;
 
-        let has_condition = !ids.is_empty()
-            || reason.is_some()
-            || order.is_some()
-            || endpoint.is_some()
-            || event.is_some()
-            || newer_than.is_some()
-            || older_than.is_some();
-
-        if !has_condition && !all {
+        if !has_condition && !self.all {
             let advice = "select messages by number, --reason, --order, --endpoint, --event, --newer-than or \
                           --older-than, or all with --all";
             return Err(Failure::settings(advice));
@@ -86,12 +91,4 @@ impl Selection {
         let until = table.count(&filter, state).await?.last_id;
         Ok(ParkedSelection { filter, until })
     }
-}
-
-/// Accepts the ID of an order or the name of a timer.
-fn order_or_timer(text: &str) -> Result<String, String> {
-    if text.parse::<TimerId>().is_err() {
-        OrderId::new(text).map_err(|error| error.to_string())?;
-    }
-    Ok(text.to_owned())
 }

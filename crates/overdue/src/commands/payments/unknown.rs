@@ -1,7 +1,7 @@
 //! `overdue payments unknown`, `assign` and `dismiss`: payments of the daily reconciliation that belong to no order.
 
 use database::Client;
-use order::{Operator, OrderId};
+use order::Operator;
 use reconcile::{ListedOrder, OrderState};
 use runtime::order_location::OrderLocation;
 use runtime::servers;
@@ -13,6 +13,7 @@ use time::Date;
 use time::macros::format_description;
 
 use crate::commands::order::operator;
+use crate::commands::order_lookup::{ORDER_HELP, order_to_change};
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct UnknownArgs {
@@ -33,8 +34,8 @@ pub(crate) struct UnknownArgs {
 pub(crate) struct AssignArgs {
     /// Trade number or transaction ID of the unknown payment
     number: String,
-    /// ID of the order
-    order: OrderId,
+    #[arg(help = ORDER_HELP)]
+    order: String,
     #[command(flatten)]
     note: Note,
     #[command(flatten)]
@@ -170,11 +171,12 @@ async fn find_order(client: &Client, args: &AssignArgs) -> Result<ListedOrder, F
     location.check(client).await?;
 
     let mut connection = servers::database(&args.database).await?;
-    let id = shop::stored_id(&mut connection, &args.order).await?;
+    let id = order_to_change(&location.helpdesk(client), &args.order, false).await?;
+    let id = shop::stored_id(&mut connection, &id).await?;
     let orders = location.order_source(client).current(&[id.to_string()]).await?;
 
     let order = orders.into_iter().find(|order| order.id == id.as_str());
-    order.ok_or_else(|| Failure::negative(format!("there is no order {id}; give its ID, not a trade number")))
+    order.ok_or_else(|| Failure::negative(format!("order {id} does not exist")))
 }
 
 impl Note {

@@ -19,7 +19,7 @@ const PROGRESS_INTERVAL_S: u64 = 15;
 pub(crate) struct Options {
     /// Orders to compare; default: the newest waiting order, and for a close those of the hour before it
     #[arg(value_name = "ORDER")]
-    ids: Vec<OrderId>,
+    pub(super) ids: Vec<OrderId>,
     /// Compare the recording of a payment: start a test payment in the shop, run this command, then pay
     #[arg(long)]
     payment: bool,

@@ -16,6 +16,7 @@ use settings::failure::Failure;
 use settings::{GatewaySettings, ShopDatabaseSettings, ShopHookSettings};
 use terminal::output::{print, print_to_stderr};
 
+use super::order_lookup::orders_in_shop;
 use super::shop_service;
 
 #[derive(Debug, Subcommand)]
@@ -33,6 +34,7 @@ pub(crate) enum Args {
         /// Path of the shop file
         file: PathBuf,
         /// Orders to close; default: due orders, or others that are waiting for payment
+        #[arg(value_name = "ORDER")]
         ids: Vec<OrderId>,
         #[command(flatten)]
         database: ShopDatabaseSettings,
@@ -76,19 +78,27 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             database,
             hook,
             gateways,
-        } => check::run(&*database.connector(&file)?, &file, &ids, &hook, &gateways).await,
+        } => {
+            let shop = database.connector(&file)?;
+            check::run(&*shop, &file, &orders_in_shop(&shop, &ids).await?, &hook, &gateways).await
+        }
         Args::Compare {
             file,
-            options,
+            mut options,
             database,
-        } => compare::run(&*database.connector(&file)?, &options).await,
+        } => {
+            let shop = database.connector(&file)?;
+            options.ids = orders_in_shop(&shop, &options.ids).await?;
+            compare::run(&*shop, &options).await
+        }
         Args::TestHook {
             file,
-            options,
+            mut options,
             database,
             hook,
         } => {
             let shop = database.connector(&file)?;
+            options.ids = orders_in_shop(&shop, &options.ids).await?;
             test_hook::run(&*shop, &hook.hooks(shop.profile())?, &options).await
         }
         Args::Service(args) => shop_service::run(args).await,

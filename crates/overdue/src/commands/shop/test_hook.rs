@@ -17,7 +17,7 @@ pub(crate) struct Options {
     /// For a close hook: two waiting orders with the same customer and items, and a paid one. For a payment hook: a
     /// waiting order and a cancelled one. For both: three waiting orders, of which the last is paid by the test
     #[arg(value_name = "ORDER", required = true)]
-    ids: Vec<OrderId>,
+    pub(super) ids: Vec<OrderId>,
     /// If the hook finishes in a job: maximum wait for an order's new status, and the wait for late jobs at the end
     #[arg(long, default_value = "1m", value_parser = positive, value_name = "DURATION")]
     timeout: HumanDuration,
