@@ -178,7 +178,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: info }
             exp_annotations:
-              summary: 'Parked messages need an operator'
+              summary: 'Parked messages need attention'
               description: 'Messages are parked, and the list has not been empty for an hour. Count: 2. `overdue parked groups` counts them by reason, with advice for each.'
   - interval: 1m
     input_series:
@@ -352,7 +352,7 @@ tests:
           - exp_labels: { severity: warning }
             exp_annotations:
               summary: 'Closing is paused'
-              description: 'Closing has been paused for at least 15 minutes, so unpaid orders stay open and keep their stock. Run `overdue resume` once customers can pay again.'
+              description: 'Closing has been paused for at least 15 minutes, so unpaid orders stay pending and keep their stock. Run `overdue resume` once customers can pay again.'
       - { eval_time: 22m, alertname: OverduePaused, exp_alerts: [] }
   - interval: 1m
     input_series:
@@ -378,7 +378,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations:
-              summary: 'Payments need an operator'
+              summary: 'Payments need attention'
               description: 'Payments or refunds are blocked until an operator decides. Count: 1. Run `overdue attention`.'
   - interval: 1m
     input_series:

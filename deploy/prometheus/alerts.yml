@@ -1,4 +1,4 @@
-# Alerts by severity: `critical` needs an operator at once; `warning` and `info` can wait until working hours. alerts.test.yml fires each
+# Alerts by severity: `critical` needs attention at once; `warning` and `info` can wait until working hours. alerts.test.yml fires each
 # alert on sample series. The scrape job must be named `overdue`.
 groups:
   - name: overdue
@@ -23,7 +23,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Closing is paused'
-          description: 'Closing has been paused for at least 15 minutes, so unpaid orders stay open and keep their stock. Run `overdue resume` once customers can pay again.'
+          description: 'Closing has been paused for at least 15 minutes, so unpaid orders stay pending and keep their stock. Run `overdue resume` once customers can pay again.'
       - alert: OverdueClosesLate
         expr: 'histogram_quantile(0.99, sum by (le) (rate(overdue_close_lateness_seconds_bucket[5m]))) > 5 unless max(max_over_time(overdue_paused[15m])) > 0'
         for: 5m
@@ -74,7 +74,7 @@ groups:
         for: 1h
         labels: { severity: info }
         annotations:
-          summary: 'Parked messages need an operator'
+          summary: 'Parked messages need attention'
           description: 'Messages are parked, and the list has not been empty for an hour. Count: {{ $value }}. `overdue parked groups` counts them by reason, with advice for each.'
       - alert: OverdueOutboxStuck
         expr: 'max(overdue_outbox_oldest_age_seconds) > 60'
@@ -171,7 +171,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Payments need an operator'
+          summary: 'Payments need attention'
           description: 'Payments or refunds are blocked until an operator decides. Count: {{ $value }}. Run `overdue attention`.'
       - alert: OverduePaidOrdersWithoutPayment
         expr: 'max by (gateway) (overdue_paid_orders_without_payment > 2 and (overdue_paid_orders_without_payment_ratio{gateway!="none"} > 0.05 or overdue_paid_orders_without_payment_ratio > 0.5))'

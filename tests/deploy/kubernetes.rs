@@ -274,7 +274,7 @@ pub(crate) async fn servers() -> String {
 
 /// Every variable that the program reads.
 async fn known_settings() -> BTreeSet<String> {
-    let help = run_checked(overdue().args(["run", "--help"]).env("COLUMNS", "1000")).await;
+    let help = run_checked(overdue().args(["run", "--help-all"]).env("COLUMNS", "1000")).await;
     let words = help.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     words
         .filter(|word| word.starts_with("OVERDUE_"))

@@ -121,7 +121,7 @@ pub(crate) async fn behind() -> ScenarioOutcome {
     })
     .await;
     let waiting = "select count(*) from refunds where state = 'needs_person'";
-    assert_eq!(pair.shop.query_i64(waiting).await, 0, "no refund needs an operator");
+    assert_eq!(pair.shop.query_i64(waiting).await, 0, "no refund needs attention");
     pair.shop.wait_until_idle().await;
 
     // The failover lost the newest orders, and reverted the newest closes.

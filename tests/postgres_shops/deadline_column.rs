@@ -92,7 +92,7 @@ async fn a_wrong_zone_or_a_missing_deadline_closes_no_order() {
 
     let doctor = shop.command(&["doctor"]).output().await.unwrap();
     let report = String::from_utf8_lossy(&doctor.stdout);
-    assert!(report.contains("in 3 waiting orders, such as 3"), "{report}");
+    assert!(report.contains("in 3 pending orders, such as 3"), "{report}");
 
     process.stop().await;
     shop.finish().await;
@@ -117,7 +117,7 @@ async fn a_dry_run_reports_an_order_without_a_deadline_and_keeps_reading_it() {
         .await;
     let doctor = shop.command(&["doctor"]).output().await.unwrap();
     assert!(
-        String::from_utf8_lossy(&doctor.stdout).contains("in 1 waiting order"),
+        String::from_utf8_lossy(&doctor.stdout).contains("in 1 pending order"),
         "{doctor:?}"
     );
 
@@ -156,12 +156,12 @@ async fn each_type_of_column_gives_an_instant_that_is_never_early() {
 async fn the_check_reports_columns_that_cannot_serve() {
     let shop = shop_with_column(World::without_broker().await, "timestamp").await;
     shop.place(1).await;
-    assert!(problems(&shop.check().await).contains("in 1 waiting order, such as 1"));
+    assert!(problems(&shop.check().await).contains("in 1 pending order, such as 1"));
 
     insert(&shop, 2, "now()", "now() + interval '1 hour'").await;
     let report = shop.check().await;
     assert_eq!(problems(&report), "");
-    assert!(findings(&report).contains("in 1 waiting order, such as 1"));
+    assert!(findings(&report).contains("in 1 pending order, such as 1"));
     assert!(report.not_verified.iter().any(|finding| finding.object == "`deadline`"));
 
     shop.execute(r#"alter table "Order" alter expire_time type date"#).await;

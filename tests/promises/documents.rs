@@ -147,7 +147,7 @@ async fn every_setting_is_in_the_manual_with_its_default() {
     let world = World::without_broker().await;
     let mut help = String::new();
     for command in ["run", "doctor", "demo", "dev", "audit"] {
-        help += &String::from_utf8(world.run_cli(&[command, "--help"]).await.stdout).unwrap();
+        help += &String::from_utf8(world.run_cli(&[command, "--help-all"]).await.stdout).unwrap();
     }
     let known = captures(r"\[env: (OVERDUE_[A-Z0-9_]+)", &help);
 
@@ -300,7 +300,7 @@ fn the_http_api_page_lists_every_problem_with_its_status() {
 #[tokio::test]
 async fn exit_codes_and_commands_are_the_same_in_help_and_page() {
     let world = World::without_broker().await;
-    let help = String::from_utf8(world.run_cli(&["--help"]).await.stdout).unwrap();
+    let help = String::from_utf8(world.run_cli(&["--help-all"]).await.stdout).unwrap();
 
     let codes_in_help = captures_in_order(r"(?m)^ {1,2}(\d+) {2}", &help);
     let table = section("docs/commands.md", "Exit codes");

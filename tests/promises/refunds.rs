@@ -361,7 +361,7 @@ async fn a_payment_for_an_order_paid_in_cash_needs_an_operator() {
         .await;
 
     let needing_operator = "select count(*) from refunds where state = 'needs_person' and problem like '%cash%'";
-    eventually("the payment needs an operator", async || {
+    eventually("the payment needs attention", async || {
         world.query_i64(needing_operator).await == 1
     })
     .await;

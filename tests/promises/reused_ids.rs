@@ -91,7 +91,7 @@ async fn trades_of_a_replaced_order_are_closed_or_left_to_an_operator() {
     })
     .await;
     let waiting = "select count(*) from refunds join replaced_orders using (order_id) where state = 'needs_person'";
-    eventually("the payment waits for an operator", async || {
+    eventually("the payment needs attention", async || {
         world.query_i64(waiting).await == 1
     })
     .await;

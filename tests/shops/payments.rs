@@ -204,7 +204,7 @@ async fn a_late_payment_that_the_shop_has_accepted_is_not_refunded() {
     let process = start_with_wechat(&shop, &world, &simulator).await;
     let states =
         "select count(*) from refunds where (order_id, state) in (('401', 'needs_person'), ('405', 'succeeded'))";
-    eventually("one payment is refunded, and the other needs an operator", async || {
+    eventually("one payment is refunded, and the other needs attention", async || {
         world.query_i64(states).await == 2
     })
     .await;

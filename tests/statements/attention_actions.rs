@@ -125,7 +125,7 @@ fn assert_texts(item: &AttentionItem) {
             .contains(|c: char| c.is_ascii_lowercase()),
         "{chinese}"
     );
-    for word in ["`", "shop file", "WeChat", "needs a decision"] {
+    for word in ["`", "shop file", "WeChat", "needs attention"] {
         let is_unknown_reason = item.record().unwrap().operator_reason().is_none();
         assert!(is_unknown_reason || !english.contains(word), "{english}");
     }

@@ -1,7 +1,7 @@
 //! `helpdesk/src/attention/records`: the rows of the list of problems, and their order.
 
 use database::Purpose;
-use helpdesk::{AttentionCursor, Helpdesk, Language, Locale, ShopAccess};
+use helpdesk::{Helpdesk, Language, Locale, ShopAccess};
 use tests::World;
 use time::OffsetDateTime;
 
@@ -29,7 +29,7 @@ async fn rows(helpdesk: &Helpdesk) -> Vec<String> {
             item.trade()
                 .map_or_else(|| item.summary(&locale), |(_, trade_no)| trade_no.to_owned()),
         );
-        after = page.next.map(|next| AttentionCursor::parse(&next.to_string()).unwrap());
+        after = page.next;
     }
 
     assert_eq!(after, None, "the count is too low: {rows:?}");

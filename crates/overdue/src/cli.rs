@@ -16,7 +16,7 @@ use crate::commands::{
     vectors, watch, webhook,
 };
 use crate::private_servers::supervisor;
-use crate::{demo, dev};
+use crate::{demo, dev, help};
 
 /// Help text on where to find the manual pages that messages refer to.
 const MANUAL: &str = "Manual:
@@ -79,9 +79,9 @@ pub(crate) enum Command {
     /// Compare the gateways' statements with the orders, and change nothing; exit 1 for a difference, and 5 if the
     /// comparison is incomplete. Works without an installation
     Reconcile(Box<reconcile::Args>),
-    /// List the problems that need an operator, with advice and commands; the oldest money comes first
+    /// List the problems that need attention, with advice and commands; the oldest money comes first
     Attention(Box<attention::Args>),
-    /// List refunds, and retry or resolve those that need an operator
+    /// List refunds, and retry or resolve those that need attention
     #[command(subcommand)]
     Refunds(refunds::Args),
     /// Print the rule for payments that arrive after the close, or change it for all running processes
@@ -93,7 +93,7 @@ pub(crate) enum Command {
     Gateway(gateway::Args),
     /// Create and test a shop file, verify the shop's order service, or reset the registered
     /// location of orders
-    #[command(subcommand, visible_alias = "book")]
+    #[command(subcommand, alias = "book")]
     Shop(Box<shop::Args>),
     /// Report the problems of this deployment, each with advice; exit 1 if there are any
     Doctor(Box<doctor::Args>),
@@ -107,7 +107,7 @@ pub(crate) enum Command {
     GoLive(Box<watch::go_live::Args>),
     /// Stop closing orders by their deadline, in all processes, for example while customers cannot pay
     Pause(pause::PauseArgs),
-    /// End the pause, and give waiting orders the time back that they lost
+    /// End the pause, and give pending orders the time back that they lost
     Resume(pause::ResumeArgs),
     /// Print test vectors (JSON) for publishers, services and receivers in other languages
     Vectors(vectors::Args),
@@ -196,8 +196,8 @@ impl Command {
             Self::Resume(args) => pause::resume(&args).await,
             Self::Vectors(args) => vectors::run(&args),
             Self::Healthcheck(args) => healthcheck::run(&args).await,
-            Self::Completions(args) => manual::print_completions(&args, Cli::command()),
-            Self::Man(args) => manual::write_pages(&args, Cli::command()),
+            Self::Completions(args) => manual::print_completions(&args, help::complete(Cli::command())),
+            Self::Man(args) => manual::write_pages(&args, help::complete(Cli::command())),
             Self::ConsolePassword => console_password::run(),
             Self::Demo(args) => demo::run(args).await,
             Self::Supervisor(args) => Ok(supervisor::run(args)?),

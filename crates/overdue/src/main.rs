@@ -7,6 +7,7 @@ mod cli;
 mod commands;
 mod demo;
 mod dev;
+mod help;
 mod private_servers;
 
 use std::process::ExitCode;
@@ -33,7 +34,7 @@ async fn execute() -> Result<(), Failure> {
         exposed_flags,
         definition,
         matches,
-    } = settings::parse_command_line::<Cli>();
+    } = settings::parse_command_line::<Cli>(help::as_requested);
     if cli.log.format == LogFormat::Json {
         output::print_json_lines();
     }

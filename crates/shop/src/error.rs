@@ -109,8 +109,8 @@ pub enum OrderError {
         /// Name of the gateway.
         gateway: String,
     },
-    /// The order is pending past its deadline and about to be closed.
-    #[error("the deadline of order {id} was {deadline}: it is about to be closed")]
+    /// The order is pending past its deadline.
+    #[error("the deadline of order {id} was {deadline}: it will close unless it has a payment")]
     Overdue {
         /// ID of the order.
         id: OrderId,
@@ -121,10 +121,10 @@ pub enum OrderError {
     #[error("{0}")]
     BadCurrency(String),
     /// No payment of the order needs a decision.
-    #[error("no payment of order {0} needs a decision")]
+    #[error("no payment of order {0} needs attention")]
     NoWaitingPayment(OrderId),
     /// Several payments of the order need a decision.
-    #[error("several payments of order {id} need a decision; name one of them: {}", payments.join(", "))]
+    #[error("several payments of order {id} need attention; name one of them: {}", payments.join(", "))]
     SeveralWaitingPayments {
         /// ID of the order.
         id: OrderId,

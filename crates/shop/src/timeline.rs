@@ -71,8 +71,9 @@ async fn missing_trade_entries(connection: &mut PgConnection, id: &OrderId) -> R
 async fn refund_entries(connection: &mut PgConnection, id: &OrderId) -> Result<Vec<TimelineEntry>, sqlx::Error> {
     // `succeeded_at` is by the gateway's clock and in whole seconds, so it may precede the request of the refund.
     let rows = sqlx::query(
-        "select refund_no, case gateway when 'none' then 'overdue' else gateway end as gateway, reason, created_at,
-                kind = 'refund' as is_refund,
+        "select refund_no, created_at, kind = 'refund' as is_refund,
+                case when kind = 'refund' and gateway <> 'none' then gateway else 'overdue' end as gateway,
+                case when kind = 'unmatched' then coalesce(cause, reason) else reason end as reason,
                 case when succeeded_at is not null then updated_at end as ended_at,
                 case when resolution is not null then coalesce(problem, resolution) end as resolution
          from refunds where order_id = $1 order by created_at",

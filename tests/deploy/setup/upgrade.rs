@@ -75,7 +75,7 @@ pub(crate) async fn upgrade() -> String {
     assert_eq!(machine.run(PRINT_CONFIGURATION).await, files);
 
     watch_by_variable_continues(&machine).await;
-    "from the last release's package: settings and mode kept, a waiting order closed".to_owned()
+    "from the last release's package: settings and mode kept, a pending order closed".to_owned()
 }
 
 /// Setup continues a dry run that only `OVERDUE_WATCH` had started.

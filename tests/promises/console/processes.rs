@@ -182,6 +182,7 @@ async fn nul_byte_in_a_gateway_error_does_not_break_the_heartbeat() {
 
     let circuit = CircuitState {
         failures: 0,
+        failing_since: None,
         answered_at: None,
         target: CircuitTarget::Gateway,
         name: "wechat".to_owned(),

@@ -76,7 +76,7 @@ async fn database_problems_are_reported() {
         ("outbox", "1 timeout and 0 events, the oldest for 60 min"),
         ("orders", "1 is pending"),
         ("orders at a gateway", "1 is pending ten minutes after its deadline"),
-        ("refunds", "1 needs an operator"),
+        ("refunds", "1 needs attention"),
     ] {
         assert_finding(&found, object, problem);
     }
@@ -145,7 +145,7 @@ async fn missing_consumers_and_parked_messages_are_reported() {
 
     // Listing moves parked messages from the queue to the table.
     assert!(world.run_cli(&["parked", "list"]).await.status.success());
-    wait_for_finding(&world, "parked messages", "1 message needs an operator: unroutable").await;
+    wait_for_finding(&world, "parked messages", "1 message needs attention: unroutable").await;
 
     world.close().await;
 }

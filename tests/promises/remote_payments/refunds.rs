@@ -37,7 +37,7 @@ async fn a_late_payment_is_refunded_and_a_second_payment_needs_an_operator() {
 
     wait_for_refund(&simulator, "trade-late").await;
     let disputed = "select count(*) from refunds where order_id = 'twice' and state = 'needs_person'";
-    eventually("the second payment needs an operator", async || {
+    eventually("the second payment needs attention", async || {
         fixture.count(disputed).await == 1
     })
     .await;

@@ -44,7 +44,7 @@ async fn a_refund_that_fails_after_succeeding_is_detected_by_polling() {
     shop.wait_for_rows(1, "refunds where state = 'succeeded'").await;
 
     fail_refund(&shop);
-    eventually("the refund needs an operator", async || {
+    eventually("the refund needs attention", async || {
         shop.world.execute("update refunds set next_attempt_at = now()").await;
         shop.count(REVERSED_REFUNDS).await == 1
     })

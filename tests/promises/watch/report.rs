@@ -259,7 +259,7 @@ async fn missing_timeouts_parked_orders_gateway_outages_and_wrong_stock_are_bloc
     assert_group(&found, "would_park", &[&underpaid]);
     for part in [
         "without a message",
-        "would need an operator",
+        "would need attention",
         "no usable response",
         "less reserved stock",
     ] {

@@ -174,14 +174,14 @@ async fn a_file_without_sql_for_payments_shows_the_changes_of_the_shop() {
     let shop = open(&world).await;
 
     for (section, reason) in [
-        ("", "will need an operator"),
+        ("", "will need attention"),
         ("[payment]\nurl = 'http://127.0.0.1:1'", "was not called"),
     ] {
         set_payment(&shop, section);
 
         let check = output_of(shop.command(&world, &["shop", "check", &shop.file_path()])).await;
         assert_contains_all(&check, &["No test failed"]);
-        assert_eq!(check.contains("will need an operator"), section.is_empty(), "{check}");
+        assert_eq!(check.contains("will need attention"), section.is_empty(), "{check}");
 
         let comparison = compare(&shop, CALLBACK).await;
         assert_result(&comparison, Agreement::NotVerified, reason);

@@ -81,7 +81,7 @@ async fn orders_with_a_common_trade_close_together_or_not_at_all() {
     let update = "update tz_order set status = 1, is_payed = 0 where order_id = 802";
     shop.execute(update).await;
     let loaded = store.sync(&[id("801")], None).await.unwrap();
-    assert_locked(&loaded, "801", "802, which needs an operator");
+    assert_locked(&loaded, "801", "802, which needs attention");
 
     // Without a payment, closing one order closes and records both.
     world.execute("delete from orders where id = '802'").await;

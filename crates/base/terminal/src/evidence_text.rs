@@ -24,15 +24,23 @@ pub fn lines(evidence: &Evidence) -> Vec<String> {
         .collect()
 }
 
-/// Returns each finding with its advice below. Advice may have several lines, such as statements to run.
+/// Returns each problem with its advice and its effects below. Advice may have several lines, such as statements to run.
 pub fn items(findings: &[Finding]) -> Vec<String> {
-    findings.iter().map(item).collect()
+    Finding::groups(findings).map(item).collect()
 }
 
-fn item(finding: &Finding) -> String {
+fn item(group: &[Finding]) -> String {
+    let finding = &group[0];
     let object = escape(&finding.object);
     let problem = escape(&finding.problem);
     let advice: Vec<_> = finding.advice.lines().map(escape).collect();
 
-    format!("- {object}: {problem}\n  -> {}", advice.join("\n"))
+    let mut lines = vec![format!("- {object}: {problem}\n  -> {}", advice.join("\n"))];
+    lines.extend((group.len() > 1).then(|| "  probable effects:".to_owned()));
+    lines.extend(
+        group[1..]
+            .iter()
+            .map(|effect| escape(&format!("    {}: {}", effect.object, effect.problem))),
+    );
+    lines.join("\n")
 }

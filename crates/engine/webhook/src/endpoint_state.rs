@@ -98,6 +98,7 @@ impl EndpointState {
 
         CircuitState {
             failures: 0,
+            failing_since: None,
             answered_at: None,
             target: CircuitTarget::Endpoint,
             name: self.name.clone(),

@@ -1,9 +1,12 @@
-//! Functions for `attention_item.html` and `attention_actions.html`, which several pages include.
+//! Functions for the templates that show problems.
+
+use std::fmt::Display;
 
 use helpdesk::{AttentionItem, AttentionSubject, park_reason_name};
 
-use crate::format::{encode, money, plain};
+use crate::format::{encode, messages, money, plain};
 use crate::layout::Layout;
+use crate::parameters::Parameters;
 use crate::text::attention::Texts;
 
 impl Layout {
@@ -11,13 +14,47 @@ impl Layout {
         Texts::of(self.language())
     }
 
-    /// Returns the heading of a problem that concerns no single order.
+    /// Returns the order of a problem, or another subject.
     pub(crate) fn attention_title(&self, item: &AttentionItem) -> String {
-        plain(match &item.subject {
-            AttentionSubject::ParkedMessages(group, _) => park_reason_name(&group.reason, self.language()),
-            AttentionSubject::OldOrders { .. } => self.attention_texts().old_orders(),
-            _ => self.attention_texts().unknown_payment(),
+        let texts = self.attention_texts();
+
+        plain(&match &item.subject {
+            AttentionSubject::ParkedMessages(group, _) => {
+                let count = messages(group.messages, self.texts);
+                format!("{} ({count})", park_reason_name(&group.reason, self.language()))
+            }
+            AttentionSubject::OldOrders { .. } => texts.old_orders().to_owned(),
+            AttentionSubject::UnknownPayment(payment) => texts.trade(&payment.trade_no),
+            _ => texts.order(item.order_label().unwrap_or_default()),
         })
+    }
+
+    /// Returns the link to the page of a problem, which keeps the filter of the list.
+    pub(crate) fn problem_link(&self, item: &AttentionItem) -> String {
+        if let AttentionSubject::MissedPayment(payment) = &item.subject {
+            return self.order(&payment.order_id);
+        }
+
+        let mut query = self.list_query();
+        query.set("problem", &item.key());
+        query.set(
+            "transaction",
+            item.unknown_payment().map_or("", |payment| &payment.transaction_id),
+        );
+        self.request.link_to(&format!("/console/attention?{}", query.encoded()))
+    }
+
+    /// Returns the link to this list with another value in its query.
+    pub(crate) fn list_link(&self, name: &str, value: impl Display) -> String {
+        format!("?{}", self.list_query().with(name, &value.to_string()))
+    }
+
+    fn list_query(&self) -> Parameters {
+        let mut query = self.request.query.clone();
+        for name in ["problem", "transaction", "done"] {
+            query.set(name, "");
+        }
+        query
     }
 
     pub(crate) fn attention_amount(&self, item: &AttentionItem) -> Option<String> {

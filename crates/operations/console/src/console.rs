@@ -99,6 +99,8 @@ pub(crate) struct Console {
     /// Results of today and of 30 days, by the starts of these periods.
     pub(crate) results: QueryCache<[OffsetDateTime; 2], [Results; 2]>,
     pub(crate) statements: QueryCache<(), Vec<StatementProgress>>,
+    /// Held while the payments are listed.
+    pub(crate) payment_list: tokio::sync::Mutex<()>,
     pub(crate) warnings: trace::Throttle,
 }
 
@@ -124,6 +126,7 @@ impl Console {
             attention: QueryCache::new(Duration::from_secs(5)),
             results: QueryCache::new(Duration::from_secs(10)),
             statements: QueryCache::new(Duration::from_secs(15)),
+            payment_list: tokio::sync::Mutex::default(),
             warnings: trace::Throttle::default(),
         }
     }

@@ -10,6 +10,7 @@ use helpdesk::Locale;
 use http::StatusCode;
 use http::request::Parts;
 use store::mode::Mode;
+use support::finding::Code;
 use time::OffsetDateTime;
 
 use crate::console::Console;
@@ -49,6 +50,7 @@ pub(crate) struct FooterLink<T> {
 
 /// `Outage` reports a server that does not respond.
 pub(crate) struct Outage {
+    pub(crate) code: Code,
     pub(crate) title: &'static str,
     pub(crate) error: String,
     pub(crate) since: OffsetDateTime,
@@ -184,11 +186,22 @@ impl Layout {
         let clock_offset = self.now - OffsetDateTime::now_utc();
 
         let mut outages = Vec::new();
-        outages.extend(server_outage(self.texts.outage_database(), database, clock_offset));
-        outages.extend(server_outage(self.texts.outage_broker(), queues, clock_offset));
+        outages.extend(server_outage(
+            Code::DatabaseUnreachable,
+            self.texts.outage_database(),
+            database,
+            clock_offset,
+        ));
+        outages.extend(server_outage(
+            Code::BrokerUnreachable,
+            self.texts.outage_broker(),
+            queues,
+            clock_offset,
+        ));
 
         if let Some(shop) = database.value().and_then(|database| database.shop_outage.as_ref()) {
             outages.push(Outage {
+                code: Code::ShopUnreachable,
                 title: self.texts.outage_shop(),
                 error: plain(&shop.problem),
                 since: shop.since,
@@ -228,10 +241,16 @@ impl Layout {
     }
 }
 
-fn server_outage<T>(title: &'static str, response: &LastResponse<T>, clock_offset: time::Duration) -> Option<Outage> {
+fn server_outage<T>(
+    code: Code,
+    title: &'static str,
+    response: &LastResponse<T>,
+    clock_offset: time::Duration,
+) -> Option<Outage> {
     let (since, error) = response.outage.as_ref()?;
 
     Some(Outage {
+        code,
         title,
         error: plain(error),
         since: *since + clock_offset,

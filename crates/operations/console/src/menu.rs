@@ -1,4 +1,4 @@
-//! The menu: five tabs, and a second row with the pages of the current tab.
+//! The menu: six tabs, and a second row with the pages of the current tab.
 
 use crate::page_request::PageRequest;
 use crate::text::Texts;
@@ -31,11 +31,14 @@ pub(crate) struct MenuEntry {
 type Page = (&'static str, &'static str);
 
 const HOME: &str = "/console";
-const ATTENTION: &str = "/console/refunds";
+const ATTENTION: &str = "/console/attention";
 
 impl Menu {
     pub(crate) fn new(request: &PageRequest) -> Self {
-        let current = request.path.trim_end_matches('/');
+        let current = request
+            .path
+            .trim_end_matches('/')
+            .replacen("/console/refunds", ATTENTION, 1);
         let entry = |&(path, text): &Page| MenuEntry {
             href: request.link(path),
             text,
@@ -66,7 +69,12 @@ impl Menu {
     }
 }
 
-fn tabs(texts: Texts) -> [(&'static str, Vec<Page>); 5] {
+fn tabs(texts: Texts) -> [(&'static str, Vec<Page>); 6] {
+    let books = vec![
+        ("/console/payments", texts.payments()),
+        ("/console/recent-refunds", texts.refunds()),
+        ("/console/reconciliation", texts.reconciliation()),
+    ];
     let reports = vec![
         ("/console/doctor", texts.doctor()),
         ("/console/audit", texts.audit()),
@@ -87,6 +95,7 @@ fn tabs(texts: Texts) -> [(&'static str, Vec<Page>); 5] {
         (texts.home(), vec![(HOME, texts.home())]),
         (texts.attention(), vec![(ATTENTION, texts.attention())]),
         (texts.orders(), vec![("/console/orders", texts.orders())]),
+        (texts.payments(), books),
         (texts.reports(), reports),
         (texts.system(), system),
     ]

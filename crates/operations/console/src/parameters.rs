@@ -35,15 +35,22 @@ impl Parameters {
             .collect()
     }
 
-    /// Returns a query in which this name has only the given value. An empty value removes the name.
-    pub(crate) fn with(&self, name: &str, value: &str) -> String {
-        let mut query = Serializer::new(String::new());
-        query.extend_pairs(self.0.iter().filter(|(other, _)| other != name));
+    /// Gives this name only the given value. An empty value removes the name.
+    pub(crate) fn set(&mut self, name: &str, value: &str) {
+        self.0.retain(|(other, _)| other != name);
+        self.0
+            .extend((!value.is_empty()).then(|| (name.to_owned(), value.to_owned())));
+    }
 
-        if !value.is_empty() {
-            query.append_pair(name, value);
-        }
-        query.finish()
+    /// Returns the query after [`Self::set`].
+    pub(crate) fn with(&self, name: &str, value: &str) -> String {
+        let mut changed = self.clone();
+        changed.set(name, value);
+        changed.encoded()
+    }
+
+    pub(crate) fn encoded(&self) -> String {
+        Serializer::new(String::new()).extend_pairs(&self.0).finish()
     }
 
     fn values(&self, name: &str) -> impl Iterator<Item = &str> {

@@ -19,8 +19,8 @@ use crate::actions::{ActionRequest, new_record};
 use crate::asset;
 use crate::console::{Console, ConsoleState, Context};
 use crate::page::{
-    actions, checks, failure, gateways, home, lanes, order, orders, parked, pause, processes, refunds, system, timers,
-    watch,
+    actions, attention, checks, failure, gateways, home, lanes, order, orders, parked, pause, payments, processes,
+    reconciliation, refunds, system, timers, watch,
 };
 use crate::page_request::{LANGUAGE_COOKIE, PageRequest, language};
 use crate::parameters::Parameters;
@@ -28,7 +28,7 @@ use crate::reference::is_console_path;
 use crate::text::{Language, Texts};
 
 /// Paths of all pages except that of a single parked message, with example parameters. Tests visit them.
-pub const PAGES: [&str; 17] = [
+pub const PAGES: [&str; 20] = [
     "/console",
     "/console/system",
     "/console/lanes",
@@ -37,7 +37,10 @@ pub const PAGES: [&str; 17] = [
     "/console/parked",
     "/console/parked/list?reason=unknown_order",
     "/console/parked/confirm?action=drop&reason=unknown_order&until=1",
-    "/console/refunds",
+    "/console/attention",
+    "/console/payments",
+    "/console/recent-refunds",
+    "/console/reconciliation",
     "/console/gateways",
     "/console/processes",
     "/console/timers",
@@ -68,8 +71,13 @@ pub fn router(context: Context) -> Router {
         .route("/console/parked/list", get(parked::list::show))
         .route("/console/parked/confirm", get(parked::confirm::show))
         .route("/console/parked/{id}", get(parked::message::show))
-        .route("/console/refunds", get(refunds::show))
-        .route("/console/refunds/confirm", get(refunds::show).post(confirm_action))
+        .route("/console/attention", get(attention::show))
+        .route("/console/payments", get(payments::show))
+        .route("/console/recent-refunds", get(refunds::show))
+        .route("/console/reconciliation", get(reconciliation::show))
+        // Released addresses of the list of problems.
+        .route("/console/refunds", get(attention::show))
+        .route("/console/refunds/confirm", get(attention::show).post(confirm_action))
         .route("/console/confirm", get(home::show).post(confirm_action))
         .route("/console/gateways", get(gateways::show))
         .route("/console/processes", get(processes::show))

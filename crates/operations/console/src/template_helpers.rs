@@ -1,6 +1,7 @@
 //! Functions that all templates call on their [`Layout`]: links, formatted values, and the state of buttons.
 
 use helpdesk::{ActionState, park_reason_name};
+use order::Money;
 use store::monitoring::ActionRow;
 use support::finding::Finding;
 use support::format::number;
@@ -12,7 +13,7 @@ use crate::asset;
 use crate::format::{duration_in, money, order_path, plain};
 use crate::layout::Layout;
 use crate::notice::action_tone;
-use crate::text::{findings, names};
+use crate::text::{books, findings, names};
 
 impl Layout {
     pub(crate) fn may_act(&self) -> bool {
@@ -89,6 +90,17 @@ impl Layout {
 
     pub(crate) fn money(&self, minor: &i64, currency: &str) -> String {
         money(*minor, currency)
+    }
+
+    pub(crate) fn amount(&self, amount: Option<Money>) -> String {
+        amount.map_or_else(
+            || self.texts.not_known().to_owned(),
+            |amount| plain(&amount.in_main_unit(number)),
+        )
+    }
+
+    pub(crate) fn book_texts(&self) -> books::Texts {
+        books::Texts::of(self.language())
     }
 
     /// Returns a time as HTML, with its distance from now. Templates may insert it unescaped, because it contains no

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use database::{Client, SqlxConnection};
-use order::Deadline;
+use order::{Deadline, ParkReason};
 use shop_types::configured_gateways;
 use store::StoreError;
 use store::money::gateways::{GatewayConflict, RegisteredGateway};
@@ -14,7 +14,7 @@ use store::orders::stock_repairs::MissingStock;
 use store::orders::{PageRequest, TimeoutRecords};
 use store::parked::{ParkedGroup, ParkedTable};
 use store::stopped_endpoints::{StoppedEndpoint, StoppedEndpoints};
-use support::finding::{Code, Finding};
+use support::finding::{Code, Component, Finding};
 use support::plural::{counted, counted_as, plural};
 use support::text::escape;
 
@@ -69,7 +69,7 @@ async fn pause(client: &Client) -> Result<Option<Finding>, DoctorError> {
     };
 
     let since = Deadline::at(since.truncate_to_second());
-    let problem = format!("has been paused since {since}, so unpaid orders stay open and keep their stock");
+    let problem = format!("has been paused since {since}, so unpaid orders stay pending and keep their stock");
     let advice = "run `overdue resume` once customers can pay again";
     Ok(Some(Finding::new(Code::ClosingPaused, "closing", problem, advice)))
 }
@@ -178,7 +178,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         "is pending although its deadline passed at least a minute ago",
         "are pending although their deadline passed at least a minute ago",
     );
-    let advice = "start worker and sweep; if they run, their logs name the orders that they cannot settle";
+    let advice = "the logs of worker and sweep name the orders that they cannot settle";
     findings.extend(if_any(Code::OrdersOverdue, "orders", count, problem, advice));
 
     let count = crate::health::overdue_counts(client, GATEWAY_GRACE).await?.at_gateway;
@@ -187,7 +187,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         "is pending ten minutes after its deadline",
         "are pending ten minutes after their deadline",
     );
-    let advice = "`overdue attention` lists those that need an operator; `overdue order show ID` explains any other";
+    let advice = "`overdue attention` lists those that need attention; `overdue order show ID` explains any other";
     findings.extend(if_any(
         Code::OrdersOverdueAtGateway,
         "orders at a gateway",
@@ -202,7 +202,7 @@ async fn overdue_work(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         "is armed although it was due at least a minute ago",
         "are armed although they were due at least a minute ago",
     );
-    let advice = "start worker and sweep; if they run, their logs name the timers that they cannot fire";
+    let advice = "the logs of worker and sweep name the timers that they cannot fire";
     findings.extend(if_any(Code::TimersOverdue, "timers", count, problem, advice));
 
     Ok(findings)
@@ -217,16 +217,16 @@ async fn stuck_refunds(client: &Client) -> Result<Vec<Finding>, DoctorError> {
         "has waited for an hour or more for its gateway to accept it",
         "have waited for an hour or more for their gateway to accept them",
     );
-    let advice = "`overdue attention` shows the reasons; after a day each needs an operator";
+    let advice = "`overdue attention` shows the reasons; after a day each needs attention";
     findings.extend(if_any(Code::RefundsWaiting, "refunds", count, problem, advice));
 
     let count = crate::health::refunds_needing_operator(client).await?;
-    let advice = "`overdue attention` shows these payments and refunds, with advice";
+    let advice = "`overdue attention` lists them, with advice";
     findings.extend(if_any(
         Code::RefundsNeedOperator,
-        "refunds",
+        "payments and refunds",
         count,
-        plural(count, "needs an operator", "need an operator"),
+        plural(count, "needs attention", "need attention"),
         advice,
     ));
 
@@ -250,12 +250,10 @@ async fn stopped_endpoints(client: &Client) -> Result<Vec<Finding>, DoctorError>
         } = endpoint;
         let problem = format!("was stopped by {}: {}", escape(&stopped_by), escape(&reason));
         let advice = format!("`overdue webhook resume {name}` resumes the deliveries");
-        findings.push(Finding::new(
-            Code::EndpointStopped,
-            format!("endpoint {name}"),
-            problem,
-            advice,
-        ));
+        findings.push(
+            Finding::new(Code::EndpointStopped, format!("endpoint {name}"), problem, advice)
+                .at(Component::Endpoint(name)),
+        );
     }
     Ok(findings)
 }
@@ -297,14 +295,22 @@ async fn parked_messages(client: &Client) -> Result<Vec<Finding>, DoctorError> {
             detail,
             ..
         } = group;
-        let detail = detail.map_or_else(String::new, |detail| format!(" ({})", escape(&detail)));
+        let detail = detail.map_or_else(String::new, |detail| format!(" (latest: {})", escape(&detail)));
         let problem = format!(
-            "{} an operator: {}{detail}",
+            "{} attention: {}{detail}",
             counted_as(messages, "message needs", "messages need"),
             escape(&reason)
         );
         let advice = "`overdue parked groups` prints advice for each reason";
-        findings.push(Finding::new(Code::MessagesParked, "parked messages", problem, advice).with_part(reason));
+        let component = match reason.parse() {
+            Ok(ParkReason::PaymentMismatch | ParkReason::RefundedAtGateway) => Component::Payments,
+            _ => Component::Other,
+        };
+        findings.push(
+            Finding::new(Code::MessagesParked, "parked messages", problem, advice)
+                .with_part(reason)
+                .at(component),
+        );
     }
     Ok(findings)
 }

@@ -144,7 +144,10 @@ impl<'a> Examination<'a> {
         }
 
         if let Some(tables) = deployment.orders.tables {
-            let findings = remote_shop::examine_database(tables).await;
+            let mut findings = remote_shop::examine_database(tables).await;
+            if findings.is_empty() && self.clock.is_some() {
+                findings.extend(remote_shop::recorded_outage(&deployment.client, tables).await);
+            }
             if findings.is_empty() {
                 self.report.notes.extend(remote_shop::examine_search(tables).await);
             }

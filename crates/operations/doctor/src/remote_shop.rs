@@ -41,6 +41,19 @@ pub(crate) async fn examine_database(database: &dyn Connector) -> Vec<Finding> {
     vec![Finding::new(code, object, error.to_string(), advice)]
 }
 
+/// Returns a finding if the sweep has been unable to read the shop's database for a minute. It may run on a machine
+/// with another network or other settings.
+pub(crate) async fn recorded_outage(client: &Client, tables: &dyn Connector) -> Option<Finding> {
+    let outage = ShopSearch::new(client.clone()).outage().await.ok()??;
+    let has_lasted = time::OffsetDateTime::now_utc() - outage.since > time::Duration::MINUTE;
+    let is_current = has_lasted && store::orders::sweep_lock::has_sweep_leader(client).await.ok()?;
+
+    let object = format!("the shop's database at {}", tables.profile().address);
+    let problem = format!("responds here, but not to the sweep: {}", outage.problem);
+    let advice = "check the network and the settings of the machines that run Overdue";
+    is_current.then(|| escaped(Finding::new(Code::ShopUnreachable, object, problem, advice)))
+}
+
 /// Tries a search, and returns a note if it has to skip the order numbers.
 pub(crate) async fn examine_search(tables: &dyn Connector) -> Option<Finding> {
     if !tables.profile().has_numbers {

@@ -4,7 +4,7 @@ use database::Client;
 use order::Money;
 use store::StoreError;
 use store::reconciliation::{StatementCoverage, StatementStatus, UnknownPayment, UnknownPayments, UnknownTotal};
-use support::finding::{Code, Diagnosis, Finding};
+use support::finding::{Code, Component, Diagnosis, Finding};
 
 use crate::escape::escaped;
 
@@ -47,7 +47,9 @@ fn add_coverage(coverage: StatementCoverage, report: &mut Diagnosis) {
         StatementStatus::Behind => {
             let advice = "the daily reconciliation is days behind; check that a sweep runs with the gateway's \
                           settings, and try the download with `overdue reconcile --since 14days`";
-            report.findings.push(finding(Code::ReconciliationBehind, advice));
+            report
+                .findings
+                .push(finding(Code::ReconciliationBehind, advice).at(Component::Gateway(coverage.gateway.clone())));
         }
         StatementStatus::On | StatementStatus::DryRun | StatementStatus::Unsupported => {
             let advice = "see docs/daily-reconciliation.md";
@@ -78,7 +80,7 @@ fn unknown_payments(totals: &[UnknownTotal], example: &UnknownPayment) -> Findin
     );
     let advice = format!(
         "no order has these numbers. List them with `overdue payments unknown --day {day}`. Run `overdue payments \
-         assign NUMBER ORDER --reason TEXT` for those of this shop, and `overdue payments dismiss {day} --reason \
+         assign NUMBER ORDER --note TEXT` for those of this shop, and `overdue payments dismiss {day} --note \
          TEXT` for the rest"
     );
     Finding::new(

@@ -13,20 +13,21 @@ mod operator_action;
 mod order_state;
 mod park_reason;
 mod parked_advice;
+pub mod payment_csv;
 mod search;
 mod translation;
 
 pub use self::attention::{
     AttentionAction, AttentionCount, AttentionCursor, AttentionItem, AttentionKind, AttentionPage, AttentionSubject,
-    OpenProblems, refund_cause, refund_error,
+    OpenProblems, cause_name, refund_cause, refund_error,
 };
 pub use self::error::HelpdeskError;
 pub use self::helpdesk::{Helpdesk, ShopAccess};
 pub use self::locale::Locale;
 pub use self::operator_action::{Action, ActionDescription, ActionError, ActionResult, ActionState, TradeWarning};
 pub use self::order_state::{
-    Controls, CurrentOrder, Delay, Event, Fate, OrderPayment, OrderState, OrderTrade, Phase, Remark, Situation,
-    StaleData, Standing, Step, StoryLine,
+    Controls, CurrentOrder, Delay, Event, Fate, ON_REQUEST, OrderPayment, OrderState, OrderTrade, Phase, Remark,
+    Situation, StaleData, Standing, Step, StoryLine,
 };
 pub use self::park_reason::park_reason_name;
 pub use self::parked_advice::ParkedAdvice;

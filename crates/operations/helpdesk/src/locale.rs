@@ -1,6 +1,6 @@
 //! Times and names as a reader expects them.
 
-use jiff::civil::DateTime;
+use jiff::civil::{Date, DateTime};
 use jiff::tz::{Offset, TimeZone};
 use jiff::{Timestamp, ToSpan as _, ZonedDateTime};
 use shop_types::{GatewayName, Provider};
@@ -72,12 +72,21 @@ impl Locale {
     #[must_use]
     pub fn start_of_day(&self, days_ago: u8) -> OffsetDateTime {
         let day = self.local(self.now).date().saturating_sub(i32::from(days_ago).days());
+        self.start_of(day).unwrap_or(self.now)
+    }
 
+    /// Returns the start of one day and the end of another, which are written as `2026-11-01`.
+    #[must_use]
+    pub fn period(&self, first: &str, last: &str) -> Option<(OffsetDateTime, OffsetDateTime)> {
+        let (first, last) = (first.parse::<Date>().ok()?, last.parse::<Date>().ok()?);
+        let period = self.start_of(first).zip(self.start_of(last.tomorrow().ok()?));
+        period.filter(|_| first <= last && first.year() > 0)
+    }
+
+    fn start_of(&self, day: Date) -> Option<OffsetDateTime> {
         // If a change of the clocks skips midnight, this is the first time after the gap.
-        let start = self.zone.to_timestamp(day.into()).ok();
-        start
-            .and_then(|start| OffsetDateTime::from_unix_timestamp(start.as_second()).ok())
-            .unwrap_or(self.now)
+        let start = self.zone.to_timestamp(day.into()).ok()?;
+        OffsetDateTime::from_unix_timestamp(start.as_second()).ok()
     }
 
     /// Formats a time in whole seconds, with a pattern of `strftime`.

@@ -41,7 +41,7 @@ texts! {
         ParkReason::StaysLocked => "Record locked or slow to change", "记录被锁定或更改超时";
         ParkReason::NotClosed => "Closing had no effect", "关单未生效";
         ParkReason::PaymentUnknown => "Trade not settled at the gateway", "无法在支付网关确认或关闭交易";
-        ParkReason::PaymentMismatch => "Payment needs a decision", "付款待人工处理";
+        ParkReason::PaymentMismatch => "Payment needs attention", "付款待处理";
         ParkReason::RefundedAtGateway => "Refunded outside Overdue", "已在支付网关另行退款";
         ParkReason::TradeMissing => "Trade missing at the gateway", "支付网关查不到原有交易";
         ParkReason::AccountGone => "Merchant account given up", "商户账户已弃用";

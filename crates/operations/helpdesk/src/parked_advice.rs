@@ -176,7 +176,7 @@ texts! {
             reason.advice(),
             "查看支付网关上的交易和历次尝试。如果网关拒绝关单，请根据详情中的原因在网关上结束该交易。然后重新投递。";
         ParkReason::PaymentMismatch =>
-            "Look the order up to see the problem with its payment, then accept or return the payment. `overdue \
+            "Look the order up to see the problem with its payment, then accept or refund the payment. `overdue \
              attention` lists it.",
             "打开订单查看这笔付款的问题，然后接受或退还付款。";
         ParkReason::RefundedAtGateway =>

@@ -70,7 +70,7 @@ pub(crate) async fn run(args: &Args) -> Result<(), Failure> {
     if listing.has_more {
         paragraphs.push("There are more problems; raise --limit to list them.".to_owned());
     } else if paragraphs.is_empty() {
-        paragraphs.push("nothing waits for an operator; `overdue doctor` checks the deployment itself".to_owned());
+        paragraphs.push("nothing needs attention; `overdue doctor` checks the deployment itself".to_owned());
     }
 
     print(paragraphs.join("\n\n"));

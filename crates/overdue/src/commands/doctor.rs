@@ -27,7 +27,7 @@ pub(crate) async fn run(args: &Args, invocation: &Invocation) -> Result<(), Fail
         print_text(&report);
     }
 
-    match report.findings.len() {
+    match Finding::groups(&report.findings).count() {
         0 if args.json => Ok(()),
         0 => {
             print("no problems found");

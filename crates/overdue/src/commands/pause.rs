@@ -51,7 +51,7 @@ pub(crate) async fn pause(args: &PauseArgs) -> Result<(), Failure> {
         }
     }
 
-    print("- Waiting orders and their trades stay open, and their stock stays reserved.");
+    print("- Orders stay pending, their trades stay open, and their stock stays reserved.");
     print("- Payments are still recorded, and refunds and timers continue.");
     if location.is_some_and(|location| location != OrderLocation::Database) {
         print("- If the shop also cancels orders or rejects payments after the deadline, turn that off too.");

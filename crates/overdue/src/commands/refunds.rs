@@ -13,7 +13,7 @@ use time::format_description::well_known::Rfc3339;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
-    /// List refunds, and payments that need an operator, newest first
+    /// List refunds, and payments that need attention, newest first
     List {
         #[command(flatten)]
         database: DatabaseSettings,
@@ -23,11 +23,11 @@ pub(crate) enum Args {
         /// Maximum number of refunds to list
         #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..), value_name = "COUNT")]
         limit: u32,
-        /// Output as JSON; without --state, this includes entries that have ended without a refund
+        /// Output as JSON; without --state, this includes problems that have ended without a refund
         #[arg(long)]
         json: bool,
     },
-    /// Retry a refund that needs an operator, with the same refund number; this overrides its hold
+    /// Retry a refund that needs attention, with the same refund number; this overrides its hold
     Retry {
         #[command(flatten)]
         database: DatabaseSettings,
@@ -38,14 +38,15 @@ pub(crate) enum Args {
         #[arg(long)]
         all: bool,
     },
-    /// End the entry of a payment or refund that you have settled yourself; no money moves
+    /// Mark a problem that you have settled yourself as resolved; no money moves
     Resolve {
         #[command(flatten)]
         database: DatabaseSettings,
-        /// Number of the refund
+        /// Number of the problem or refund, as `overdue order show` or `overdue attention` prints it
+        #[arg(value_name = "NUMBER")]
         refund_no: String,
-        /// Explanation of how the refund was resolved, which is stored with it
-        #[arg(long, value_name = "TEXT")]
+        /// Your explanation of how it was resolved, which is stored with it
+        #[arg(long, alias = "reason", value_name = "TEXT")]
         note: String,
     },
 }
@@ -112,8 +113,8 @@ async fn list(refunds: &Refunds, state: Option<StateName>, limit: i64, json: boo
         print(table(&header("refund"), refunds.into_iter().map(row)));
     }
     if !payments.is_empty() {
-        print("\nPayments that need an operator:");
-        print(table(&header("entry"), payments.into_iter().map(row)));
+        print("\nPayments that need attention:");
+        print(table(&header("number"), payments.into_iter().map(row)));
     }
 
     print_advice(&rows);
@@ -125,16 +126,19 @@ async fn list(refunds: &Refunds, state: Option<StateName>, limit: i64, json: boo
 
 async fn resolve(refunds: &Refunds, refund_no: &str, note: &str) -> Result<(), Failure> {
     if !refunds.entries().resolve(refund_no, note).await? {
-        return Err(Failure::negative(format!("no entry {refund_no} needs an operator")));
+        return Err(Failure::negative(format!(
+            "no open problem has the number {refund_no}. This command takes the number of a problem, such as unplaced-…, \
+             which `overdue order show ORDER` prints"
+        )));
     }
-    print(format_args!("entry {refund_no} is resolved"));
+    print(format_args!("problem {refund_no} is resolved"));
 
     let Some(entry) = refunds.get(refund_no).await? else {
         return Ok(());
     };
     for id in refunds.groups().load(&entry.order_id).await?.blocked_orders() {
         print(escape(&format!(
-            "order {id} still waits, and stays listed until it is paid or cancelled"
+            "order {id} is still pending, and stays listed until it is paid or cancelled"
         )));
     }
     Ok(())
@@ -143,7 +147,7 @@ async fn resolve(refunds: &Refunds, refund_no: &str, note: &str) -> Result<(), F
 async fn retry(refunds: &Refunds, refund_no: &str) -> Result<(), Failure> {
     let Some(retry) = refunds.retry(refund_no).await? else {
         return Err(Failure::negative(format!(
-            "no refund {refund_no} needs an operator and can be requested again"
+            "no refund {refund_no} needs attention and can be requested again"
         )));
     };
 

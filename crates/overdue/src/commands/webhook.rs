@@ -31,8 +31,13 @@ pub(crate) enum Args {
         webhooks: WebhookSettings,
         /// Name of the endpoint
         name: String,
-        /// Reason for the stop
-        #[arg(long, value_name = "TEXT", default_value = "stopped by hand")]
+        /// Your explanation, which is stored with the stop
+        #[arg(
+            long = "note",
+            visible_alias = "reason",
+            value_name = "TEXT",
+            default_value = "stopped by hand"
+        )]
         reason: String,
     },
     /// Resume the deliveries to a stopped endpoint

@@ -75,6 +75,7 @@ pub enum BrokerCheck {
 pub async fn examine(scope: &Scope, broker_check: BrokerCheck) -> Result<Diagnosis, Failure> {
     let (mut diagnosis, pings) = examine_in_parts(scope, broker_check).await?;
     diagnosis.merge(pings);
+    diagnosis.findings = Finding::with_causes_first(diagnosis.findings);
     Ok(diagnosis)
 }
 

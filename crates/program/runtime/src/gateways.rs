@@ -88,7 +88,7 @@ pub(crate) fn gateways_in(mode: Mode, settings: &GatewaySettings) -> Result<Gate
     if let Some(default) = default.filter(|name| !current.contains_key(*name)) {
         return Err(Failure::settings(format!(
             "--gateway (OVERDUE_GATEWAY) is {default}, but the settings of that gateway are not given; see `overdue \
-             run --help`"
+             run --help-all`"
         )));
     }
 

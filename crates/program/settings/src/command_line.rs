@@ -20,10 +20,10 @@ use crate::flags::{parse_flags, parse_flags_of};
 use crate::named_accounts::{with_accounts, with_given_accounts};
 
 /// Parses the command line of this process, or prints the error and exits. The error names the variable if a value came
-/// from one.
-pub fn parse_command_line<T: CommandFactory + FromArgMatches>() -> CommandLine<T> {
+/// from one. `with_help` adapts the help texts.
+pub fn parse_command_line<T: CommandFactory + FromArgMatches>(with_help: fn(Command) -> Command) -> CommandLine<T> {
     let arguments: Vec<OsString> = std::env::args_os().collect();
-    parse(&arguments).unwrap_or_else(|error| {
+    parse(&arguments, with_help).unwrap_or_else(|error| {
         // clap reports `--help` as an error that goes to standard output. Help is never printed as JSON.
         if !error.use_stderr() || !wants_json(&arguments, var_os(OVERDUE_LOG_FORMAT.name)) {
             error.exit();
@@ -107,9 +107,12 @@ pub struct CommandLine<T> {
     pub matches: ArgMatches,
 }
 
-fn parse<T: CommandFactory + FromArgMatches>(arguments: &[OsString]) -> Result<CommandLine<T>, Error> {
+fn parse<T: CommandFactory + FromArgMatches>(
+    arguments: &[OsString],
+    with_help: fn(Command) -> Command,
+) -> Result<CommandLine<T>, Error> {
     let mut original = with_given_accounts(T::command());
-    let mut command = with_trimmed_variables(original.clone(), &|name| var_os(name));
+    let mut command = with_trimmed_variables(with_help(original.clone()), &|name| var_os(name));
 
     // clap completes the names of values only when the command is built, and errors use those names.
     original.build();

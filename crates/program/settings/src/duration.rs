@@ -15,17 +15,23 @@ impl fmt::Display for HumanDuration {
 }
 
 impl FromStr for HumanDuration {
-    type Err = humantime::DurationError;
+    type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        humantime::parse_duration(text).map(Self)
+        humantime::parse_duration(text).map(Self).map_err(|error| match error {
+            humantime::DurationError::UnknownUnit { unit, value, .. } if unit.is_empty() => {
+                format!(
+                    "add a unit: {value}s for seconds, {value}m for minutes, {value}h for hours or {value}d for days"
+                )
+            }
+            error => error.to_string(),
+        })
     }
 }
 
 /// Parses a duration, which may be zero.
 pub fn duration(text: &str) -> Result<HumanDuration, String> {
     text.parse()
-        .map_err(|error: humantime::DurationError| error.to_string())
 }
 
 /// Parses a duration that must be above zero.

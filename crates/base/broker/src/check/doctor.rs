@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use lapin::Channel;
 use lapin::options::{BasicGetOptions, BasicNackOptions};
 use support::boxed;
-use support::finding::{Code, Finding};
+use support::finding::{Code, Component, Finding};
 use support::plural::{counted, counted_as};
 use time::OffsetDateTime;
 use tokio::time::timeout;
@@ -173,7 +173,7 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
                 "has no consumer; {}",
                 counted_as(messages, "message waits", "messages wait")
             ),
-            "start a worker, and read the log of those that run",
+            "if a worker runs, its log has the reason why it does not consume; otherwise start one",
         ),
         _ => return None,
     };
@@ -184,7 +184,8 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
         Code::ConsumerMissing
     };
 
-    Some(Finding::new(code, format!("queue {queue}"), problem, advice))
+    let consumer = endpoint_of_queue(queue).map_or(Component::Worker, |name| Component::Endpoint(name.to_owned()));
+    Some(Finding::new(code, format!("queue {queue}"), problem, advice).at(consumer))
 }
 
 /// Returns a finding if the broker has denied access. `verify` has already reported missing objects.

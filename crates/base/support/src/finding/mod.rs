@@ -1,12 +1,14 @@
 //! The result of every check of a deployment: `overdue doctor`, `overdue topology verify`, `overdue shop check` and the
 //! report of a dry run. Start with [`Finding`].
 
+mod cause;
 mod code;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::cause::Component;
 pub use self::code::Code;
 
 /// A problem with advice, or a note of the same form.
@@ -24,6 +26,12 @@ pub struct Finding {
     pub problem: String,
     /// Action that fixes the problem.
     pub advice: String,
+    /// Code of the probable cause, which precedes this finding in its list.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub caused_by: Option<Code>,
+    /// Concerned part of the deployment.
+    #[serde(skip)]
+    pub component: Component,
 }
 
 /// Result of a check. A point that could not be tested counts neither as verified nor as failed.
@@ -95,7 +103,15 @@ impl Finding {
             part: None,
             problem: problem.into(),
             advice: advice.into(),
+            caused_by: None,
+            component: Component::Other,
         }
+    }
+
+    /// Names the concerned part of the deployment.
+    #[must_use]
+    pub fn at(self, component: Component) -> Self {
+        Self { component, ..self }
     }
 
     /// Names the part of the object that has the problem.

@@ -74,24 +74,24 @@ pub enum OperatorReason {
 
 const LOOK_UP_BEFORE_DECIDING: &str = "\
     Look up the order in the shop, and its other payments at the gateway. If it needs this payment, accept it. If \
-    the customer was compensated already, resolve the entry. Otherwise return the payment.";
+    the customer was compensated already, resolve the problem. Otherwise refund the payment.";
 
 const VERIFY_SURPLUS: &str = "\
     Look up the order in the shop, and its payments at the gateway. If the order needs this payment, make sure that \
-    it is marked as paid, and resolve the entry. Otherwise return the payment.";
+    it is marked as paid, and resolve the problem. Otherwise refund the payment.";
 
 const RESTORE_STOCK: &str = "\
-    The order's stock, coupons and points were released. Take them again and resolve the entry, or cancel the order \
+    The order's stock, coupons and points were released. Take them again and resolve the problem, or cancel the order \
     and refund the payment.";
 
 const DO_NOT_SHIP: &str = "\
-    Do not ship. Cancel the order in the shop or collect the money again, check its stock, then resolve the entry.";
+    Do not ship. Cancel the order in the shop or collect the money again, check its stock, then resolve the problem.";
 
 const CHECK_CANCELLATION: &str = "Check that stock, coupons and points have returned once if the order is cancelled, \
-    and otherwise not at all. Then resolve the entry.";
+    and otherwise not at all. Then resolve the problem.";
 
 const CHECK_DELIVERY: &str = "Check that goods, points and messages have gone out once if the order is paid, and \
-    otherwise not at all. Then resolve the entry.";
+    otherwise not at all. Then resolve the problem.";
 
 impl OperatorReason {
     /// All reasons.
@@ -122,99 +122,99 @@ impl OperatorReason {
     pub fn advice(self) -> &'static str {
         match self {
             Self::SharedTransaction => {
-                "Find out at the gateway which order it pays, correct the other one, then resolve the entry."
+                "Find out at the gateway which order it pays, correct the other one, then resolve the problem."
             }
             Self::RefundedAtGateway => {
                 "If money is left, accept it or refund it at the gateway. If none is left, cancel the order unless \
-                 it has another payment, and resolve the entry."
+                 it has another payment, and resolve the problem."
             }
             Self::InvalidReport => {
-                "Look the payment up at the gateway and check the configured accounts, then accept or return it."
+                "Look the payment up at the gateway and check the configured accounts, then accept or refund it."
             }
             Self::WrongAmount => {
-                "Do not ship yet. Accept the payment, or return it; if the order is marked as paid, cancel it \
+                "Do not ship yet. Accept the payment, or refund it; if the order is marked as paid, cancel it \
                  first."
             }
-            Self::UnknownOrder => "If the payment belongs to another system, resolve the entry. Otherwise return it.",
+            Self::UnknownOrder => "If the payment belongs to another system, resolve the problem. Otherwise refund it.",
             Self::MissedByShop => {
-                "Mark the order as paid in the shop, and check its payment callback. Or return the payment, and the \
+                "Mark the order as paid in the shop, and check its payment callback. Or refund the payment, and the \
                  order closes."
             }
             Self::UnclassifiedOrder => {
                 "Mark the order as paid in the shop, or add its status to `paid` in the shop file. If the order is \
-                 cancelled, return the payment."
+                 cancelled, refund the payment."
             }
             Self::OlderThanOrder => {
-                "If it belongs to an earlier order or another system, resolve the entry: returning it would refund \
+                "If it belongs to an earlier order or another system, resolve the problem: a refund would go to \
                  that customer."
             }
             Self::PaidAfterClose => RESTORE_STOCK,
             Self::JointPayment => {
-                "If it pays none of its orders, return it. Otherwise refund the surplus at the gateway, and resolve \
-                 the entry."
+                "If it pays none of its orders, refund it. Otherwise refund the surplus at the gateway, and resolve \
+                 the problem."
             }
             Self::UnclearSurplus => "Look up which payment the shop has recorded, and return the other one.",
             Self::BeforeStart => {
-                "If the customer was compensated already, resolve the entry. Otherwise return the payment."
+                "If the customer was compensated already, resolve the problem. Otherwise refund the payment."
             }
             Self::OtherPayment => {
-                "If the order was paid in another way, return the payment. If this is its only one, resolve the \
-                 entry."
+                "If the order was paid in another way, refund the payment. If this is its only one, resolve the \
+                 problem."
             }
             Self::CancelledByShop => {
-                "Return the payment, unless the shop has compensated it. If the order is in fact paid, fix `paid` \
-                 in the shop file and resolve the entry."
+                "Refund the payment, unless the shop has compensated it. If the order is in fact paid, fix `paid` \
+                 in the shop file and resolve the problem."
             }
             Self::Undecided => {
                 "Fix the error that the log or the order's parked message names, and requeue that message. The \
-                 entry then ends by itself."
+                 problem then ends by itself."
             }
             Self::RefundFailed => {
-                "Fix the problem and retry the refund. Or refund the payment at the gateway, and resolve the entry."
+                "Fix the problem and retry the refund. Or refund the payment at the gateway, and resolve the problem."
             }
             Self::RefundReversed => {
                 "The money came back. Unless the gateway is asking the customer for other bank details, pay in another \
-                 way. Then resolve the entry."
+                 way. Then resolve the problem."
             }
             Self::AuthorizationCancelled => {
                 "Do not ship: the amount cannot be captured. Tell the customer, cancel the order if it is marked as \
-                 paid, then resolve the entry."
+                 paid, then resolve the problem."
             }
             Self::KeptPaymentChanged => {
-                "If this is now the order's only payment, accept it. Return it only if the order is cancelled or paid \
+                "If this is now the order's only payment, accept it. Refund it only if the order is cancelled or paid \
                  in another way."
             }
             Self::SurplusUnverified => VERIFY_SURPLUS,
             Self::SurplusNow => {
-                "Return the payment. If the customer was compensated already, resolve the entry instead."
+                "Refund the payment. If the customer was compensated already, resolve the problem instead."
             }
             Self::CancelledAgain => {
                 "Check that the stock has returned only once and that the customer has the money back, then resolve \
-                 the entry."
+                 the problem."
             }
             Self::FoundInStatement | Self::AssignedByOperator => LOOK_UP_BEFORE_DECIDING,
             Self::JointInStatement => {
                 "Look up all its orders in the shop. Correct them or refund the surplus at the gateway, then \
-                 resolve the entry."
+                 resolve the problem."
             }
             Self::PaymentMissing => {
                 "Do not ship yet. Unless the order was paid in another way, cancel it or collect the money. Then \
-                 resolve the entry."
+                 resolve the problem."
             }
             Self::RefundMissing => {
                 "Look up the payment at the gateway, and refund it there unless the customer has the money back. \
-                 Then resolve the entry."
+                 Then resolve the problem."
             }
             Self::OldOrder => {
                 "Find out whether the customer has received goods or money. If so, cancel the order and resolve the \
-                 entry. Otherwise accept or return the payment."
+                 problem. Otherwise accept or refund the payment."
             }
             Self::OnlyPayment => {
-                "Cancel the order, then return the payment. Return it without that only if the order was paid in \
+                "Cancel the order, then refund the payment. Refund it without that only if the order was paid in \
                  another way."
             }
             Self::ResolvedButWaiting => {
-                "Cancel the order or mark it as paid, and the entry ends. If the payment should pay it, accept that."
+                "Cancel the order or mark it as paid, and the problem ends. If the payment should pay it, accept that."
             }
             Self::PaidAfterRefund => DO_NOT_SHIP,
             Self::HookCloseFailed => CHECK_CANCELLATION,

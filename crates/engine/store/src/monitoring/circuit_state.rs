@@ -30,6 +30,9 @@ pub struct CircuitState {
     /// Number of failed calls since the last usable response, while the circuit breaker is closed.
     #[serde(default)]
     pub failures: u32,
+    /// Time of the first of these failures, for a gateway.
+    #[serde(default, with = "time::serde::rfc3339::option")]
+    pub failing_since: Option<OffsetDateTime>,
     /// Time of the last usable response.
     #[serde(default, with = "time::serde::rfc3339::option")]
     pub answered_at: Option<OffsetDateTime>,

@@ -1,4 +1,4 @@
-//! The days on which each gateway's statements agree with the orders, for `overdue audit` and `overdue doctor`.
+//! The days on which each gateway's statements agree with the orders, for the checks and the console.
 
 use database::{Client, Transaction};
 use postgres_from_row::FromRow;
@@ -9,7 +9,7 @@ use time::Date;
 
 use super::handling::HANDLING;
 use super::iso_date;
-use super::unknown_payments::UnknownTotal;
+use super::unknown_payments::{IS_UNKNOWN, UnknownTotal};
 use crate::StoreError;
 use crate::mode::Mode;
 use crate::money::gateways_in_use;
@@ -51,11 +51,32 @@ pub enum StatementStatus {
     Unsupported,
 }
 
-#[derive(FromRow)]
-struct Day {
-    date: Date,
-    problem: Option<String>,
-    open_differences: i64,
+/// Result of the daily reconciliation for one day at one gateway.
+#[derive(Debug, FromRow)]
+pub struct StatementDay {
+    /// Day of the statement.
+    pub date: Date,
+    /// Reason why the day is not verified, in English.
+    pub problem: Option<String>,
+    /// Number of differences that are neither resolved nor refunded.
+    pub open_differences: i64,
+}
+
+/// Difference or unknown payment of a reconciled day.
+#[derive(Debug, FromRow)]
+pub struct DayDifference {
+    /// Transaction ID, order ID or refund number.
+    pub reference: String,
+    /// Number of the trade.
+    pub trade_no: String,
+    /// Code of the cause. It is `None` if the problem was pruned.
+    pub cause: Option<String>,
+    /// Amount, if it is known.
+    pub amount_minor: Option<i64>,
+    /// Currency of the amount.
+    pub currency: Option<String>,
+    /// True if the difference is neither resolved nor refunded.
+    pub is_open: bool,
 }
 
 /// Returns the coverage of each gateway in use. `unknown` has the sums of the open unknown payments.
@@ -67,7 +88,7 @@ pub async fn statement_coverage(
 
     for gateway in gateways_in_use(client).await? {
         let status = statement_status(client, &gateway).await?;
-        let days = days(client, &gateway).await?;
+        let days = statement_days(client, &gateway).await?;
 
         let latest_series = days.split(|day| !day.agrees()).rfind(|series| !series.is_empty());
         let series = latest_series.unwrap_or_default();
@@ -103,7 +124,7 @@ impl StatementCoverage {
     }
 }
 
-impl Day {
+impl StatementDay {
     fn agrees(&self) -> bool {
         self.problem.is_none() && self.open_differences == 0
     }
@@ -128,7 +149,7 @@ pub async fn statement_status(client: &Client, gateway: &str) -> Result<Statemen
 }
 
 /// Returns all days from the first stored one to the last, including those that are missing.
-async fn days(client: &Client, gateway: &str) -> Result<Vec<Day>, StoreError> {
+pub async fn statement_days(client: &Client, gateway: &str) -> Result<Vec<StatementDay>, StoreError> {
     let list = format!(
         "with stored as (select * from statement_days where gateway = $1),
          calendar as (select min(day) + generate_series(0, max(day) - min(day)) as day from stored),
@@ -145,12 +166,27 @@ async fn days(client: &Client, gateway: &str) -> Result<Vec<Day>, StoreError> {
     let read = async |transaction: &Transaction<'_>| transaction.query(&list, &[&gateway]).await;
 
     let rows = client.long_transaction(read).await?;
-    Ok(rows.iter().map(Day::try_from_row).collect::<Result<_, _>>()?)
+    Ok(rows.iter().map(StatementDay::try_from_row).collect::<Result<_, _>>()?)
+}
+
+/// Returns up to `count_max` differences of a day, the open ones first.
+pub async fn day_differences(
+    client: &Client,
+    gateway: &str,
+    day: Date,
+    count_max: i64,
+) -> Result<Vec<DayDifference>, StoreError> {
+    let list = format!(
+        include_str!("day_differences.sql"),
+        HANDLING = HANDLING,
+        IS_UNKNOWN = IS_UNKNOWN
+    );
+    Ok(client.query_as(&list, &[&gateway, &day, &count_max]).await?)
 }
 
 /// Returns the general reason, or else describes the latest day that does not agree.
-fn not_verified(status: StatementStatus, days: &[Day]) -> Option<String> {
-    let others: Vec<&Day> = days.iter().filter(|day| !day.agrees()).collect();
+fn not_verified(status: StatementStatus, days: &[StatementDay]) -> Option<String> {
+    let others: Vec<&StatementDay> = days.iter().filter(|day| !day.agrees()).collect();
 
     let reason = match (status, others.split_last()) {
         (StatementStatus::Unsupported, _) => "the gateway has no statements",

@@ -7,7 +7,10 @@ mod handling;
 mod iso_date;
 mod unknown_payments;
 
-pub use self::coverage::{StatementCoverage, StatementStatus, statement_coverage, statement_status};
+pub use self::coverage::{
+    DayDifference, StatementCoverage, StatementDay, StatementStatus, day_differences, statement_coverage,
+    statement_days, statement_status,
+};
 pub use self::differences::{Difference, DifferenceEntry, Differences};
 pub use self::handling::{DifferenceKey, DifferenceKind, StoredHandling};
 pub use self::unknown_payments::{IS_UNKNOWN, UnknownPayment, UnknownPayments, UnknownTotal};

@@ -191,7 +191,7 @@ impl OrderChecker {
 
         let seems_paid = finding.payment == CheckedPayment::Paid && reading.order.shop_status() != ShopStatus::Paid;
         if seems_paid && self.checks.has_only_resolved_payments(&reading.id).await? {
-            return Ok(Finding::not_credited("an operator has resolved its entry"));
+            return Ok(Finding::not_credited("an operator has resolved its problem"));
         }
         Ok(finding)
     }

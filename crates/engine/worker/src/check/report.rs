@@ -43,7 +43,7 @@ pub enum CheckError {
     #[error("order {0} cannot be read now: {1}")]
     Busy(OrderId, String),
     /// The order is invalid, for this reason.
-    #[error("order {0} needs an operator: {1}")]
+    #[error("order {0} needs attention: {1}")]
     Invalid(OrderId, String),
     /// Overdue's database or the shop has failed.
     #[error(transparent)]

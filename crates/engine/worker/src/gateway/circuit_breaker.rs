@@ -36,6 +36,8 @@ pub(crate) struct CircuitBreaker {
 struct LastCalls {
     /// Number of calls since the last usable response.
     failures: u32,
+    /// Time of the first of these calls.
+    failing_since: Option<OffsetDateTime>,
     last_error: Option<(OffsetDateTime, String)>,
     /// Time of the last usable response.
     succeeded_at: Option<OffsetDateTime>,
@@ -222,6 +224,7 @@ impl CircuitBreaker {
         let mut report = CircuitState {
             target: CircuitTarget::Gateway,
             failures: last_calls.failures,
+            failing_since: last_calls.failing_since.filter(|_| last_calls.failures > 0),
             answered_at: last_calls.succeeded_at,
             name: self.gateway.clone(),
             call: self.call.to_owned(),
@@ -265,6 +268,7 @@ impl LastCalls {
         let now = OffsetDateTime::now_utc();
         match error {
             Some(error) => {
+                self.failing_since = self.failing_since.filter(|_| self.failures > 0).or(Some(now));
                 self.failures = self.failures.saturating_add(1);
                 self.last_error = Some((now, error.to_string()));
             }

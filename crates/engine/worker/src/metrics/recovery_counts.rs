@@ -13,7 +13,7 @@ pub(crate) struct RecoveryCounts {
 
 impl RecoveryCounts {
     pub(super) fn register(&self, registry: &mut Registry) {
-        let help = "Payments that a query has found, and with which Overdue has paid a waiting order";
+        let help = "Payments that a query has found, and with which Overdue has paid a pending order";
         registry.register("recovered_payments", help, self.payments.clone());
 
         let help = "Sum of the recovered payments by currency, in its smallest unit";

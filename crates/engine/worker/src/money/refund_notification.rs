@@ -64,7 +64,7 @@ pub(super) async fn record_progress(
 ) -> Result<(), StoreError> {
     if refunds.record(refund_no, progress).await? {
         match progress.operator_problem() {
-            Some(problem) => tracing::error!(refund = refund_no, problem, "a refund needs an operator"),
+            Some(problem) => tracing::error!(refund = refund_no, problem, "a refund needs attention"),
             None => {
                 metrics.refunds_arrived.inc();
             }

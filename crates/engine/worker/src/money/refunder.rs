@@ -269,7 +269,7 @@ impl Refunder {
             | RefundProgress::Held(..)
             | RefundProgress::Reversed => {
                 let problem = progress.operator_problem();
-                tracing::error!(%order, refund, problem, "a refund needs an operator");
+                tracing::error!(%order, refund, problem, "a refund needs attention");
             }
             RefundProgress::Again {
                 problem: Some(problem),
@@ -363,7 +363,7 @@ fn describe(step: RefundStep, progress: &RefundProgress) -> String {
         | RefundProgress::Blocked(_)
         | RefundProgress::Reversed => {
             format!(
-                "{step}: needs an operator: {}",
+                "{step}: needs attention: {}",
                 progress.operator_problem().unwrap_or_default()
             )
         }

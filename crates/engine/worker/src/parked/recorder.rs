@@ -144,7 +144,7 @@ impl ParkedRecorder {
             tracing::warn!(
                 messages = messages.len(),
                 reason = messages[0].reason,
-                "messages wait for an operator; `overdue parked list` shows them"
+                "messages need attention; `overdue parked list` shows them"
             );
         }
     }

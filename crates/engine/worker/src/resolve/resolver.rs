@@ -137,7 +137,7 @@ impl Resolver {
 
         if let Some(log) = self.store.inner.capabilities().blocker_log {
             let blockers = progress.batch.result.blockers();
-            let problem = "the reasons why orders stay open cannot be recorded";
+            let problem = "the reasons why orders stay pending cannot be recorded";
             record_or_log(retry_until, problem, || log.record_blockers(&blockers)).await?;
         }
 

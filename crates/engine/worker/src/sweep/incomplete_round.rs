@@ -8,7 +8,7 @@ use crate::call::retry_until::Interrupted;
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum IncompleteRound {
     /// The program stops, or a server was unavailable for too long.
-    #[error("a server has failed for a minute")]
+    #[error("orders cannot be read or settled, because the database or service that has them does not respond")]
     Interrupted,
     /// This process cannot compete for the lock.
     #[error(transparent)]

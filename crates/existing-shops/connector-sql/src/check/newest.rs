@@ -69,8 +69,8 @@ impl Check<'_> {
 
         if let Some((example, _)) = unusable.first() {
             let problem = format!(
-                "`deadline` is null or not after `created` in {}, such as {example}; such orders stay open",
-                counted(unusable.len(), "waiting order")
+                "`deadline` is null or not after `created` in {}, such as {example}; such orders stay pending",
+                counted(unusable.len(), "pending order")
             );
             let advice = "check the column and `time_zone`; exclude orders without a deadline from `waiting`";
 

@@ -130,7 +130,7 @@ impl Check<'_> {
 
         match newest_ids(self.connection, schema, &waiting.text, WAITING_MAX).await {
             Err(error) if error.cause == Cause::Timeout => {
-                let problem = format!("the search for waiting orders takes too long: {error}");
+                let problem = format!("the search for pending orders takes too long: {error}");
                 self.report.error(
                     Code::CheckFailed,
                     Some(waiting.line),

@@ -135,7 +135,7 @@ impl Observation {
             )
         } else {
             (
-                "the file has no [payment], so payments that the shop misses will need an operator",
+                "the file has no [payment], so payments that the shop misses will need attention",
                 "write the section from the changes that belong to this payment, and repeat with a new order",
             )
         };

@@ -77,7 +77,7 @@ async fn without_excluded(
 
     match excluded.iter().min() {
         Some(id) if candidates.is_empty() => Err(Stop::not_verified(
-            format!("`only` excludes order {id}, so this payment would need an operator"),
+            format!("`only` excludes order {id}, so this payment would need attention"),
             "name an order that meets `only`, or remove the key to compare this one",
         )),
         _ => Ok(candidates),

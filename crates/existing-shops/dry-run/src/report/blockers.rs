@@ -106,7 +106,7 @@ fn group_blockers(comparison: &Comparison) -> Vec<Finding> {
         group_blocker(
             Code::OrdersWouldPark,
             &comparison.would_park,
-            "would need an operator",
+            "would need attention",
             "correct the cause; docs/runbook.md explains the reasons",
         ),
         group_blocker(
@@ -211,7 +211,7 @@ mod tests {
             ("without a message", |report| {
                 report.comparison.without_timeout.count = 1
             }),
-            ("need an operator", |report| report.comparison.would_park.count = 1),
+            ("need attention", |report| report.comparison.would_park.count = 1),
             ("no usable response", |report| report.comparison.unanswered.count = 1),
             ("no decision", |report| report.comparison.undecided.count = 1),
             ("slow", |report| {

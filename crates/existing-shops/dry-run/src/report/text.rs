@@ -342,7 +342,7 @@ fn switch_effects(report: &Report) -> Vec<String> {
 fn blockers(report: &Report) -> Vec<String> {
     let comparison = &report.comparison;
     let groups = [
-        (&comparison.would_park, "would be parked, or need an operator"),
+        (&comparison.would_park, "would be parked, or need attention"),
         (&comparison.unanswered, "got no usable response from the gateway"),
         (
             &comparison.undecided,

@@ -151,7 +151,7 @@ impl RemoteStore {
                     && known.state == PaymentState::Paid
             };
             if order.shop_status() == ShopStatus::Pending && order.facts.payments.iter().any(is_paid_trade) {
-                let reason = "the order was opened again while the refund of its payment needs an operator: \
+                let reason = "the order was opened again while the refund of its payment needs attention: \
                     settle the refund first";
                 rejections.insert(payment.id.clone(), ItemReply::Rejected(reason.to_owned()));
             }

@@ -175,7 +175,7 @@ impl RemoteStore {
 
             let group = self.shop.with_groups(&[close_request(order)]);
             if let Some(other) = group.iter().find(|other| rejected.contains(&other.id)) {
-                let reason = format!("it shares a trade with order {}, which needs an operator", other.id);
+                let reason = format!("it shares a trade with order {}, which needs attention", other.id);
                 items.insert(id.clone(), ItemReply::Locked(reason));
             }
         }

@@ -61,7 +61,7 @@ impl TradeNumbers {
         if let Err(error) = self.read_and_store(ids).await
             && let Some(more) = self.warnings.lets_through("trades")
         {
-            tracing::warn!(%error, more, "the trade numbers of waiting orders cannot be stored");
+            tracing::warn!(%error, more, "the trade numbers of pending orders cannot be stored");
         }
     }
 

@@ -66,7 +66,7 @@ fn gateway_error(code: &str, sub_code: &str, message: &str) -> GatewayError {
     let detail = format!("{sub_code} ({code}): {}", truncate(message));
 
     match sub_code.as_str() {
-        "ACQ.SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" | "UNKNOWN_ERROR" => {
+        "ACQ.SYSTEM_ERROR" | "SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" | "UNKNOWN_ERROR" => {
             GatewayError::Transient(detail)
         }
         "isv.missing-app-cert-sn" => GatewayError::Misconfigured(detail)

@@ -163,9 +163,7 @@ fn v2_credentials(
             Some(Arc::new(transport))
         }
         _ => {
-            tracing::warn!(
-                "OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE is not set, so refunds in API v2 wait for an operator"
-            );
+            tracing::warn!("OVERDUE_WECHAT_MERCHANT_CERTIFICATE_FILE is not set, so refunds in API v2 need attention");
             None
         }
     };

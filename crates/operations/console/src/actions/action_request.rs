@@ -169,7 +169,7 @@ impl ActionRequest {
     async fn begin(&self, record: &NewAction, wait: Duration) -> Result<ActionStart> {
         // The fields are part of the key, so that a form with other values counts as a new submission.
         let submission = self.page.query.optional("once").map(|token| {
-            let fields = self.form.with("", "");
+            let fields = self.form.encoded();
             Sha256::digest(format!("{token}\0{}\0{}\0{fields}", record.operator, record.action))
         });
 

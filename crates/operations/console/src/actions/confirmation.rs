@@ -188,9 +188,7 @@ fn decision(request: &ActionRequest, layout: &Layout, item: &AttentionItem, offe
 
 fn payment_facts(layout: &Layout, item: &AttentionItem, amount: Option<Money>) -> Vec<(&'static str, String)> {
     let texts = layout.texts;
-    let amount = amount.map_or_else(|| texts.not_known().to_owned(), |amount| amount.in_main_unit(number));
-
-    let mut facts = vec![(texts.amount(), amount)];
+    let mut facts = vec![(texts.amount(), layout.amount(amount))];
     facts.extend(
         item.trade()
             .map(|(gateway, _)| (texts.gateway(), layout.locale().gateway(gateway).to_owned())),

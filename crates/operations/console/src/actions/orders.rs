@@ -15,7 +15,6 @@ use worker::CheckError;
 use super::action_request::{ActionId, ActionRequest};
 use super::errors::{explained, invalid_form};
 use crate::console::Console;
-use crate::parameters::Parameters;
 
 /// Maximum time for which the response waits for a close. The close itself continues.
 const CLOSE_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -134,7 +133,7 @@ pub(super) async fn identify(request: &mut ActionRequest) -> Result<()> {
     let found = request.console.context.helpdesk.search(&text).await?;
     if !found.hits.is_empty() {
         let hit = found.target(&text).context(ActionError::OrderRequired)?;
-        request.form = Parameters::parse(request.form.with("order", &hit.order.id).as_bytes());
+        request.form.set("order", &hit.order.id);
     }
     Ok(())
 }

@@ -64,7 +64,7 @@ pub(super) fn result_page(action: Action, form: &Parameters) -> String {
         | Action::PaymentAssign
         | Action::PaymentDismiss => {
             let back = form.optional("back").filter(|path| is_console_path(path));
-            back.unwrap_or("/console/refunds").to_owned()
+            back.unwrap_or("/console/attention").to_owned()
         }
         Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => "/console/gateways".to_owned(),
         Action::ClosingPause | Action::ClosingResume => "/console".to_owned(),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::response::Response;
+use doctor::processes::failing_circuits;
 use store::monitoring::{CircuitState, CircuitTarget};
 use store::stopped_endpoints::StoppedEndpoint;
 use support::format::number;
@@ -30,6 +31,7 @@ struct Row {
     is_default: bool,
     /// False if no running process reports this circuit breaker.
     is_reported: bool,
+    is_failing: bool,
     open_since: Option<OffsetDateTime>,
     /// Text such as `1 / 3`: the circuit breaker is open in one of the three processes that have it.
     open_in: String,
@@ -86,7 +88,7 @@ fn gateways(database: &DatabaseState) -> Vec<Row> {
         .into_iter()
         .map(|((name, call), states)| Row {
             is_default: is_default(name),
-            ..merge_states(name, call, &states)
+            ..merge_states(database, name, call, &states)
         })
         .collect()
 }
@@ -99,7 +101,7 @@ fn endpoints(database: &DatabaseState) -> Vec<Row> {
 
     let mut rows = Vec::new();
     for ((name, call), states) in circuits {
-        let mut row = merge_states(name, call, &states);
+        let mut row = merge_states(database, name, call, &states);
         row.stopped = database.stopped.iter().find(|stopped| stopped.name == name).cloned();
         rows.push(row);
     }
@@ -107,7 +109,7 @@ fn endpoints(database: &DatabaseState) -> Vec<Row> {
 }
 
 /// Merges the states that all processes report for one circuit breaker.
-fn merge_states(name: &str, call: &str, states: &[&CircuitState]) -> Row {
+fn merge_states(database: &DatabaseState, name: &str, call: &str, states: &[&CircuitState]) -> Row {
     let open: Vec<&&CircuitState> = states.iter().filter(|state| state.open_since.is_some()).collect();
     let last_failed = states
         .iter()
@@ -120,6 +122,9 @@ fn merge_states(name: &str, call: &str, states: &[&CircuitState]) -> Row {
         call: call.to_owned(),
         is_default: false,
         is_reported: !states.is_empty(),
+        is_failing: failing_circuits(&database.processes)
+            .iter()
+            .any(|failing| states.contains(failing)),
         open_since: open.iter().filter_map(|state| state.open_since).min(),
         open_in: format!("{} / {}", open.len(), states.len()),
         next_probe: open.iter().filter_map(|state| state.next_probe).min(),

@@ -164,6 +164,7 @@ impl HomePage {
     fn status(&self, progress: &StatementProgress) -> Option<(&'static str, &'static str)> {
         match progress.status {
             StatementStatus::On if progress.last_day.is_some() => None,
+            StatementStatus::On if progress.has_days => Some(("help", self.texts.no_verified_day())),
             StatementStatus::On => Some(("help", self.texts.no_day())),
             StatementStatus::Behind => Some(("tag warn", self.texts.behind())),
             StatementStatus::Off => Some(("help", self.texts.off())),

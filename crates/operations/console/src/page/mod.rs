@@ -1,6 +1,7 @@
 //! Pages of the console: one module per entry of the menu, except that `checks.rs` has both doctor and audit.
 
 pub(crate) mod actions;
+pub(crate) mod attention;
 mod charts;
 pub(crate) mod checks;
 pub(crate) mod failure;
@@ -8,13 +9,16 @@ mod flow;
 pub(crate) mod gateways;
 pub(crate) mod home;
 pub(crate) mod lanes;
+mod listing;
 pub(crate) mod order;
 mod order_numbers;
 pub(crate) mod orders;
 pub(crate) mod parked;
 pub(crate) mod pause;
+pub(crate) mod payments;
 mod problems;
 pub(crate) mod processes;
+pub(crate) mod reconciliation;
 pub(crate) mod refunds;
 pub(crate) mod system;
 pub(crate) mod timers;

@@ -62,7 +62,7 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
         paid_per_second,
     };
     let flow = FlowDiagram::new(&layout, &problems, &facts);
-    problems.retain(|problem| problem.listing != Listing::DiagramOnly);
+    problems.retain(|problem| matches!(problem.listing, Listing::Everywhere | Listing::SystemPage));
     let charts = Charts::load(&console, &layout).await.to_string();
 
     render(&SystemPage {

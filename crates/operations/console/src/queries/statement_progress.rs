@@ -16,6 +16,8 @@ pub struct StatementProgress {
     pub status: StatementStatus,
     /// Latest day that was compared completely. It may have differences.
     pub last_day: Option<Date>,
+    /// True if the comparison of any day has begun.
+    pub has_days: bool,
     /// Number of the last 30 days that are not verified, apart from new ones that are still retried.
     pub unverified_days: i64,
 }
@@ -23,7 +25,7 @@ pub struct StatementProgress {
 /// Returns the progress of each gateway in use.
 pub async fn statement_progress(client: &Client) -> Result<Vec<StatementProgress>, StoreError> {
     let query = "
-        select last_day,
+        select last_day, exists (select from statement_days where gateway = $1) as has_days,
                (select count(*) from statement_days
                 where gateway = $1 and day >= current_date - 30 and problem is not null
                   and (retry_at is null or day < last_day)) as unverified_days
@@ -36,6 +38,7 @@ pub async fn statement_progress(client: &Client) -> Result<Vec<StatementProgress
         progress.push(StatementProgress {
             status: statement_status(client, &gateway).await?,
             last_day: row.try_get("last_day")?,
+            has_days: row.try_get("has_days")?,
             unverified_days: row.try_get("unverified_days")?,
             gateway,
         });

@@ -3,17 +3,29 @@
 use helpdesk::{Action, texts};
 
 texts! {
-    nothing: "No payment, refund or message waits for a decision.", "没有等待人工处理的付款、退款或消息。";
-    no_more: "There are no further problems.", "后面没有更多问题了。";
-    first_page: "First page", "回到第一页";
-    unknown_payment: "Unknown payment", "未知付款";
-    old_orders: "Old orders", "旧订单";
+    nothing: "No payment, refund or message needs attention.", "没有待处理的付款、退款或消息。";
+    no_match: "No problem matches the filter.", "没有符合筛选条件的问题。";
+    all_problems: "Show all problems", "查看全部问题";
+    back_to_list: "Back to the list", "返回列表";
+    has_ended: "That problem has ended.", "该问题已结束。";
+    incomplete(count):
+        "Only the oldest {count} problems of a kind are listed and counted. The search finds the others.",
+        "每类问题只列出并统计最早的 {count} 个，其余可通过搜索查找。";
+    cause: "Cause", "原因";
+    cause_and_total: "Cause, with count and sum", "原因、数量与合计";
+    all_causes: "All causes", "全部原因";
+    part_of_number: "Part of a number", "单号的一部分";
+    total(total): "Problems: {total}", "问题：{total}";
+    since: "Since", "发生时间";
+    order(order): "Order {order}", "订单 {order}";
+    trade(number): "Trade {number}", "商户单号 {number}";
+    old_orders: "Orders from before the start", "接管前的订单";
     candidates: "Possible orders:", "可能的订单：";
     show_messages: "Show the messages", "查看异常消息";
     signed_response: "Signed response of the gateway", "支付网关签名原文";
 
     // The form of a row.
-    note: "Note (required for a decision)", "处理说明（作决定时必填）";
+    note: "Note (required for a decision)", "备注（作决定时必填）";
     rest(currency): "Amount that is left, in {currency}", "剩余金额（{currency}）";
     order_to_assign: "Order to assign it to", "要关联的订单";
 
@@ -34,12 +46,4 @@ texts! {
             "将立即发布其事件，商城会像到期时一样处理。此操作无法撤销。";
         _ => "Its event will not be published, unless the shop sets the timer again.", "除非商城重新设置该定时器，否则不会发布其事件。";
     }
-
-    // The table of refunds.
-    recent_refunds: "Recent refunds", "最近的退款";
-    refund_requested: "not accepted yet", "待受理";
-    refund_processing: "processing", "退款中";
-    refund_succeeded: "refunded", "退款成功";
-    refund_needs_operator: "needs an operator", "待人工处理";
-    refund_resolved: "resolved", "已处理";
 }

@@ -126,19 +126,19 @@ texts! {
         Code::OrdersOverdue => english,
             ["有订单已过截止时间，仍待支付", "启动 worker 和兜底扫描；如已启动，查看其日志。"];
         Code::OrdersOverdueAtGateway => english,
-            ["有发起过支付的订单已过截止时间，仍待支付", "查看待处理事项、异常消息和 worker 日志。"];
+            ["有发起过支付的订单已过截止时间，仍待支付", "查看待处理问题、异常消息和 worker 日志。"];
         Code::OldOrdersClosing => english, ["旧订单尚未全部关闭", "新订单优先处理；进度见技术详情。"];
         Code::OldOrdersHeld => english,
             ["Overdue 接管前已超时的订单仍待支付", "先核实技术详情中的前提，再决定是否关闭。"];
         Code::TimersOverdue => english, ["有定时器到期未触发", "启动 worker 和兜底扫描；如已启动，查看其日志。"];
         Code::ClosingPaused => english, ["自动关单已暂停", "顾客可以正常付款后，请恢复自动关单。"];
-        Code::RefundsWaiting => english, ["有退款超过一小时未被支付网关受理", "在待处理事项中查看原因。"];
-        Code::RefundsNeedOperator => english, ["有付款或退款待人工处理", "在待处理事项中按建议处理。"];
+        Code::RefundsWaiting => english, ["有退款超过一小时未被支付网关受理", "在待处理问题中查看原因。"];
+        Code::RefundsNeedOperator => english, ["有付款或退款待处理", "在待处理问题中按建议处理。"];
         Code::PaymentsUnknown => english,
-            ["账单中有付款找不到对应的订单", "在待处理事项中关联订单，或忽略不属于本商城的付款。"];
+            ["账单中有付款找不到对应的订单", "在待处理问题中关联订单，或忽略不属于本商城的付款。"];
         Code::ReconciliationBehind => english,
             ["每日对账已落后数日", "确认兜底扫描配置了该支付网关，并用 `overdue reconcile` 试下载账单。"];
-        Code::MessagesParked => english, ["有异常消息待人工处理", "在“异常消息”页按建议处理。"];
+        Code::MessagesParked => english, ["有异常消息待处理", "在“异常消息”页按建议处理。"];
         Code::StockMissing => english, ["订单在库存退回后才支付，现已缺货", "补货或退款，然后执行技术详情中的语句。"];
         Code::CloseOvertaken => english,
             ["商城在 Overdue 关闭交易期间结束了订单，Overdue 未退回库存", "核对库存，再按技术详情处理。"];
@@ -266,7 +266,7 @@ texts! {
             ["有订单到期时没有超时消息，会延迟关闭", "按 `docs/contract.md` 为每个订单创建超时消息。"];
         Code::OrdersSpared => english,
             ["有订单被商城任务跳过，而 Overdue 会关闭它们", "如果商城有意保留这类订单，请将它们排除在待支付订单之外。"];
-        Code::OrdersWouldPark => english, ["有订单在正式启用后会需要人工处理", "按 `docs/runbook.md` 排除原因。"];
+        Code::OrdersWouldPark => english, ["有订单在正式启用后会成为待处理问题", "按 `docs/runbook.md` 排除原因。"];
         Code::OrdersUnanswered => english,
             ["有订单没有得到支付网关的有效响应", "核对支付网关的配置，并确认本机能访问。"];
         Code::OrdersUndecided => english,

@@ -14,7 +14,7 @@ texts! {
     memory_unit: "waiting for the deadline", "个订单等待到期";
     paid: "Paid", "已支付";
     parked: "Parked", "异常消息";
-    parked_unit: "waiting for an operator", "条消息待人工处理";
+    parked_unit: "need attention", "条消息待处理";
     per_second: "per second, last minute or two", "每秒，最近一两分钟";
 
     // Notes below a figure.
@@ -54,5 +54,5 @@ texts! {
     mark_paused: "closing is paused", "自动关单已暂停";
     mark_overdue(count): "past the deadline: {count}", "超时未关闭：{count}";
     mark_gateway(gateway): "{gateway}: circuit breaker open", "{gateway}：已熔断";
-    mark_parked: "needs an operator", "待人工处理";
+    mark_parked: "needs attention", "待处理";
 }

@@ -3,14 +3,13 @@
 use helpdesk::texts;
 
 texts! {
-    all_clear: "Nothing needs attention", "没有需要处理的事项";
+    all_clear: "Nothing needs attention", "没有待处理的问题";
     unknown: "Some data cannot be read, so problems may be missing here", "部分数据无法读取，这里可能遗漏问题";
     no_broker:
         "No order or payment needs attention. This console cannot check RabbitMQ.",
         "没有需要处理的订单或付款。本控制台无法检查 RabbitMQ。";
-    unreconciled: "Nothing is waiting, but some statements are unchecked", "暂无待处理事项，但部分账单尚未核对";
+    unreconciled: "Nothing is waiting, but some statements are unchecked", "暂无待处理问题，但部分账单尚未核对";
     review: "Review all", "查看全部";
-    order(order): "Order {order}", "订单 {order}";
     faults: "For your administrator", "请联系管理员处理";
     old_data: "This data cannot be read now. Any figures below are old.", "当前无法读取这些数据，下方如有数字则为旧数据。";
 
@@ -20,7 +19,7 @@ texts! {
     closed: "Orders closed", "已关闭订单";
     closed_help: "Unpaid orders that Overdue closed.", "由 Overdue 关闭的未支付订单。";
     recovered: "Payments recovered", "已补回支付";
-    recovered_help: "Missed payments that Overdue recorded.", "由 Overdue 主动查到并补记的漏单支付。";
+    recovered_help: "Missed payments that Overdue recorded.", "由 Overdue 主动查到并入账的漏单支付。";
     refunded: "Refunds", "已退款";
     refunded_help: "Completed refunds that Overdue requested.", "由 Overdue 发起且已完成的退款。";
     uncounted(time):
@@ -36,10 +35,10 @@ texts! {
     dry_run_report: "See what it would have done", "查看正式运行时会如何处理";
 
     // Reconciliation.
-    reconciliation: "Reconciliation", "对账";
     no_gateway: "No payment gateway is in use, so no statements are compared.", "未使用支付网关，没有可核对的账单。";
     last_day(day): "Last reconciled day: {day}", "最近完成对账的日期：{day}";
-    no_day: "No day has been reconciled yet.", "尚未完成任何一天的对账。";
+    no_day: "No statement has been compared yet.", "尚未核对任何账单。";
+    no_verified_day: "No day is verified yet. “All days” has the reasons.", "尚无核实完毕的日期，原因见“全部日期”。";
     behind: "The daily reconciliation is behind.", "每日对账进度滞后。";
     off: "The daily reconciliation is off.", "每日对账未开启。";
     paused: "The daily reconciliation does not run during a dry run.", "试运行期间不进行每日对账。";

@@ -3,6 +3,7 @@
 
 pub(crate) mod attention;
 pub(crate) mod audit;
+pub(crate) mod books;
 pub(crate) mod charts;
 pub(crate) mod findings;
 pub(crate) mod flow;

@@ -23,7 +23,7 @@ texts! {
     // Technical details.
     machinery: "Technical details: messages, queries and timers", "技术细节：消息、查单与定时器";
     next: "Expected steps", "预计步骤";
-    trail: "Recorded steps", "已记录的步骤";
+    trail: "Log", "日志";
     history_help:
         "Under high load, some steps are not recorded. Steps are kept for a week.",
         "高负载时部分步骤不会记录。步骤保留一周。";
@@ -70,8 +70,8 @@ texts! {
     history_pending: "reopened", "重新打开";
     history_refund_recorded: "refund recorded", "登记退款";
     history_refund_succeeded: "refund succeeded", "退款成功";
-    history_entry_opened: "entry opened for an operator", "转人工处理";
-    history_resolved: "entry ended", "人工处理事项已结束";
+    history_entry_opened: "problem opened", "列为待处理问题";
+    history_resolved: "problem ended", "问题已结束";
     history_trade_not_found: "trade not found at the gateway", "支付网关查无此交易";
     history_timer_armed: "timer armed", "设置定时器";
     history_timer_fired: "timer fired", "定时器已触发";

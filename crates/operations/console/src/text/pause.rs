@@ -22,7 +22,7 @@ texts! {
         "暂停不影响商城自己的定时任务，支付网关的交易仍会按原定时间过期。";
     resume_question: "Resume closing for all orders?", "恢复所有订单的自动关单？";
     resume_effect:
-        "Each waiting order gets back the time to pay that it lost in the pause. Orders that were overdue before the \
+        "Each pending order gets back the time to pay that it lost in the pause. Orders that were overdue before the \
          pause get none. With many orders, this can take a minute.",
         "每笔待支付订单将补回因暂停而损失的支付时间，暂停前已超时的订单除外。订单较多时可能需要一分钟。";
     resume_limits:

@@ -4,7 +4,7 @@ use helpdesk::texts;
 
 texts! {
     overdue(count): "Orders past their deadline, still pending: {count}", "超时未关闭的订单：{count}";
-    paused: "Unpaid orders stay open until closing is resumed", "恢复自动关单之前，未支付订单不会关闭";
+    paused: "Unpaid orders stay pending until closing is resumed", "恢复自动关单之前，未支付订单不会关闭";
     parked(count): "Parked messages: {count}", "异常消息：{count}";
     gateway(gateway):
         "Calls to {gateway} are failing, so its orders and refunds may be delayed",
@@ -24,7 +24,7 @@ texts! {
         "An action by {operator} was interrupted, and its result is unknown: {action} {subject}",
         "{operator} 的操作被中断，结果未知：{action} {subject}";
     role_missing:
-        "A part of Overdue is not running, so orders may stay open",
+        "A part of Overdue is not running, so orders may stay pending",
         "Overdue 的部分组件未运行，订单可能无法按时关闭";
     versions_mixed: "Different versions of Overdue are running", "有多个不同版本的 Overdue 在运行";
     log_incomplete: "Lines are missing from Overdue's log", "Overdue 的部分日志已丢失";

@@ -6,10 +6,12 @@ texts! {
     // Frame of every page.
     home: "Home", "首页";
     attention: "Needs attention", "待处理";
+    refunds: "Refunds", "退款记录";
+    reconciliation: "Reconciliation", "对账";
     reports: "Reports", "报告";
     system: "System", "系统";
     overview: "Overview", "概览";
-    lanes: "Queues", "队列";
+    lanes: "Lanes and queues", "延迟队列及其他队列";
     orders: "Orders", "订单";
     parked: "Parked messages", "异常消息";
     gateways: "Gateways and webhooks", "支付网关与 Webhook";
@@ -32,7 +34,7 @@ texts! {
     refresh_every: "Refresh every", "刷新间隔";
     refresh_off: "off", "关闭";
     seconds_short(seconds): "{seconds} s", "{seconds} 秒";
-    user_and_role(user, role): "User: {user} ({role})", "用户：{user}（{role}）";
+    user_and_role(user, role): "Operator: {user} ({role})", "操作人：{user}（{role}）";
     may_look: "look", "只读";
     may_act: "act", "可操作";
     as_of: "As of", "数据时间：";
@@ -42,6 +44,8 @@ texts! {
     outage_shop:
         "The shop's database is failing; no orders close until it recovers",
         "商城数据库出现故障，恢复之前不会关闭任何订单";
+    effects: "Probable effects", "可能的影响";
+    effect(text): "Probable effect: {text}", "可能的影响：{text}";
     outage_since: "since", "始于";
     outage_shown: "This page shows data from", "当前显示的数据来自";
     outage_no_data: "No earlier data is available.", "没有更早的数据。";
@@ -149,6 +153,8 @@ texts! {
     latest_first: "latest first", "最晚在前";
     earliest_first: "earliest first", "最早在前";
     first_page: "First page", "第一页";
+    previous_page: "Previous page", "上一页";
+    page_of(page, last): "Page {page} of {last}", "第 {page} 页，共 {last} 页";
     next_page: "Next page", "下一页";
     list_of_parked(count):
         "Orders of the newest parked messages, up to {count} per reason.",
@@ -179,7 +185,7 @@ texts! {
     payments: "Payments", "支付记录";
     trade_no: "Trade number", "商户单号";
     transaction: "Transaction", "交易号";
-    history: "History", "历史记录";
+    history: "Log", "日志";
     close_now: "Close now…", "立即关闭…";
     close_note: "Note on the close", "关单备注";
     close_help:
@@ -237,20 +243,18 @@ texts! {
     message_requeued(operator): "requeued by {operator}", "由 {operator} 重新投递";
     message_dropped(operator): "dropped by {operator}", "由 {operator} 丢弃";
 
-    // Refunds.
-
     // Gateways and webhooks.
     payment_gateways: "Payment gateways", "支付网关";
     webhook_endpoints: "Webhook endpoints", "Webhook 端点";
     gateway: "Gateway", "支付网关";
     endpoint: "Endpoint", "端点";
     call: "Call", "调用";
-    circuit: "Circuit breaker", "熔断器";
-    circuit_closed: "closed", "正常";
+    circuit_closed: "no known failure", "未发现故障";
+    circuit_failing: "failing", "调用失败";
     circuit_unreported: "not reported by any process", "没有进程报告";
-    circuit_open: "open", "已熔断";
+    circuit_open: "failing, calls paused", "已熔断，暂停调用";
     endpoint_closed: "delivering", "正常投递";
-    endpoint_open: "circuit breaker open", "已熔断";
+    endpoint_open: "failing, deliveries paused", "已熔断，暂停投递";
     endpoint_stopped(operator): "stopped by {operator}", "已被 {operator} 停用";
     last_error: "Last error", "最近错误";
     next_probe: "Next probe", "下次探测";

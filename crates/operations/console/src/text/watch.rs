@@ -47,7 +47,7 @@ texts! {
         "Paid at the gateway and still pending in your shop: {count}",
         "支付网关已收款但商城仍待支付：{count} 个";
     without_timeout(count): "Due without a message: {count}", "到期时没有消息：{count} 个";
-    would_park(count): "Would be parked, or need an operator: {count}", "将转为异常消息或需要人工处理：{count} 个";
+    would_park(count): "Would be parked, or need attention: {count}", "将转为异常消息或待处理问题：{count} 个";
     unanswered(count): "Without a usable response from the gateway: {count}", "支付网关没有有效响应：{count} 个";
     undecided(count): "Without a decision: {count}", "尚无决定：{count} 个";
     in_shop: "In your shop", "商城中的状态";
@@ -58,7 +58,7 @@ texts! {
     misses: "Did your shop miss payments?", "商城是否漏记了付款？";
     none_missed: "None was observed.", "未观察到漏记的付款。";
     missed(count, amounts): "Missed payments: {count}, {amounts} in total.", "漏记的付款：{count} 笔，合计 {amounts}。";
-    missed_recorded(count): "Recorded later by your shop: {count}.", "商城后来已补记：{count} 笔。";
+    missed_recorded(count): "Recorded later by your shop: {count}.", "商城后来已入账：{count} 笔。";
     missed_ended(count): "Order ended unpaid: {count}.", "订单以未支付状态结束：{count} 笔。";
     missed_waiting(count): "Order still pending when last read: {count}.", "最后一次读取时订单仍待支付：{count} 笔。";
     waits(p50, max): "Customers waited at least {p50} (p50) to {max}.", "顾客至少等待了 {p50}（p50）至 {max}。";

@@ -9,7 +9,7 @@ use gateway_clients::{GatewayError, LastRequest, PaymentGateway, Phase, TradeRep
 use order::{Trade, TradeState};
 use shop_types::GatewayName;
 use support::boxed;
-use support::finding::{Code, Evidence, Finding};
+use support::finding::{Code, Component, Evidence, Finding};
 use uuid::Uuid;
 use worker::Gateways;
 
@@ -39,13 +39,18 @@ impl Accounts {
             };
 
             let object = format!("payment gateway {account}");
-            let finding = |code, advice| Finding::new(code, object, format!("a test query failed: {error}"), advice);
+            let problem = format!("a test query failed: {error}");
+            let finding = |code, advice| Finding::new(code, object, problem, advice).at(Component::Gateway(name));
             match error {
                 GatewayError::RateLimited(_) => evidence
                     .not_verified
                     .push(finding(Code::GatewayRateLimited, "run this command again later")),
                 GatewayError::Transient(_) => {
-                    let advice = "check its URL, and that this machine reaches it";
+                    let advice = "unless the gateway itself is down, check its URL, and that this machine reaches it";
+                    evidence.failed.push(finding(Code::GatewayUnreachable, advice));
+                }
+                GatewayError::Rejected { .. } => {
+                    let advice = "look up this code in the gateway's documentation; it may be an outage there";
                     evidence.failed.push(finding(Code::GatewayUnreachable, advice));
                 }
                 _ => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use shop_types::{GatewayName, Provider};
 use store::monitoring::{CircuitState, CircuitTarget, ProcessRow};
-use support::finding::{Code, Finding};
+use support::finding::{Code, Component, Finding};
 use time::OffsetDateTime;
 
 /// Maximum age of a failure that counts. A failed call to a gateway is repeated within this time if it is still needed,
@@ -14,6 +14,9 @@ const FAILURE_AGE_MAX: Duration = Duration::from_mins(15);
 
 /// Minimum number of successive failures, which is the number of calls in one attempt to settle an order.
 const FAILURES_MIN: u32 = 3;
+
+/// Time between two failures from which they count even without a third, because a small shop makes few calls.
+const FAILURE_SPAN_MIN: Duration = Duration::from_secs(45);
 
 /// State of a circuit breaker in one process.
 struct Report<'a> {
@@ -24,6 +27,12 @@ struct Report<'a> {
 /// Returns a finding for each kind of call that currently fails in any process.
 #[must_use]
 pub(crate) fn circuit_findings(processes: &[ProcessRow]) -> Vec<Finding> {
+    failing_circuits(processes).into_iter().map(circuit_finding).collect()
+}
+
+/// Returns a circuit breaker for each kind of call that currently fails in any process.
+#[must_use]
+pub fn failing_circuits(processes: &[ProcessRow]) -> Vec<&CircuitState> {
     let mut reports_by_call: BTreeMap<_, Vec<Report<'_>>> = BTreeMap::new();
     for process in processes.iter().filter(|process| !process.is_silent()) {
         for circuit in &process.heartbeat.circuits {
@@ -38,7 +47,6 @@ pub(crate) fn circuit_findings(processes: &[ProcessRow]) -> Vec<Finding> {
     reports_by_call
         .values()
         .filter_map(|reports| failing_circuit(reports))
-        .map(finding)
         .collect()
 }
 
@@ -46,7 +54,8 @@ pub(crate) fn circuit_findings(processes: &[ProcessRow]) -> Vec<Finding> {
 fn failing_circuit<'a>(reports: &[Report<'a>]) -> Option<&'a CircuitState> {
     // An open circuit breaker counts even if other processes receive responses, because its process may have a wrong
     // key or clock.
-    if let Some(open) = reports.iter().find(|report| report.circuit.open_since.is_some()) {
+    let open = reports.iter().filter(|report| report.circuit.open_since.is_some());
+    if let Some(open) = open.min_by_key(|report| report.circuit.open_since) {
         return Some(open.circuit);
     }
 
@@ -58,7 +67,12 @@ fn failing_circuit<'a>(reports: &[Report<'a>]) -> Option<&'a CircuitState> {
         .collect();
 
     let failures: u32 = failing.iter().map(|circuit| circuit.failures).sum();
-    if failures < FAILURES_MIN {
+    let first = failing.iter().filter_map(|circuit| circuit.failing_since).min();
+    let last = failing.iter().filter_map(|circuit| circuit.fault_at).max();
+    let has_lasted = first
+        .zip(last)
+        .is_some_and(|(first, last)| last - first >= FAILURE_SPAN_MIN);
+    if failures < FAILURES_MIN && !has_lasted {
         return None;
     }
 
@@ -74,7 +88,9 @@ fn is_failing(report: &Report<'_>, last_success: Option<OffsetDateTime>) -> bool
     report.reported_at - failed_at < FAILURE_AGE_MAX && last_success.is_none_or(|success| success < failed_at)
 }
 
-fn finding(circuit: &CircuitState) -> Finding {
+/// Returns the finding for a failing circuit breaker.
+#[must_use]
+pub fn circuit_finding(circuit: &CircuitState) -> Finding {
     let CircuitState { name, call, .. } = circuit;
     let error = circuit.fault.as_deref().unwrap_or("unknown error");
 
@@ -83,7 +99,7 @@ fn finding(circuit: &CircuitState) -> Finding {
             let consequence = if call.contains("refund") {
                 "refunds wait"
             } else {
-                "orders that are paid there stay open"
+                "orders that are paid there stay pending"
             };
 
             let limit = GatewayName(name).with_own_variables(match GatewayName(name).provider() {
@@ -96,13 +112,16 @@ fn finding(circuit: &CircuitState) -> Finding {
                 "check that it can be reached, and correct any setting that it rejects; if it limits requests, \
                  reduce `{limit}`; {consequence} until it responds"
             );
-            Finding::new(Code::GatewayFailing, format!("payment gateway {name}"), problem, advice).with_part(call)
+            Finding::new(Code::GatewayFailing, format!("payment gateway {name}"), problem, advice)
+                .with_part(call)
+                .at(Component::Gateway(name.clone()))
         }
         CircuitTarget::Endpoint => {
             let problem = format!("does not accept events: {error}");
             let advice = "find out from its log why it rejects the events; they wait until it returns 2xx. If it \
                           reads only JSON, as Express does, set `content_type = \"application/json\"`";
             Finding::new(Code::EndpointFailing, format!("endpoint {name}"), problem, advice)
+                .at(Component::Endpoint(name.clone()))
         }
     }
 }
@@ -123,6 +142,7 @@ mod tests {
             call: "query".to_owned(),
             open_since: None,
             failures,
+            failing_since: Some(last_at),
             answered_at: None,
             next_probe: None,
             fault: Some("HTTP 502".to_owned()),
@@ -155,6 +175,11 @@ mod tests {
     fn a_finding_needs_three_failures() {
         assert_eq!(finding_count(&[failed(3, seconds_ago(5))]), 1);
         assert_eq!(finding_count(&[failed(2, seconds_ago(5))]), 0);
+    }
+
+    #[test]
+    fn two_failures_suffice_if_they_are_a_minute_apart() {
+        assert_eq!(finding_count(&[5, 65].map(|age| failed(1, seconds_ago(age)))), 1);
     }
 
     #[test]

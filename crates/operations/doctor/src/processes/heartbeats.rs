@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use periodic::LoopName;
 use store::monitoring::{DelayedLoop, LOOP_DELAY_MAX, ProcessRow};
-use support::finding::{Code, Finding};
+use support::finding::{Code, Component, Finding};
 use support::plural::counted;
 
 /// Whether a deployment needs a process with the role `webhooks`.
@@ -62,17 +63,17 @@ fn missing_roles(alive: &[&ProcessRow], webhooks: WebhooksRole) -> Vec<Finding> 
         return vec![Finding::new(Code::NoProcess, "processes", "none is running", advice)];
     }
 
-    let mut needed = vec!["relay", "worker"];
+    let mut needed = vec![("relay", Component::Relay), ("worker", Component::Worker)];
     if webhooks == WebhooksRole::Required {
-        needed.push("webhooks");
+        needed.push(("webhooks", Component::Webhooks));
     }
 
     needed
         .into_iter()
-        .filter(|role| !alive.iter().any(|process| process.serves(role)))
-        .map(|role| {
+        .filter(|(role, _)| !alive.iter().any(|process| process.serves(role)))
+        .map(|(role, component)| {
             let advice = format!("start one: `overdue run --only {role}`");
-            Finding::new(Code::RoleMissing, format!("role {role}"), "no process runs it", advice)
+            Finding::new(Code::RoleMissing, format!("role {role}"), "no process runs it", advice).at(component)
         })
         .collect()
 }
@@ -124,7 +125,22 @@ fn stopped_loop(process: &ProcessRow, stopped: &DelayedLoop) -> Finding {
 
     let object = format!("loop {} of {}", stopped.name, name(process));
     let advice = format!("{fix}; docs/loops.md describes its work");
-    Finding::new(Code::LoopStopped, object, problem, advice)
+    Finding::new(Code::LoopStopped, object, problem, advice).at(loop_component(&stopped.name))
+}
+
+/// Returns the part whose outage stops a loop. Most loops read orders.
+fn loop_component(name: &str) -> Component {
+    use LoopName as L;
+
+    match LoopName::ALL.iter().find(|known| <&str>::from(*known) == name) {
+        Some(L::RelayTimeouts | L::RelayEvents | L::RelayRejectedEvents | L::BlockedQueues | L::Samples) => {
+            Component::Relay
+        }
+        Some(L::Heartbeat | L::MinuteTotals | L::Mode | L::Accounts | L::LatePaymentRule | L::Tidy | L::Prune)
+        | Some(L::ExpiredParked | L::StockRepairs | L::StoppedEndpoints | L::StoredResponses)
+        | None => Component::Other,
+        Some(_) => Component::Worker,
+    }
 }
 
 fn missing_heartbeat(process: &ProcessRow) -> Finding {

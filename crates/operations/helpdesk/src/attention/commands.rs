@@ -31,7 +31,7 @@ impl AttentionItem {
 
     fn command(&self, action: AttentionAction) -> Option<String> {
         let number = self.record().map(|record| record.refund_no.as_str());
-        let decision = number.map(|number| format!(" --payment={} --reason TEXT", word(number)));
+        let decision = number.map(|number| format!(" --payment={} --note TEXT", word(number)));
 
         Some(match action {
             AttentionAction::Check => line("order check", &[self.order_id()?], ""),
@@ -42,10 +42,10 @@ impl AttentionItem {
             AttentionAction::Return => line("order return-payment", &[self.order_id()?], &decision?),
             AttentionAction::Retry => line("refunds retry", &[number?], ""),
             AttentionAction::Resolve => line("refunds resolve", &[number?], " --note TEXT"),
-            AttentionAction::Assign => line("payments assign", &[self.transaction_id()?, "ORDER"], " --reason TEXT"),
+            AttentionAction::Assign => line("payments assign", &[self.transaction_id()?, "ORDER"], " --note TEXT"),
             AttentionAction::Dismiss => {
                 let day = self.unknown_payment()?.day.to_string();
-                line("payments dismiss", &[&day], " --reason TEXT")
+                line("payments dismiss", &[&day], " --note TEXT")
             }
         })
     }

@@ -43,12 +43,12 @@ impl AttentionItem {
 texts! {
     check: "Overdue reads the order again.", "Overdue 将重新读取订单。";
     accept_for_paid:
-        "The shop keeps this payment, and Overdue will not refund it. The order stays paid.",
-        "商城保留这笔付款，Overdue 不会退款。订单保持已支付。";
+        "The payment is accepted, and Overdue will not refund it. The order stays paid.",
+        "这笔付款将被接受，Overdue 不会退款。订单保持已支付。";
     accept_in_shop:
-        "The shop keeps this payment. If Overdue cannot mark the order as paid in the shop, the payment returns to \
+        "The payment is accepted. If Overdue cannot mark the order as paid in the shop, the payment returns to \
          the list until you have done so.",
-        "商城保留这笔付款。如果 Overdue 无法在商城中将订单标记为已支付，它会回到待处理列表，直到你完成标记。";
+        "这笔付款将被接受。如果 Overdue 无法在商城中将订单标记为已支付，它会回到待处理列表，直到你完成标记。";
     accept:
         "The order becomes paid with this payment, and Overdue will not refund it.",
         "订单将凭这笔付款变为已支付，Overdue 不会退款。";

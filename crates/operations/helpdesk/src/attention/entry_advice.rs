@@ -135,8 +135,8 @@ fn when_to_resolve(reason: Reason, actions: &[AttentionAction], language: Langua
 
 texts! {
     mark_as_paid:
-        "Mark the order as paid in the shop, then check it here.",
-        "请在商城中将订单标记为已支付，然后在这里立即核对。";
+        "Mark the order as paid in the shop, then reload it from the shop here.",
+        "请在商城中将订单标记为已支付，然后在这里重新读取商城订单。";
     retry: "Once the cause is fixed, retry the refund.", "原因排除后，请重试退款。";
     refund_would_unpay:
         "The order is marked as paid with this payment, so a refund requires cancelling it in the shop first.",
@@ -148,20 +148,20 @@ texts! {
     joint_payment(first, others):
         "This is one payment for the orders {first}, {others}. If you keep it, make sure in the shop that each of \
          them is marked as paid or cancelled.",
-        "这是订单 {first}、{others} 的合并付款。如果收下，请在商城中逐一确认这些订单已标记为已支付或已取消。";
+        "这是订单 {first}、{others} 的合并付款。如果接受，请在商城中逐一确认这些订单已标记为已支付或已取消。";
     ensure_cancelled:
         "Make sure that the order is cancelled, unless it has another payment.",
         "除非订单另有付款，否则请确认订单已取消。";
     do_not_ship: "Do not ship yet.", "请暂勿发货。";
     look_at_history:
         "Look at the order's history: only if it had ended, take its stock and discounts again before you ship.",
-        "请查看订单历史：仅当订单曾经结束时，才需要在发货前重新扣减库存和优惠。";
+        "请查看订单动态：仅当订单曾经结束时，才需要在发货前重新扣减库存和优惠。";
     take_stock_again:
         "Its stock and discounts may have been released. Take them again before you ship, or cancel the order and \
          pay the customer back.",
         "订单的库存和优惠可能已经退回。请在发货前重新扣减，或取消订单并把钱退给顾客。";
     look_up_orders: "Look up all its orders in the shop.", "请在商城中查看它的所有订单。";
-    look_up_recorded: "Look up which payment the shop has recorded.", "请查明商城登记的是哪一笔付款。";
+    look_up_recorded: "Look up which payment the shop has recorded.", "请查明商城入账的是哪一笔付款。";
     fix_error:
         "Have your administrator fix the error in the log or in the order's parked message, and requeue that \
          message. Overdue then decides by itself.",
@@ -179,7 +179,7 @@ texts! {
     cancel_first: "If the order will not be delivered, cancel it first.", "如果不再发货，请先取消订单。";
     end_order:
         "Cancel the order if the customer has the money back, or else mark it as paid. This problem then ends.",
-        "如果顾客已收到退款，请取消订单，否则请将订单标记为已支付。此事项随后会自动结束。";
+        "如果顾客已收到退款，请取消订单，否则请将订单标记为已支付。此问题随后会自动结束。";
     check_stock:
         "Check that the stock has returned only once, and that the customer has the money back.",
         "请确认库存只退回了一次，且顾客已收到退款。";

@@ -188,6 +188,12 @@ impl AttentionItem {
         }
     }
 
+    /// Returns a text that identifies the problem.
+    #[must_use]
+    pub fn key(&self) -> String {
+        self.subject.cursor().into_key()
+    }
+
     /// Returns the code under which the runbook lists the problem.
     #[must_use]
     pub fn reason(&self) -> Option<&str> {

@@ -78,6 +78,42 @@ impl Helpdesk {
         })
     }
 
+    /// Returns up to `count_max` problems of each kind, so that a backlog of one kind hides no other. The second value
+    /// is true if these are all.
+    #[boxed]
+    pub async fn attention_overview(&self, count_max: i64) -> Result<(Vec<AttentionItem>, bool), HelpdeskError> {
+        let deployment = self.attention_deployment().await?;
+        let records = OpenProblems::new(&self.client).records(first(count_max)).await?;
+        let payments = self.payments_without_entry(first(count_max), &deployment).await?;
+        let is_complete = to_count(records.len().max(payments.len())) < count_max;
+
+        let mut subjects: Vec<_> = records
+            .into_iter()
+            .map(AttentionSubject::from)
+            .chain(payments)
+            .collect();
+        subjects.extend(self.problems_without_money(&deployment).await?);
+        subjects.sort_by_cached_key(AttentionSubject::cursor);
+        Ok((self.attention_items(subjects, &deployment).await, is_complete))
+    }
+
+    /// Returns the problem with this [key](AttentionItem::key) and transaction ID, if it is open.
+    #[boxed]
+    pub async fn problem(&self, key: &str, transaction_id: &str) -> Result<Option<AttentionItem>, HelpdeskError> {
+        let deployment = self.attention_deployment().await?;
+        let problems = OpenProblems::new(&self.client);
+
+        let mut subjects = Vec::from_iter(problems.record(key).await?.map(AttentionSubject::from));
+        let unknown = problems
+            .unknown_payments(first(RELATED_MAX), Some(transaction_id))
+            .await?;
+        subjects.extend(unknown.into_iter().map(AttentionSubject::UnknownPayment));
+        subjects.extend(self.problems_without_money(&deployment).await?);
+
+        self.single_item(subjects.into_iter().find(|subject| subject.cursor().into_key() == key))
+            .await
+    }
+
     /// Returns the problems with the money of an order, the oldest first.
     #[boxed]
     pub async fn attention_of(&self, order: &str) -> Result<Vec<AttentionItem>, HelpdeskError> {

@@ -3,6 +3,7 @@
 
 mod actions;
 mod advice;
+mod cause;
 mod commands;
 mod consequence;
 mod cursor;
@@ -14,6 +15,7 @@ mod refund_text;
 mod summary;
 
 pub use self::actions::AttentionAction;
+pub use self::cause::cause_name;
 pub use self::cursor::AttentionCursor;
 pub use self::item::{AttentionItem, AttentionKind, AttentionSubject};
 pub use self::list::{AttentionCount, AttentionPage};

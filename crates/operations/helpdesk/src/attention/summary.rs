@@ -143,7 +143,7 @@ texts! {
     hook_pay_failed:
         "A call of the shop's hook to record the payment failed or was not confirmed, so its changes may be incomplete \
          or repeated",
-        "调用商城钩子登记付款时出错或未得到确认，相关变更可能不完整或被重复执行";
+        "调用商城钩子入账时出错或未得到确认，相关变更可能不完整或被重复执行";
     fully_refunded(gateway):
         "The whole payment was refunded at {gateway}, but not by Overdue",
         "这笔付款已在{gateway}全额退款，但不是由 Overdue 发起的";
@@ -168,9 +168,9 @@ texts! {
             "但支付结果不完整、存在争议或属于其他商户账户";
         Some(Reason::WrongAmount) => "which was not the amount due", "与当时的应付金额不符";
         Some(Reason::UnknownOrder) => "but the order was not found", "但未找到对应的订单";
-        Some(Reason::MissedByShop) => "but the shop has not recorded it", "但商城尚未登记这笔付款";
+        Some(Reason::MissedByShop) => "but the shop has not recorded it", "但商城没有入账";
         Some(Reason::UnclassifiedOrder) =>
-            "but the shop shows the order as neither waiting, paid nor cancelled",
+            "but the shop shows the order as neither pending, paid nor cancelled",
             "但订单在商城中既非待支付、已支付，也非已取消";
         Some(Reason::OlderThanOrder) =>
             "but the payment is older than the order or than Overdue's records",
@@ -180,7 +180,7 @@ texts! {
             "但这是多个订单的合并付款，与这些订单不完全相符";
         Some(Reason::UnclearSurplus) =>
             "but the order has several payments, and it is unclear which one the shop has recorded",
-            "但订单有多笔付款，无法确定商城登记的是哪一笔";
+            "但订单有多笔付款，无法确定商城入账的是哪一笔";
         Some(Reason::BeforeStart) =>
             "before Overdue took over, and the order does not seem to need the payment",
             "付款发生在 Overdue 接管之前，且订单似乎不需要这笔付款";
@@ -209,10 +209,10 @@ texts! {
             "and the order is marked as paid, with no other payment that covers it",
             "订单已标记为已支付，且没有其他足额付款";
         Some(Reason::ResolvedButWaiting) =>
-            "and the payment was settled by hand, but the order still waits, and does not close by itself",
+            "and the payment was resolved, but the order is still pending, and does not close by itself",
             "这笔付款已由人工处理，但订单仍待支付，且不会自动关闭";
         // `entry_clause` has the other reasons, and a newer version may store further ones.
-        _ => "and the payment needs a decision", "这笔付款需要人工处理";
+        _ => "and the payment needs attention", "这笔付款待处理";
     }
 
     stuck_refund(status: &RecordStatus, gateway, amount) {

@@ -152,7 +152,7 @@ texts! {
         ActionError::InvalidForm =>
             "the form is invalid; reload the page and try again",
             "表单内容无效，请刷新页面后重试";
-        ActionError::NoteRequired => "Enter a note.", "请填写处理说明";
+        ActionError::NoteRequired => "Enter a note.", "请填写备注";
         ActionError::OrdersInShop => "change this order in the shop's own system", "请在商城后台修改此订单";
         ActionError::UnknownOrder(id) => "Overdue has no record of order {id}", "Overdue 没有订单 {id} 的记录";
         ActionError::PastDeadline => "the order's deadline has passed", "订单已过支付截止时间";
@@ -181,18 +181,18 @@ texts! {
             "the order or its stock is listed twice, so nothing was changed; contact your administrator",
             "订单或其库存有重复记录，未做任何更改，请联系管理员";
         ActionError::NoWaitingEntry(number) =>
-            "no refund {number} needs an operator",
-            "{number} 不存在或已无需人工处理";
+            "no open problem has the number {number}",
+            "{number} 不存在或已处理";
         ActionError::NotRetryable(number) =>
-            "no refund {number} needs an operator and can be retried",
+            "no refund {number} needs attention and can be retried",
             "{number} 不是可以重试的退款";
-        ActionError::NoWaitingPayment => "this payment does not need a decision", "这笔付款目前无需处理";
+        ActionError::NoWaitingPayment => "this payment does not need attention", "这笔付款目前无需处理";
         ActionError::EntryChanged =>
-            "the entry has changed, so nothing was done; read its new advice, and decide again",
+            "the situation has changed, so nothing was done; read the new advice, and decide again",
             "情况已有变化，本次未做任何更改，请阅读新的处理建议后再决定";
         ActionError::AlreadyDecided =>
             "this has been dealt with already, so nothing was changed",
-            "此事项已经处理过，本次未做任何更改";
+            "此问题已经处理过，本次未做任何更改";
         ActionError::OrderRequired =>
             "no single order was found; enter the ID or the number of one order",
             "未找到唯一的订单，请输入一个订单的 ID 或订单号";

@@ -133,7 +133,7 @@ texts! {
             "resumed; orders that got their time back: {count}",
             "已恢复，已为 {count} 笔订单补回支付时间";
         ActionResult::Resumed(None) =>
-            "resumed; waiting orders get their time back",
+            "resumed; pending orders get their time back",
             "已恢复，待支付订单将补回支付时间";
         ActionResult::ResumedWithoutTime => "resumed with unchanged deadlines", "已恢复，支付截止时间保持不变";
         ActionResult::Requeued(count) => "{count} requeued", "已重新投递 {count} 条";
@@ -143,12 +143,12 @@ texts! {
         ActionResult::RefundRetried => "the refund is requested again", "已安排再次申请退款";
         ActionResult::OrderPaid(id) => "order {id} is paid", "订单 {id} 已支付";
         ActionResult::PaymentKept =>
-            "the payment is accepted; if its order is open, the entry stays until the shop records it",
-            "已接受付款；如果订单仍待支付，此事项会保留到商城记录这笔付款为止";
+            "the payment is accepted; if its order is pending, the problem stays until the shop records it",
+            "已接受付款；如果订单仍待支付，此问题会保留到商城入账为止";
         ActionResult::RefundOrdered => "the payment will be refunded", "已安排退还这笔付款";
         ActionResult::DecisionPending =>
             "pending until a worker has checked the payment; the problem stays listed if the facts have changed",
-            "等待 worker 核实付款后生效；如果情况已有变化，此事项会保留在列表中";
+            "等待 worker 核实付款后生效；如果情况已有变化，此问题会保留在列表中";
         ActionResult::DecisionUnverified =>
             "done on your decision alone, because the gateway cannot be queried about this payment",
             "无法向支付网关核实这笔付款，已仅凭你的决定执行";
@@ -160,7 +160,7 @@ texts! {
             "no change has been seen yet; if you have changed the order in the shop, reload this page in a moment",
             "暂未发现变化；如果已在商城中修改订单，请稍后刷新本页";
         ActionResult::PaymentAssigned =>
-            "the payment is assigned, and now needs a decision",
+            "the payment is assigned, and now needs attention",
             "付款已关联到订单，请继续决定如何处理";
         ActionResult::PaymentsDismissed(count) => "{count} dismissed", "已忽略 {count} 笔";
         ActionResult::ProbeRequested => "every process probes it with its next call", "各进程将在下一次调用时探测";

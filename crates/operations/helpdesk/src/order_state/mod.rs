@@ -18,4 +18,4 @@ pub use self::payment::{Fate, OrderPayment};
 pub use self::situation::{Delay, Phase, Situation};
 pub use self::state::{Controls, OrderState, StaleData};
 pub use self::step::Step;
-pub use self::story::{Event, Remark, StoryLine};
+pub use self::story::{Event, ON_REQUEST, Remark, StoryLine};

@@ -100,6 +100,7 @@ pub struct OrderPayment {
     pub(super) refunded_at: Option<OffsetDateTime>,
     pub(super) surplus: Option<Surplus>,
     pub(super) is_joint: bool,
+    pub(super) went_back: bool,
 }
 
 impl OrderPayment {
@@ -132,6 +133,7 @@ impl OrderPayment {
             refunded_at: refund.and_then(|refund| refund.ended_at),
             surplus: refund.and_then(|refund| refund.cause.parse().ok()),
             is_joint: row.is_joint,
+            went_back: row.went_back,
         }
     }
 }

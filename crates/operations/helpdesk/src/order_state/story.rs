@@ -6,6 +6,9 @@ use time::OffsetDateTime;
 use super::current_order::CurrentOrder;
 use super::facts::{EntryRow, LogRow, OrderFacts, money};
 
+/// Actor of every change through the crate `shop`, whether an operator or a program has requested it.
+pub const ON_REQUEST: &str = "order-service";
+
 /// Kind of a business event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::IntoStaticStr, strum::VariantArray)]
 #[strum(serialize_all = "snake_case")]
@@ -148,15 +151,14 @@ fn log_line(row: &LogRow, facts: &OrderFacts) -> StoryLine {
         (None, _) => Event::Created,
         _ if row.actor == "resume" => Event::TimeReturned,
         _ if row.is_close_request => Event::CloseRequested,
-        // Extensions on request have the actor of the crate `shop`.
-        (Some("pending"), _) if is_remote && row.actor != "order-service" => Event::DeadlineFollowed,
+        (Some("pending"), _) if is_remote && row.actor != ON_REQUEST => Event::DeadlineFollowed,
         (Some("pending"), _) => Event::DeadlineMoved,
         _ => Event::Reopened,
     };
 
     // The line of an accepted entry has the note already.
     let stored = row.stored_text.clone().filter(|_| event != Event::Recorded);
-    let actor = (event == Event::DeadlineMoved).then(|| row.actor.clone());
+    let actor = (event == Event::DeadlineMoved && row.actor != ON_REQUEST).then(|| row.actor.clone());
     StoryLine {
         by: row.operator.clone().or(actor),
         remark: row.note.clone().map(Remark::Note).or(stored.map(Remark::Stored)),

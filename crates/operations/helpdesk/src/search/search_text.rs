@@ -69,6 +69,15 @@ impl SearchText {
         &self.spellings[0]
     }
 
+    /// Returns true if one of these numbers contains the text, in any case.
+    pub fn is_part_of<'a>(&self, mut numbers: impl Iterator<Item = &'a str>) -> bool {
+        numbers.any(|number| {
+            self.spellings
+                .iter()
+                .any(|text| number.to_lowercase().contains(&text.to_lowercase()))
+        })
+    }
+
     pub(super) fn spellings(&self) -> &[String] {
         &self.spellings
     }

@@ -125,16 +125,16 @@ texts! {
         MatchedField::Number => "order number", "订单号";
         MatchedField::Trade => "trade number", "商户单号";
         MatchedField::Transaction => "transaction ID", "交易号";
-        MatchedField::Refund => "refund or entry number", "退款单号或记录编号";
+        MatchedField::Refund => "refund or problem number", "退款单号或问题编号";
     }
 
     orphan_state(state: OrphanState) -> &'static str {
         OrphanState::Deciding => "Overdue is still processing it.", "Overdue 仍在处理。";
-        OrphanState::NeedsOperator => "It needs a decision.", "需要人工处理。";
+        OrphanState::NeedsOperator => "It needs attention.", "该付款待处理。";
         OrphanState::Refunding => "Its refund is in progress.", "正在退款。";
         OrphanState::Refunded => "It was refunded.", "已退款。";
         OrphanState::Resolved =>
-            "It was marked as handled, without a refund by Overdue.",
+            "It was marked as resolved, without a refund by Overdue.",
             "已标记为已处理，Overdue 未退款。";
     }
 }

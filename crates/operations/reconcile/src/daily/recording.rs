@@ -86,10 +86,10 @@ async fn record_difference(
                     order = entry.order_id,
                     entry = number,
                     reason = entry.reason,
-                    "a difference needs an operator"
+                    "a difference needs attention"
                 );
             } else {
-                results.retry(gateway, "a difference has no entry yet");
+                results.retry(gateway, "a difference is not listed as a problem yet");
             }
         }
     }

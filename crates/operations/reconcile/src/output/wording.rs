@@ -108,10 +108,7 @@ pub(super) fn handling(handling: Handling) -> Bilingual {
             "Overdue 正在处理，请勿自行退款",
         ),
         Handling::Refunded => both!("Overdue has refunded it", "Overdue 已退款"),
-        Handling::Open => both!(
-            "an entry waits for an operator; see `overdue refunds list`",
-            "有一条记录等待人工处理；见 `overdue refunds list`",
-        ),
+        Handling::Open => both!("it is listed in `overdue attention`", "已列在 `overdue attention` 中",),
         Handling::Resolved | Handling::Applied | Handling::Explained => {
             both!("an operator has resolved it", "已由人工处理")
         }

@@ -47,7 +47,10 @@ pub(super) async fn is_current(sent: &str, report: &Report, settings: &Variables
 }
 
 fn with_codes(findings: &[Finding], entries: &[Entry], parked: &[ParkedGroup]) -> String {
-    let findings = findings.iter().map(|finding| json!(finding.identity()));
+    let findings = findings.iter().map(|finding| match finding.code {
+        Code::RefundsNeedOperator => json!((finding.code, "refunds", &finding.part)),
+        _ => json!(finding.identity()),
+    });
     let entries = entries
         .iter()
         .map(|entry| json!(["entry", entry.refund_no, entry.kind, entry.cause]));

@@ -7,7 +7,8 @@ use anyhow::{Context as _, anyhow};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use settings::installed::Variables;
-use support::finding::{Code, Diagnosis, Finding};
+use store::check::RuleName;
+use support::finding::{Code, Component, Diagnosis, Finding};
 use support::plural::counted;
 use terminal::evidence_text;
 use terminal::output::escape;
@@ -72,13 +73,13 @@ impl Report {
             Err(failure) => report.findings.push(failure),
         }
         if let Err(failure) = report.add_records(settings).await {
-            report.findings.push(failure);
+            failure.add_to(&mut report.findings);
         }
 
         report
     }
 
-    /// Adds the problems that need an operator, and the violated audit rules.
+    /// Adds the problems that need attention, and the violated audit rules.
     async fn add_records(&mut self, settings: &Variables) -> Result<(), Finding> {
         self.attention = Some(query(&["attention", "--limit=100000"], settings).await?);
 
@@ -87,15 +88,21 @@ impl Report {
 
         for Rule { name, rule, violations } in audit.checks.iter().filter(|check| check.violations > 0) {
             let problem = format!("the rule \"{rule}\" is broken by {}", counted(violations, "row"));
-            self.findings.push(
-                Finding::new(
-                    Code::AuditRuleViolated,
-                    "audit",
-                    problem,
-                    "`overdue audit` lists examples",
-                )
-                .with_part(name),
-            );
+            let component = match name.parse() {
+                Ok(RuleName::OverduePending | RuleName::PaymentsFollowed) => Component::Worker,
+                Ok(RuleName::OutboxSent) => Component::Relay,
+                _ => Component::Other,
+            };
+
+            Finding::new(
+                Code::AuditRuleViolated,
+                "audit",
+                problem,
+                "`overdue audit` lists examples",
+            )
+            .with_part(name)
+            .at(component)
+            .add_to(&mut self.findings);
         }
         Ok(())
     }
@@ -110,9 +117,9 @@ impl Report {
 
     /// Returns the findings that repeat no row. If rows may be missing, that is all of them.
     pub(super) fn other_findings(&self) -> Vec<Finding> {
-        self.findings
-            .iter()
-            .filter(|finding| !self.is_in_rows(finding.code, finding.part.as_deref()))
+        Finding::groups(&self.findings)
+            .filter(|group| !self.is_in_rows(group[0].code, group[0].part.as_deref()))
+            .flatten()
             .cloned()
             .collect()
     }
@@ -148,7 +155,7 @@ impl Report {
         if self.findings.iter().any(|finding| finding.code == Code::ClosingPaused) {
             parts.push("closing is paused".to_owned());
         }
-        match self.rows().len() + self.other_findings().len() {
+        match self.rows().len() + Finding::groups(&self.other_findings()).count() {
             0 if unchecked.is_empty() => parts.push("no problems found".to_owned()),
             0 => {}
             count => parts.push(format!("{} found", counted(count, "problem"))),

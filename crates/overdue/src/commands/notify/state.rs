@@ -66,7 +66,7 @@ impl State {
 }
 
 /// Returns the sorted lines of the present problems. A check that ended with an error counts as one, so that its
-/// recovery and its next failure are reported too.
+/// recovery and its next failure are reported too. Effects are left out, because they keep appearing during an outage.
 fn problem_lines(report: &Report) -> Vec<String> {
     let findings = report.other_findings();
     let errors = report
@@ -75,6 +75,7 @@ fn problem_lines(report: &Report) -> Vec<String> {
         .filter(|point| point.code == Code::CheckFailed);
     let findings = findings
         .iter()
+        .filter(|finding| finding.caused_by.is_none())
         .chain(errors)
         .map(|finding| json!(finding.identity()).to_string());
     let rows: HashSet<String> = report.rows().iter().map(line).collect();

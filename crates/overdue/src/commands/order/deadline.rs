@@ -21,8 +21,14 @@ const CLOSE_WAIT: Duration = Duration::from_mins(1);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ChangeArgs {
-    /// Reason, which is stored in the log of the order
-    #[arg(long, value_name = "TEXT", default_value = "no reason given")]
+    /// Your explanation, which is stored in the history of the order
+    #[arg(
+        long = "note",
+        visible_alias = "reason",
+        value_name = "TEXT",
+        default_value = "no reason given",
+        hide_default_value = true
+    )]
     reason: String,
     /// Operator who requested the change: role and name, such as `support:alice`
     #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
@@ -98,7 +104,7 @@ async fn report_pending(deadlines: &Deadlines, id: &OrderId) -> Result<(), Failu
     let state = deadlines.helpdesk.order_state(id).await?;
     if matches!(&state.situation, Situation::Payment(payment) if payment.fate.keeps_order_open()) {
         return Err(Failure::negative(format!(
-            "order {id} stays open, because it has a payment: `overdue order show` has the next step"
+            "order {id} stays pending, because it has a payment: `overdue order show` has the next step"
         )));
     }
 

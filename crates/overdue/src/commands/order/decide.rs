@@ -31,11 +31,11 @@ pub(crate) struct DecideArgs {
     #[arg(help = ORDER_HELP)]
     order: String,
     /// Transaction ID of the payment, or its number in `overdue refunds list`; required if several payments of the
-    /// order need a decision
+    /// order need attention
     #[arg(long, value_name = "NUMBER")]
     payment: Option<String>,
-    /// Reason, which is stored in the log of the order or with the refund
-    #[arg(long, value_name = "TEXT")]
+    /// Your explanation, which is stored in the history of the order
+    #[arg(long = "note", visible_alias = "reason", value_name = "TEXT")]
     reason: String,
     /// Operator who requested the change: role and name, such as `support:alice`
     #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
@@ -178,12 +178,12 @@ async fn wait_for_worker(refunds: &Refunds, refund_no: &str) -> Result<Option<&'
 
     match refunds.get(refund_no).await? {
         Some(entry) if entry.entry().is_some_and(|entry| entry.is_accepted) => Ok(Some(
-            "its entry stays open until you mark the order as paid in the shop",
+            "its problem stays listed until you mark the order as paid in the shop",
         )),
         Some(entry) if entry.status == RecordStatus::NeedsOperator => {
             let problem = escape(&entry.problem.unwrap_or_default());
             Err(Failure::negative(format!(
-                "the payment still needs an operator: {problem}"
+                "the payment still needs attention: {problem}"
             )))
         }
         _ => Ok(None),

@@ -78,7 +78,7 @@ impl Explanation {
         }
 
         for Event { at, text, .. } in self.story {
-            lines.push(("story", format!("{}  {text}", locale.format(at, "%Y-%m-%d %H:%M:%S"))));
+            lines.push(("history", format!("{}  {text}", locale.format(at, "%Y-%m-%d %H:%M:%S"))));
         }
         lines.push(("zone", format!("the times above are in {}", self.time_zone)));
         lines

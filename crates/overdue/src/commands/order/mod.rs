@@ -58,7 +58,7 @@ pub(crate) enum Args {
     },
     /// Close a pending order now, unless its gateway reports a payment
     Close(Box<ChangeArgs>),
-    /// Accept a payment that needs an operator, for example because of its amount, and mark its order as paid, even
+    /// Accept a payment that needs attention, for example because of its amount, and mark its order as paid, even
     /// after the deadline; if Overdue cannot mark it, the payment is left to the shop
     AcceptPayment {
         #[command(flatten)]
@@ -68,7 +68,8 @@ pub(crate) enum Args {
         #[arg(long, value_parser = clap::value_parser!(i64).range(1..))]
         amount_minor: Option<i64>,
     },
-    /// Refund a payment that needs an operator; its order closes if the deadline has passed
+    /// Refund a payment that needs attention; its order closes if the deadline has passed
+    #[command(visible_alias = "refund-payment")]
     ReturnPayment(DecideArgs),
     /// Reopen a closed order, reserve its stock again and set a new deadline
     Reopen {
@@ -76,8 +77,8 @@ pub(crate) enum Args {
         orders: Orders,
         #[arg(help = ORDER_HELP, value_name = "ORDER")]
         id: String,
-        /// Reason, which is stored in the log of the order
-        #[arg(long, value_name = "TEXT")]
+        /// Your explanation, which is stored in the history of the order
+        #[arg(long = "note", visible_alias = "reason", value_name = "TEXT")]
         reason: String,
         /// Time from now that the customer has to pay
         #[arg(long, default_value = "30m", value_parser = positive, value_name = "DURATION")]
@@ -131,7 +132,7 @@ pub(crate) async fn run(args: Args) -> Result<(), Failure> {
             let (mut connection, id) = orders.connect_for(&id).await?;
             let order = shop::reopen(&mut connection, &id, payment_timeout.0, &reason, operator.as_ref()).await?;
             print(format_args!(
-                "order {id} is open again and must be paid by {} (in {payment_timeout})",
+                "order {id} is pending again and must be paid by {} (in {payment_timeout})",
                 order.deadline
             ));
         }

@@ -1,7 +1,7 @@
 //! `overdue order show`: explains an order, then prints its records: payments, items and history.
 
 use database::Client;
-use helpdesk::{Language, Locale, OrderState, Standing};
+use helpdesk::{Language, Locale, ON_REQUEST, OrderPayment, OrderState, Standing};
 use order::{Deadline, OrderId};
 use runtime::servers;
 use serde::Serialize;
@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use settings::failure::Failure;
 use settings::{DatabaseSettings, ShopSettings};
 use shop::{OrderError, OrderView, TimelineEntry};
+use shop_types::GatewayName;
 use store::money::CurrentOutcome;
 use terminal::output::{escape, print, print_json};
 use time::OffsetDateTime;
@@ -82,8 +83,8 @@ pub(super) async fn show(args: &ShowArgs) -> Result<(), Failure> {
         print_lines(explanation.lines(&locale));
         print("");
         print_lines(order_lines(&id, &state, stored.as_ref(), unclassified));
-        print_lines(stored.iter().flat_map(trade_lines));
-        print_lines(payment_lines(&client, &id).await?);
+        print_lines(stored.iter().flat_map(|order| trade_lines(order, &state)));
+        print_lines(payment_lines(&client, &id, &state).await?);
         print_lines(problem_lines(&state, &locale));
 
         let items = stored.iter().flat_map(|order| &order.items);
@@ -172,29 +173,38 @@ fn order_lines(id: &OrderId, state: &OrderState, stored: Option<&OrderView>, is_
     lines
 }
 
-fn trade_lines(order: &OrderView) -> impl Iterator<Item = Line> {
-    order.payments.iter().map(|trade| {
-        let refund = match trade.refund.as_deref() {
-            Some("needs_person") => ", needs an operator".to_owned(),
-            Some(state) => format!(", refund {state}"),
-            None => String::new(),
-        };
+fn trade_lines(order: &OrderView, state: &OrderState) -> impl Iterator<Item = Line> {
+    order
+        .payments
+        .iter()
+        .filter(|trade| trade.gateway != GatewayName::NONE)
+        .map(|trade| {
+            let mut unpaid = state.other_trades.iter();
+            let unpaid = unpaid.find(|other| other.trade_no == trade.trade_no && other.gateway == trade.gateway);
+            let result = unpaid.map_or("paid", |trade| trade.label(Language::English));
+            let refund = match trade.refund.as_deref() {
+                Some("needs_person") => ", needs attention".to_owned(),
+                Some(state) => format!(", refund {state}"),
+                None => String::new(),
+            };
 
-        let text = format!(
-            "{} at {}, prepay {}, {}{refund}",
-            trade.trade_no, trade.gateway, trade.prepay, trade.state
-        );
-        ("trade", text)
-    })
+            (
+                "trade",
+                format!("{} at {}: {result}{refund}", trade.trade_no, trade.gateway),
+            )
+        })
 }
 
 /// Returns the received payments with the codes of the decision table.
-async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<Line>, Failure> {
+async fn payment_lines(client: &Client, id: &OrderId, state: &OrderState) -> Result<Vec<Line>, Failure> {
     let mut lines = Vec::new();
 
     for payment in store::money::payments_of_order(client, id).await? {
+        // The stored amount may be the rest after a refund.
+        let is_rest = |paid: &OrderPayment| paid.transaction_id == payment.transaction_id && paid.amount.is_none();
         let amount = payment
             .amount()
+            .filter(|_| !state.payments.iter().any(is_rest))
             .map_or_else(|| "an unknown amount".to_owned(), |amount| amount.readable());
         let number = payment.transaction_id.as_ref().unwrap_or(&payment.trade_no);
         let outcome = match payment.outcome {
@@ -214,7 +224,7 @@ async fn payment_lines(client: &Client, id: &OrderId) -> Result<Vec<Line>, Failu
     Ok(lines)
 }
 
-/// Returns the advice for each entry under the code of its reason, and the reason why an overdue order is open.
+/// Returns the advice for each entry under the code of its reason, and the reason why an overdue order is pending.
 fn problem_lines(state: &OrderState, locale: &Locale) -> Vec<Line> {
     let mut lines = Vec::new();
     for item in &state.attention {
@@ -225,8 +235,8 @@ fn problem_lines(state: &OrderState, locale: &Locale) -> Vec<Line> {
     }
 
     if state.order.is_overdue {
-        let reason = state.obstacle.as_deref().unwrap_or(state.situation.code());
-        lines.push(("open", reason.to_owned()));
+        let outage = state.stale.as_ref().map(|_| "the shop cannot be read".to_owned());
+        lines.extend(outage.or(state.obstacle.clone()).map(|reason| ("obstacle", reason)));
     }
     lines
 }
@@ -236,10 +246,11 @@ fn log_line(entry: &TimelineEntry) -> Line {
         .operator
         .as_ref()
         .map_or(String::new(), |operator| format!(" for {operator}"));
-    let at = Deadline::at(entry.at);
+    let actor = match entry.actor.as_str() {
+        ON_REQUEST => "on request".to_owned(),
+        actor => format!("by {actor}"),
+    };
+    let (at, what) = (Deadline::at(entry.at), entry.what.replace("entry ", "problem "));
 
-    (
-        "log",
-        format!("{at}  {} ({}, by {}{operator})", entry.what, entry.detail, entry.actor),
-    )
+    ("log", format!("{at}  {what} ({}, {actor}{operator})", entry.detail))
 }

@@ -28,7 +28,7 @@ pub(crate) enum Args {
     List(ListArgs),
     /// List the payments for which the daily reconciliation has found no order
     Unknown(unknown::UnknownArgs),
-    /// Assign an unknown payment to an order. This opens an entry in `overdue attention`, and refunds nothing
+    /// Assign an unknown payment to an order. This lists it in `overdue attention`, and refunds nothing
     Assign(Box<unknown::AssignArgs>),
     /// Dismiss the unknown payments of a day, because they do not belong to this shop
     Dismiss(unknown::DismissArgs),

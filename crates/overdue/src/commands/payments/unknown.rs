@@ -57,8 +57,8 @@ pub(crate) struct DismissArgs {
 
 #[derive(Debug, clap::Args)]
 struct Note {
-    /// Reason, which is stored with the payment
-    #[arg(long, value_name = "TEXT")]
+    /// Your explanation, which is stored with the payment
+    #[arg(long = "note", visible_alias = "reason", value_name = "TEXT")]
     reason: String,
     /// Operator who requested the change: role and name, such as `support:alice`
     #[arg(long, value_parser = operator, value_name = "ROLE:NAME")]
@@ -101,7 +101,7 @@ pub(super) async fn assign(args: &AssignArgs) -> Result<(), Failure> {
     let order = find_order(&client, args).await?;
     let entry = reconcile::assign_payment(&client, &payment, &order, &args.note.text())
         .await?
-        .ok_or_else(|| Failure::negative("the payment has an entry already; see `overdue refunds list`"))?;
+        .ok_or_else(|| Failure::negative("the payment is listed already; see `overdue attention`"))?;
 
     let (paid, price) = (payment.amount().readable(), order.amount.readable());
     let state: &str = order.state.into();

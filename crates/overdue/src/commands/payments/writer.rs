@@ -3,8 +3,9 @@
 
 use std::io::{self, Write};
 
+use helpdesk::payment_csv;
 use store::money::ListedPayment;
-use terminal::csv_writer::{Cell, CsvWriter};
+use terminal::csv_writer::CsvWriter;
 use terminal::export::{Format, JsonArray};
 use terminal::output::{table, timestamp};
 
@@ -19,19 +20,6 @@ const TABLE_HEADER: [&str; 9] = [
     "transaction",
     "refund",
     "amount",
-    "outcome",
-    "reason",
-];
-
-const CSV_HEADER: [&str; 10] = [
-    "paid_at_utc",
-    "order_id",
-    "gateway",
-    "trade_no",
-    "transaction_id",
-    "refund_no",
-    "amount",
-    "currency",
     "outcome",
     "reason",
 ];
@@ -52,7 +40,7 @@ impl<W: Write> PaymentWriter<W> {
                 rows: Vec::new(),
             },
             Format::Json => Self::Json(JsonArray::new(output)),
-            Format::Csv => Self::Csv(Box::new(CsvWriter::new(output, &CSV_HEADER)?)),
+            Format::Csv => Self::Csv(Box::new(CsvWriter::new(output, &payment_csv::HEADER)?)),
         })
     }
 
@@ -66,7 +54,7 @@ impl<W: Write> PaymentWriter<W> {
                 }
             }
             Self::Json(array) => array.write(payment)?,
-            Self::Csv(writer) => write_csv_row(writer, payment)?,
+            Self::Csv(writer) => payment_csv::write_row(writer, payment)?,
         }
 
         Ok(())
@@ -103,21 +91,4 @@ fn table_row(payment: &ListedPayment) -> [String; 9] {
         status.outcome.code().to_owned(),
         status.reason.clone().unwrap_or_default(),
     ]
-}
-
-fn write_csv_row(writer: &mut CsvWriter<impl Write>, payment: &ListedPayment) -> io::Result<()> {
-    let status = &payment.status;
-
-    writer.write(&[
-        Cell::Time(payment.paid_at),
-        Cell::Text(&payment.order_id),
-        Cell::Text(&status.gateway),
-        Cell::Text(&status.trade_no),
-        status.transaction_id.as_deref().map_or(Cell::Empty, Cell::Text),
-        payment.refund_no.as_deref().map_or(Cell::Empty, Cell::Text),
-        status.amount().as_ref().map_or(Cell::Empty, Cell::Amount),
-        status.currency.as_deref().map_or(Cell::Empty, Cell::Text),
-        Cell::Text(status.outcome.code()),
-        status.reason.as_deref().map_or(Cell::Empty, Cell::Text),
-    ])
 }

@@ -17,7 +17,7 @@ const PROGRESS_INTERVAL_S: u64 = 15;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// Orders to compare; default: the newest waiting order, and for a close those of the hour before it
+    /// Orders to compare; default: the newest pending order, and for a close those of the hour before it
     #[arg(value_name = "ORDER")]
     pub(super) ids: Vec<OrderId>,
     /// Compare the recording of a payment: start a test payment in the shop, run this command, then pay

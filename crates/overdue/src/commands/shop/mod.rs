@@ -43,7 +43,7 @@ pub(crate) enum Args {
         #[command(flatten)]
         gateways: Box<GatewaySettings>,
     },
-    /// Predict the close of waiting orders, or with --payment their payment, wait until the shop does the same, and
+    /// Predict the close of pending orders, or with --payment their payment, wait until the shop does the same, and
     /// print the differences; exit 1 if there are any. Use a copy of the shop without other customers
     Compare {
         /// Path of the shop file

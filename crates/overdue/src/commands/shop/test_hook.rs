@@ -14,8 +14,8 @@ const LINE_CHARS_MAX: usize = 200;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
-    /// For a close hook: two waiting orders with the same customer and items, and a paid one. For a payment hook: a
-    /// waiting order and a cancelled one. For both: three waiting orders, of which the last is paid by the test
+    /// For a close hook: two pending orders with the same customer and items, and a paid one. For a payment hook: a
+    /// pending order and a cancelled one. For both: three pending orders, of which the last is paid by the test
     #[arg(value_name = "ORDER", required = true)]
     pub(super) ids: Vec<OrderId>,
     /// If the hook finishes in a job: maximum wait for an order's new status, and the wait for late jobs at the end

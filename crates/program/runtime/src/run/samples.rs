@@ -142,12 +142,12 @@ impl Sampler {
             },
             Count {
                 name: "refunds_needing_person",
-                help: "Payments and refunds that need an operator",
+                help: "Payments and refunds that need attention",
                 value: refunds,
             },
             Count {
                 name: "parked_messages",
-                help: "Parked messages that need an operator",
+                help: "Parked messages that need attention",
                 value: parked,
             },
         ]

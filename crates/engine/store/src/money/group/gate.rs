@@ -71,7 +71,7 @@ impl Group {
     #[must_use]
     pub fn check_decision(&self, decision: Decision, shown: &Shown) -> Clearance {
         let Some(payment) = self.payment_with(&shown.number) else {
-            return Clearance::Changed("another entry has replaced this one".to_owned());
+            return Clearance::Changed("another problem has replaced this one".to_owned());
         };
         let row = payment.rows().find(|row| row.number == shown.number);
         let order = row.and_then(|row| self.order(&row.order_id));

@@ -77,7 +77,7 @@ impl PaymentOutcome {
             Self::Disputed => "the order was paid in another way or had ended, so an operator must decide",
             Self::Awaited => "the shop has not recorded it yet",
             Self::Missed => "the shop has missed it",
-            Self::Released => "the order stays open until an operator settles it",
+            Self::Released => "the order stays pending until an operator settles it",
             Self::Unclassified => "the order is unclassified, so an operator must decide unless the shop records it",
             Self::Shared => "the transaction is recorded for another trade, so an operator must decide",
             Self::PartlyReturned => "a part of it was refunded by hand, so an operator must decide",

@@ -34,7 +34,7 @@ impl OrderSweep {
             .collect();
 
         if let Err(error) = self.store.inner.request_parking(&ids).await {
-            tracing::warn!(%error, "orders that need an operator cannot be parked");
+            tracing::warn!(%error, "orders that need attention cannot be parked");
         }
     }
 

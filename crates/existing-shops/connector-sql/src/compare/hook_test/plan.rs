@@ -243,9 +243,9 @@ fn unsuitable(id: &OrderId, problem: &str, advice: &str) -> Stop {
 
 fn without_order(test: HookTest) -> Finding {
     let advice = match test {
-        HookTest::Close | HookTest::RepeatedClose => "name a waiting order",
-        HookTest::ConcurrentCloses => "name two waiting orders with the same customer and items",
-        HookTest::Payment | HookTest::RepeatedPayment => "name one more waiting order, whose payment was started",
+        HookTest::Close | HookTest::RepeatedClose => "name a pending order",
+        HookTest::ConcurrentCloses => "name two pending orders with the same customer and items",
+        HookTest::Payment | HookTest::RepeatedPayment => "name one more pending order, whose payment was started",
         HookTest::CloseOfPaid => "name a paid order",
         HookTest::PaymentOfCancelled => "name a cancelled order",
     };

@@ -267,12 +267,12 @@ fn require_receipt(run: &Run<'_>) -> Result<String, Finding> {
         Some(number) if provider.is_none_or(|provider| provider.may_name_payment(number)) => (
             Code::HookNotTested,
             format!("{paid}, but `paid_with` is `{number}`, which only the gateway could match with the payment"),
-            "pay an order at the gateway with the shop's webhook off, and check that Overdue records it without an \
-             entry for an operator",
+            "pay an order at the gateway with the shop's webhook off, and check that Overdue records it without \
+             listing a problem",
         ),
         Some(number) => (
             Code::HookTestFailed,
-            format!("{paid}, but `paid_with` is `{number}`, so every recovered payment would need an operator"),
+            format!("{paid}, but `paid_with` is `{number}`, so every recovered payment would need attention"),
             store,
         ),
         None => (Code::HookNotTested, format!("{paid}, but `paid_with` is empty"), store),

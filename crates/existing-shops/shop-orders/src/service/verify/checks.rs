@@ -91,7 +91,7 @@ pub(super) fn all(probes: &Probes) -> Vec<Entry<'_>> {
         entry("revision", Some("probe"), revision(probes),
             "the revision differs after each change"),
         entry("payment_begun", Some("probe-payment"), payment_begun(probes),
-            "an order stays open if the customer has begun to pay since it was loaded: the close is `changed`"),
+            "an order stays pending if the customer has begun to pay since it was loaded: the close is `changed`"),
         entry("one_bad", Some("probe"), one_bad(probes),
             "one bad item in a batch affects no other"),
         entry("duplicate", Some("probe"), duplicate(probes),

@@ -56,6 +56,7 @@ fn open_circuit(name: &str) -> CircuitState {
         call: "query".to_owned(),
         open_since: Some(now()),
         failures: 5,
+        failing_since: None,
         answered_at: None,
         next_probe: None,
         fault: Some("timeout".to_owned()),
@@ -147,7 +148,7 @@ fn each_problem_marks_its_part_by_colour_sign_and_words() {
     assert_marked(&cards[PAID], "bad", "wechat: circuit breaker open");
 
     let cards = draw_with(|database, _| database.groups = vec![parked(3), parked(4)]);
-    assert_marked(&cards[PARKED], "warn", "needs an operator");
+    assert_marked(&cards[PARKED], "warn", "needs attention");
 
     let cards = draw_with(|_, queues| queues[PARKED_QUEUE] = queue("overdue.v1.parked", Some(1), 0));
     assert_marked(&cards[PARKED], "bad", "queue has no consumer");

@@ -1,6 +1,6 @@
 //! Loads the rows for the technical details of an order.
 
-use helpdesk::{OrderState, Step};
+use helpdesk::{ON_REQUEST, OrderState, Step};
 use order::OrderId;
 use outbox::{Timer, TimerFilter};
 use shop::{OrderError, OrderView, TimelineEntry};
@@ -60,9 +60,12 @@ pub(super) async fn load(console: &Console, order: &OrderId, state: &OrderState)
     for entry in &mut timeline {
         if state.is_remote
             && entry.what == "deadline moved"
-            && !["shop", "order-service", "resume"].contains(&entry.actor.as_str())
+            && !["shop", ON_REQUEST, "resume"].contains(&entry.actor.as_str())
         {
             entry.detail.clear();
+            entry.actor.clear();
+        }
+        if entry.actor == ON_REQUEST {
             entry.actor.clear();
         }
     }

@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker::QueueState;
-use doctor::processes::{WebhooksRole, process_findings};
+use doctor::processes::{WebhooksRole, circuit_finding, failing_circuits, process_findings};
 use helpdesk::ActionDescription;
-use store::monitoring::{CircuitState, CircuitTarget};
-use support::finding::Code;
+use store::monitoring::CircuitTarget;
+use support::finding::{Code, Component, Finding};
 use support::format::number;
 use time::OffsetDateTime;
 
 use super::problem::{Listing, Part, Problem, Severity};
 use crate::format::{count, group_size, plain, sum};
-use crate::layout::Layout;
+use crate::layout::{Layout, Outage};
 use crate::queries::Overview;
 use crate::snapshot::DatabaseState;
 use crate::text::{flow, problems};
@@ -30,7 +30,13 @@ pub(super) fn find(layout: &Layout) -> Vec<Problem> {
     };
     let database = layout.snapshot.database.value();
 
-    let mut found = Vec::new();
+    let outage = |outage: Outage| {
+        let problem = finder.problem(Severity::Critical, outage.title, Some(outage.since), "/console/system");
+        problem
+            .of_kind(outage.code, Component::Other)
+            .limited_if(true, Listing::Banner)
+    };
+    let mut found: Vec<Problem> = layout.outages().into_iter().map(outage).collect();
     if let Some(database) = database {
         found.extend(finder.order_problems(&database.overview));
         found.extend(finder.pause_problem());
@@ -57,6 +63,8 @@ impl ProblemFinder<'_> {
     fn problem(&self, severity: Severity, text: &str, since: Option<OffsetDateTime>, page: &str) -> Problem {
         Problem {
             severity,
+            kind: Finding::new(Code::Unknown, "", "", ""),
+            effects: Vec::new(),
             listing: Listing::Everywhere,
             text: plain(text),
             details: Vec::new(),
@@ -64,10 +72,6 @@ impl ProblemFinder<'_> {
             href: self.layout.link(page),
             marks: Vec::new(),
         }
-    }
-
-    fn lacks(&self, role: &str) -> bool {
-        self.layout.has_role(role) == Some(false)
     }
 
     fn order_problems(&self, overview: &Overview) -> Vec<Problem> {
@@ -80,6 +84,7 @@ impl ProblemFinder<'_> {
             let text = texts.overdue(&overdue_count);
             found.push(
                 self.problem(Severity::Critical, &text, overdue.oldest, "/console/orders")
+                    .of_kind(Code::OrdersOverdueAtGateway, Component::Other)
                     .with_mark(Part::Closed, &self.marks.mark_overdue(&overdue_count))
                     .limited_if(overview.overdue_await_operator, Listing::SystemPage),
             );
@@ -88,6 +93,7 @@ impl ProblemFinder<'_> {
         if !overview.is_swept {
             found.push(
                 self.problem(Severity::Critical, texts.role_missing(), None, "/console/processes")
+                    .of_kind(Code::SweepMissing, Component::Other)
                     .with_detail("role sweep: no process leads it -> start one: `overdue run --only sweep`")
                     .with_mark(Part::Memory, self.marks.mark_no_sweep()),
             );
@@ -101,7 +107,7 @@ impl ProblemFinder<'_> {
                 found.push(
                     self.problem(Severity::Critical, text, waiting.oldest, "/console/processes")
                         .with_mark(Part::Outbox, self.marks.mark_outbox())
-                        .limited_if(self.lacks("relay"), Listing::DiagramOnly),
+                        .of_kind(Code::OutboxBacklog, Component::Other),
                 );
             }
         }
@@ -151,22 +157,27 @@ impl ProblemFinder<'_> {
 
     fn circuit_problems(&self, database: &DatabaseState) -> Vec<Problem> {
         let mut found = Vec::new();
-        for (circuit, since) in open_circuits(database) {
-            let name = &circuit.name;
+        for circuit in failing_circuits(&database.processes) {
+            let (name, since) = (&circuit.name, circuit.failing_since.or(circuit.open_since));
             let problem = match circuit.target {
                 CircuitTarget::Gateway => {
                     let text = self.texts.gateway(self.layout.locale.gateway(name));
-                    self.problem(Severity::Critical, &text, Some(since), "/console/gateways")
+                    self.problem(Severity::Critical, &text, since, "/console/gateways")
                         .with_mark(Part::Paid, &self.marks.mark_gateway(name))
                 }
                 CircuitTarget::Endpoint if database.stopped.iter().any(|endpoint| endpoint.name == *name) => continue,
                 CircuitTarget::Endpoint => {
                     let text = self.texts.endpoint(name);
-                    self.problem(Severity::Warning, &text, Some(since), "/console/gateways")
+                    self.problem(Severity::Warning, &text, since, "/console/gateways")
                 }
             };
 
-            found.push(problem.with_detail(circuit.fault.as_deref().unwrap_or_default()));
+            let Finding { code, component, .. } = circuit_finding(circuit);
+            found.push(
+                problem
+                    .of_kind(code, component)
+                    .with_detail(circuit.fault.as_deref().unwrap_or_default()),
+            );
         }
         found
     }
@@ -190,6 +201,7 @@ impl ProblemFinder<'_> {
             let detail = format!("{}: {} -> {}", finding.object, finding.problem, finding.advice);
             found.push(
                 self.problem(severity, text, None, "/console/processes")
+                    .of_kind(finding.code, finding.component)
                     .with_detail(&detail),
             );
         }
@@ -214,10 +226,12 @@ impl ProblemFinder<'_> {
         if queue.consumers == 0 && queue.messages > Some(0) && needs_consumer(&queue.name, attended) {
             let problem = problem(self.texts.no_consumer(), queue.messages_ready);
             found.push(match queue.name.as_str() {
-                "overdue.v1.parked" => problem.with_mark(Part::Parked, self.marks.mark_no_consumer()),
+                "overdue.v1.parked" => problem
+                    .with_mark(Part::Parked, self.marks.mark_no_consumer())
+                    .of_kind(Code::ConsumerMissing, Component::Worker),
                 name if name.starts_with(DUE_QUEUES) => problem
                     .with_mark(Part::Lanes, self.marks.mark_no_due_consumer())
-                    .limited_if(self.lacks("worker"), Listing::DiagramOnly),
+                    .of_kind(Code::ConsumerMissing, Component::Worker),
                 _ => problem,
             });
         }
@@ -246,20 +260,4 @@ pub(crate) fn attended_endpoints(database: &DatabaseState) -> BTreeSet<String> {
         .circuits()
         .filter(|circuit| circuit.target == CircuitTarget::Endpoint);
     stopped.chain(served.map(|circuit| circuit.name.clone())).collect()
-}
-
-/// Returns one open circuit breaker per gateway or endpoint, with the time at which the first process opened its own.
-fn open_circuits(database: &DatabaseState) -> Vec<(&CircuitState, OffsetDateTime)> {
-    let mut open: Vec<(&CircuitState, OffsetDateTime)> = Vec::new();
-    for circuit in database.circuits() {
-        let Some(since) = circuit.open_since else { continue };
-        match open
-            .iter_mut()
-            .find(|(other, _)| other.target == circuit.target && other.name == circuit.name)
-        {
-            Some((_, first)) => *first = since.min(*first),
-            None => open.push((circuit, since)),
-        }
-    }
-    open
 }

@@ -1,5 +1,6 @@
 //! One problem of the deployment, and the places that show it.
 
+use support::finding::{Code, Component, Finding};
 use time::OffsetDateTime;
 
 use crate::format::plain;
@@ -7,6 +8,10 @@ use crate::format::plain;
 /// `Problem` is something that an operator should attend to.
 pub(crate) struct Problem {
     pub(crate) severity: Severity,
+    /// Code and component, by which causes are found.
+    pub(super) kind: Finding,
+    /// Texts of the problems that probably follow from this one.
+    pub(crate) effects: Vec<String>,
     pub(crate) listing: Listing,
     pub(crate) text: String,
     /// Technical details in English, such as errors and names of queues.
@@ -23,6 +28,8 @@ pub(crate) enum Listing {
     Everywhere,
     /// The items that need attention include the problem already.
     SystemPage,
+    /// The problem is a server's outage, which has a banner on every page.
+    Banner,
     /// The problem follows from another one, which is listed.
     DiagramOnly,
 }
@@ -65,6 +72,11 @@ pub(crate) enum Part {
 }
 
 impl Problem {
+    pub(super) fn of_kind(self, code: Code, component: Component) -> Self {
+        let kind = Finding::new(code, "", "", "").at(component);
+        Self { kind, ..self }
+    }
+
     pub(super) fn with_mark(mut self, part: Part, text: &str) -> Self {
         self.marks.push(Mark {
             part,

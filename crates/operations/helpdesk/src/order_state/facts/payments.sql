@@ -25,7 +25,9 @@ with known as (
     from watched_orders where order_id = $1 and transaction_id is not null
 )
 
-select k.gateway, k.trade_no, nullif(k.transaction_id, '') as transaction_id, k.amount_minor, k.currency,
+select k.gateway, k.trade_no, nullif(k.transaction_id, '') as transaction_id, k.currency,
+       -- A payment that was first seen after a refund is stored with the amount that was left.
+       case when not (went_back and k.refunded_minor is null) then k.amount_minor end as amount_minor, went_back,
        case when isfinite(k.paid_at) then k.paid_at end as paid_at,
        greatest(least(k.known_at, now()), 'epoch') as known_at,
        k.recovered_at is not null as is_recovered, coalesce(k.refunded_minor, 0) as returned_minor,
@@ -35,6 +37,10 @@ select k.gateway, k.trade_no, nullif(k.transaction_id, '') as transaction_id, k.
            as is_joint
 from (select distinct on (trade_no, gateway, transaction_id) * from known
       order by trade_no, gateway, transaction_id, source) k
+cross join lateral (select exists (select from refunds r
+                                   where r.trade_no = k.trade_no and split_part(r.gateway, '@', 1) = k.gateway
+                                     and overdue_transaction_key(r.transaction_id) = k.transaction_id
+                                     and r.went_back) as went_back) outside
 left join overdue_payment_outcome(k.trade_no, k.gateway, k.transaction_id, '1 minute') current on true
 where current.outcome is distinct from 'duplicate'
 order by coalesce(k.paid_at, k.known_at), k.known_at, k.trade_no

@@ -96,6 +96,8 @@ pub(crate) struct PaymentRow {
     pub(crate) reason: Option<String>,
     pub(crate) is_watched: bool,
     pub(crate) is_joint: bool,
+    /// True if the gateway has refunded some or all of it outside Overdue.
+    pub(crate) went_back: bool,
 }
 
 /// Refund, or entry for an operator.

@@ -113,6 +113,7 @@ impl OrderFacts {
             outcome,
             reason: Some(reason.to_owned()),
             is_watched: self.context.is_dry_run,
+            went_back: false,
             is_joint: false,
         });
 

@@ -47,6 +47,7 @@ fn paid(payment: &OrderPayment, locale: &Locale) -> String {
         // A late payment may have been made in time, and reported late.
         Some(Surplus::Late) => texts.late(),
         Some(Surplus::SecondPayment) => texts.second_payment(),
+        None if payment.went_back && payment.refunded.is_none() => texts.went_back(),
         None if payment.is_joint => texts.joint(),
         None => "",
     };
@@ -134,6 +135,7 @@ texts! {
         "目前无法从商城读取该订单。此处是 {at} 时的订单状态，之后可能已有变化。";
     late: ", but it arrived after the order had ended", "，但到账时订单已结束";
     second_payment: ", in addition to another payment", "，属于重复付款";
+    went_back: ", with a refund made outside Overdue", "，之后有并非由 Overdue 发起的退款";
     joint: " for several orders together", "（多笔订单合并支付）";
     paid(amount, gateway, at, circumstance):
         "Paid{amount} at {gateway}{at}{circumstance}",
@@ -145,20 +147,20 @@ texts! {
     other_amount_due: ", but another amount was due", "，但与应付金额不符";
     partly_refunded(part): "{part} of it was refunded", "其中 {part} 已退款";
     and_order(status): ", and the order {status}", "，订单{status}";
-    accepted: "it was accepted but is not recorded yet", "该款项已确认收下，尚未入账";
+    accepted: "it was accepted but is not recorded yet", "该款项已接受，尚未入账";
     deciding: "the payment is still being checked", "该款项正在核对";
-    under_review: "the payment needs a review", "该款项待人工核实";
-    unapplied: "it is not known to have been credited", "无法确认该款项已入账";
+    under_review: "the payment needs attention", "该款项待处理";
+    unapplied: "it is not known to be recorded", "无法确认该款项已入账";
     refunding: "it is being refunded", "该款项正在退款";
     refunded(refunded_at): "it was refunded{refunded_at}", "该款项已{refunded_at}退回";
     refund_failed: "its refund has not gone through", "退款未成功";
     refunded_by_shop: "the shop has refunded it", "商城已自行退款";
-    kept: "the shop has kept the payment", "商城已收下该款项";
-    resolved: "staff have marked the case as resolved", "该款项已由人工标记为已处理";
+    kept: "the payment was accepted", "该款项已接受";
+    resolved: "an operator has marked the problem as resolved", "该款项已由人工标记为已处理";
     left_to_shop: "any refund is up to the shop", "是否退款由商城处理";
     outcome_and_order(outcome, status): "; {outcome}, and the order {status}", "；{outcome}，订单{status}";
     overdue(at, cause):
-        "The time to pay ended{at} and no payment is known, but the order is still open{cause}.",
+        "The time to pay ended{at} and no payment is known, but the order is still pending{cause}.",
         "支付时限已{at}截止，暂无付款记录；{cause}。";
     not_found: "No order has this ID.", "没有此 ID 的订单。";
     order_sentence(status, detail): "The order {status}{detail}.", "订单{status}{detail}。";
@@ -190,21 +192,21 @@ texts! {
         Phase::EndedUnpaid => "; its gateway reported it as unpaid", "，经支付网关确认未付款";
         Phase::Ended | Phase::Deleted => "; no payment is known", "，暂无付款记录";
         Phase::EndedAfterPayment => ", but had been marked as paid before", "，但此前曾标记为已支付";
-        Phase::NeedsReview => ", but needs a review", "，但需要人工核实";
+        Phase::NeedsReview => ", but needs attention", "，但待处理";
         Phase::ReusedId =>
             "; the records below may belong to an earlier order with the same ID",
             "；以下记录可能属于此前使用同一 ID 的订单";
     }
 
     status(state: (Standing, Option<String>), is_paused: bool, closed_at) {
-        _ if is_paused => "stays open while closing is paused", "在自动关单暂停期间保持待支付";
+        _ if is_paused => "stays pending while closing is paused", "在自动关单暂停期间保持待支付";
         (Standing::Pending, Some(until)) => "can be paid until {until}", "可在 {until} 前支付";
-        (Standing::Pending, None) => "is still open", "仍为待支付";
+        (Standing::Pending, None) => "is still pending", "仍为待支付";
         (Standing::Paid, _) => "is marked as paid", "已标记为已支付";
         (Standing::Closed, _) => "was closed{closed_at}", "已{closed_at}关闭";
         (Standing::Cancelled, _) => "was cancelled", "已取消";
         (Standing::Unclassified, _) =>
-            "has a status other than waiting, paid or cancelled",
+            "has a status other than pending, paid or cancelled",
             "处于待支付、已支付、已取消以外的状态";
         (Standing::Deleted, _) => "no longer exists in the shop", "在商城中已不存在";
         (Standing::Missing, _) => "does not exist", "不存在";

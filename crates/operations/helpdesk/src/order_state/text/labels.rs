@@ -51,21 +51,21 @@ texts! {
     no_result: "no final result recorded", "未记录最终结果";
 
     fate(fate: Fate) -> &'static str {
-        Fate::Paid => "paid", "已入账";
+        Fate::Paid => "recorded", "已入账";
         Fate::Recording => "not recorded yet", "等待入账";
         Fate::NotRecorded => "not recorded by the shop", "商城未入账";
-        Fate::Accepted => "accepted, not recorded yet", "已收下，等待入账";
+        Fate::Accepted => "accepted, not recorded yet", "已接受，等待入账";
         Fate::Deciding => "being checked", "核对中";
         Fate::WrongAmount => "wrong amount", "金额不符";
         Fate::WithoutOrder => "no matching order", "无对应订单";
-        Fate::UnderReview => "needs a review", "待人工核实";
+        Fate::UnderReview => "needs attention", "待处理";
         Fate::Unapplied => "received by the gateway", "网关已收款";
         Fate::Refunding => "being refunded", "退款中";
         Fate::Refunded => "refunded", "已退款";
         Fate::RefundFailed => "refund failed", "退款失败";
         Fate::RefundedByShop => "refunded by the shop", "商城已退款";
-        Fate::Kept => "kept", "已收下";
-        Fate::Resolved => "resolved by staff", "已人工处理";
+        Fate::Kept => "accepted", "已接受";
+        Fate::Resolved => "resolved by an operator", "已人工处理";
         Fate::LeftToShop => "left to the shop", "由商城处理";
     }
 
@@ -89,8 +89,8 @@ texts! {
             "按商城的订单和设置更新支付截止时间";
         Event::TimeReturned => "Deadline extended after a pause", "暂停结束，补回支付时间";
         Event::CloseRequested => "Immediate close requested", "要求立即关闭订单";
-        Event::ReviewOpened => "Handed to staff for a review", "转人工核实";
-        Event::Accepted => "Payment accepted", "确认收下款项";
+        Event::ReviewOpened => "Listed as a problem", "列为待处理问题";
+        Event::Accepted => "Payment accepted", "接受付款";
         Event::RefundApproved => "Refund approved", "同意退款";
         Event::Resolved => "Resolved without a refund by Overdue", "标记为已处理（未由 Overdue 退款）";
     }

@@ -19,17 +19,17 @@ texts! {
             "Nothing to do. The order closes at its deadline unless it is paid.",
             "无需处理。到期仍未支付的订单会自动关闭。";
         Step::SetDeadline =>
-            "The order has no valid deadline, so it stays open. If it should close, give it one in the shop.",
+            "The order has no valid deadline, so it stays pending. If it should close, give it one in the shop.",
             "该订单没有有效的支付截止时间，不会自动关闭。如需关闭，请在商城中为它设置截止时间。";
         Step::AwaitResume =>
             "Once customers can pay again, resume closing in the console or with `overdue resume`. By default, \
              orders then get back the time to pay that they lost in the pause.",
             "顾客可以正常付款后，请在控制台或用 `overdue resume` 恢复自动关单。默认会补回因暂停而损失的支付时间。";
         Step::AwaitPayment =>
-            "Nothing to do yet. Overdue follows the payment, and reports it if it needs a decision.",
+            "Nothing to do yet. Overdue follows the payment, and reports it if it needs attention.",
             "暂时无需处理。Overdue 会继续跟进该款项，需要人工决定时会提示。";
         Step::AwaitClose =>
-            "If the order stays open for more than a few minutes, ask your administrator to run `overdue doctor`.",
+            "If the order stays pending for more than a few minutes, ask your administrator to run `overdue doctor`.",
             "若几分钟后订单仍未关闭，请联系管理员运行 `overdue doctor`。";
         Step::Decide => "Decide about the payment.", "请处理该款项。";
         Step::RecordInShop =>

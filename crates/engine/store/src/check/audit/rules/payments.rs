@@ -44,7 +44,7 @@ pub(super) const RULES: &[Rule] = &[
     // or whose entry was reopened.
     Rule {
         name: RuleName::OnePaymentKept,
-        description: "an order keeps one payment: every other payment at a gateway is refunded or needs an operator",
+        description: "an order keeps one payment: every other payment at a gateway is refunded or needs attention",
         query: r#"
             select p.order_id as key from payments p join orders o on o.id collate "C" = p.order_id
             where p.state = 'paid' and o.status = 'paid'
@@ -143,7 +143,7 @@ pub(super) const RULES: &[Rule] = &[
     },
     Rule {
         name: RuleName::RefundsArrive,
-        description: "no payment or refund needs an operator",
+        description: "no payment or refund needs attention",
         query: "select refund_no as key from refunds where state = 'needs_person'",
     },
     Rule {

@@ -161,8 +161,8 @@ impl ShopSearch {
                 Code::DeadlineMissing,
                 "`deadline` in the shop file",
                 format!(
-                    "is null or not after `created` in {}, such as {example}; such orders stay open",
-                    counted(orders, "waiting order")
+                    "is null or not after `created` in {}, such as {example}; such orders stay pending",
+                    counted(orders, "pending order")
                 ),
                 "set their deadline in the shop, or exclude them from `waiting`; if they have one, check `time_zone`",
             )
