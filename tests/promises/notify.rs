@@ -8,7 +8,7 @@ use crate::helpers::EXIT_OTHER_ERROR;
 
 /// Lines that a release without codes stores if no process runs and the refund `first` needs an operator.
 const STATE_WITHOUT_CODES: &[&str] = &[
-    "audit: the rule \"no refund needs attention\" is broken by rows",
+    "audit: the rule \"no refund needs an operator\" is broken by rows",
     "processes: none is running",
     "queue overdue.v1.commands: has no consumer; messages wait",
     "queue overdue.v1.due.gateway.0: has no consumer; messages wait",
@@ -18,7 +18,7 @@ const STATE_WITHOUT_CODES: &[&str] = &[
     "queue overdue.v1.due.timer.0: has no consumer; messages wait",
     "queue overdue.v1.due.timer: has no consumer; messages wait",
     "refund first",
-    "refunds: need attention",
+    "refunds: need an operator",
     "sweep: no process sweeps",
 ];
 

@@ -90,7 +90,7 @@ fn gateway_cases() -> [GatewayCase; 6] {
         },
         GatewayCase {
             name: "person",
-            description: "the answer of its gateway needs attention's decision",
+            description: "the answer of its gateway needs an operator's decision",
             verdict: Some(refunded),
         },
     ]

@@ -170,7 +170,7 @@ impl OperatorReason {
                  problem then ends by itself."
             }
             Self::RefundFailed => {
-                "Fix the problem and retry the refund. Or refund the payment at the gateway, and resolve the problem."
+                "Fix the cause and retry the refund. Or refund the payment at the gateway, and resolve the problem."
             }
             Self::RefundReversed => {
                 "The money came back. Unless the gateway is asking the customer for other bank details, pay in another \

@@ -114,7 +114,7 @@ impl Check<'_> {
                 ("which Overdue does not support", fix)
             };
             let problem = format!(
-                "orders have payments at the gateway {name:?}, {problem}: they stay open ({})",
+                "orders have payments at the gateway {name:?}, {problem}: they stay pending ({})",
                 configured_gateways(configured)
             );
             let advice =

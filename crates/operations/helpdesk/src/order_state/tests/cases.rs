@@ -88,7 +88,7 @@ fn overdue(at: Location) -> Vec<Case> {
     vec![
         (watched, "overdue_dry_run", Step::LeaveToShop, "shop has not closed"),
         (held, "overdue_held", Step::ReleaseOldOrders, "predates"),
-        (paused_at(9), "waiting", Step::AwaitResume, "stays open while"),
+        (paused_at(9), "waiting", Step::AwaitResume, "stays pending while"),
         (paused_at(10), "overdue_paused", Step::AwaitResume, "closing is paused"),
         (parked, "overdue_parked", Step::OpenParked, "an error"),
         (mismatched(), "payment_found", Step::CompareWithGateway, "reported"),
