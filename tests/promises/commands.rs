@@ -201,7 +201,7 @@ async fn orders_can_be_created_paid_cancelled_and_shown() {
     let shown = run_ok(&["order", "show", "A-1"]).await;
     assert!(shown.contains("status    paid"), "{shown}");
     assert!(shown.contains("wx-7"), "{shown}");
-    assert!(shown.contains("  paid (paid, by order-service)"), "{shown}");
+    assert!(shown.contains("  paid (paid, on request)"), "{shown}");
 
     let json: serde_json::Value = serde_json::from_str(&run_ok(&["order", "show", "A-1", "--json"]).await).unwrap();
     assert_eq!(json["status"], "paid");

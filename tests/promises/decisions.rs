@@ -46,7 +46,7 @@ async fn an_underpayment_is_accepted_or_refunded_on_the_command_line() {
     let returned = create_underpaid_order(&world, &simulator).await;
 
     let output = world.run_cli(&["order", "pay", accepted.id.as_str()]).await;
-    assert_fails_with(&output, 1, "about to be closed");
+    assert_fails_with(&output, 1, "will close unless it has a payment");
 
     // Accept the first payment. The decision is logged, and cannot be repeated.
     let output = decide(&world, "accept-payment", &accepted).await;

@@ -41,6 +41,7 @@ mod foreign_sessions;
 mod fuzz_seeds;
 mod gateway_credentials;
 mod gateway_messages;
+mod help;
 mod helpers;
 mod hostile_clients;
 mod installed_settings;

@@ -13,4 +13,5 @@ mod overtaken;
 mod overwritten_numbers;
 mod reads;
 pub(crate) mod stage;
+mod support_desk;
 mod unclassified;

@@ -11,7 +11,7 @@ use crate::shop::Shop;
 pub(crate) const CANCELLED: &str = r#"cancelled = '''"orderStatus" in ('EXPIRED', 'CANCELLED') '''"#;
 
 pub(crate) struct Stage {
-    shop: Shop,
+    pub(super) shop: Shop,
     simulator: Simulator,
 }
 

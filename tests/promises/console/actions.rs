@@ -424,7 +424,7 @@ async fn remainder_of_a_partly_refunded_payment_can_be_accepted() {
     world.execute(&insert_refund).await;
     let console = TestConsole::start(&world).await;
 
-    let page = console.page("/console/refunds").await;
+    let page = console.page(&console.first_problem().await).await;
     assert!(page.contains("Amount that is left, in CNY"), "{page}");
     assert!(!page.contains("payment-return"), "{page}");
 
@@ -443,7 +443,7 @@ async fn remainder_of_a_partly_refunded_payment_can_be_accepted() {
     let log_entries = "select count(*) from order_log where reason like 'payment 14.99 CNY accepted: %'";
     assert_eq!(world.query_i64(log_entries).await, 1);
 
-    let page = console.page("/console/refunds").await;
+    let page = console.page("/console/recent-refunds").await;
     assert!(!page.contains("19.99"), "a kept payment is not a refund: {page}");
 
     console.stop().await;

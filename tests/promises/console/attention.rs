@@ -1,4 +1,4 @@
-//! Decisions from the list of problems: through their confirmation page, and with the printed commands.
+//! The list of problems, and decisions about them: through their confirmation page, and with the printed commands.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use reqwest::Method;
 use serde_json::Value;
 use tests::World;
 
-use super::stage::{OPERATOR, TestConsole, between, redirect_path, with_form};
+use super::stage::{OPERATOR, TestConsole, assert_shows, between, follow, hidden_inputs, redirect_path, with_form};
 
 const OPEN_ENTRIES: &str = "select count(*) from refunds where state = 'needs_person'";
 
@@ -36,11 +36,7 @@ fn hidden_fields(page: &str) -> Vec<(&str, &str)> {
         .split("</form>")
         .find(|form| form.contains("name=\"revision\""))
         .expect(page);
-    let inputs = form.split("type=\"hidden\"").skip(1);
-
-    inputs
-        .map(|input| (between(input, "name=\"", "\""), between(input, "value=\"", "\"")))
-        .collect()
+    hidden_inputs(form)
 }
 
 /// Presses a button of the first problem on a page, and returns the next page.
@@ -58,10 +54,45 @@ async fn press(console: &TestConsole, path: &str, action: &str, typed: &[(&str, 
     with_form(request, &form).send().await.unwrap().text().await.unwrap()
 }
 
-fn assert_shows(page: &str, texts: &[&str]) {
-    for text in texts {
-        assert!(page.contains(text), "{text:?} is missing in {page}");
+/// 80 wrong amounts and 40 older missed payments, of 15.00 CNY each, for the orders `O-1` to `O-120`.
+pub(super) const MANY_PROBLEMS: &str = "
+    insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
+                         reason, state, created_at)
+    select 'entry-' || n, 'unmatched', case when n % 3 = 0 then 'missed_by_shop' else 'wrong_amount' end, 'O-' || n,
+           'alipay', 'trade-' || n, 't-' || n, 1500, 'CNY', 'x', 'needs_person', now() - n * interval '1 minute'
+    from generate_series(1, 120) n";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_list_has_each_problem_once_by_cause_and_no_actions() {
+    let world = World::without_topology(&[]).await;
+    world.execute(MANY_PROBLEMS).await;
+    let console = TestConsole::start_console_only(&world).await;
+    let orders = async |query: &str| -> Vec<u32> {
+        let page = console.page(&format!("/console/attention?{query}")).await;
+        assert!(!page.contains("method=\"post\""), "{page}");
+
+        let rows = page.split("class=\"subject\"").skip(1);
+        rows.map(|row| between(row, "?problem=entry-", "&").parse().unwrap())
+            .collect()
+    };
+
+    let (missed, wrong): (Vec<u32>, Vec<u32>) = (1..=120).rev().partition(|number| number % 3 == 0);
+    let pages = [orders("").await, orders("page=2").await, orders("page=3").await];
+    assert_eq!(pages.concat(), [&missed[..], &wrong].concat());
+    assert_eq!(orders("page=99").await, pages[2]);
+
+    assert_eq!(orders("cause=missed_by_shop").await, missed);
+    assert_eq!(orders("cause=missed_by_shop&number=trade-11").await, [117, 114, 111]);
+    assert!(orders("cause=%3Cb%3E&number=%25").await.is_empty());
+
+    // The second address is that of earlier releases.
+    for path in ["/console/attention?page=2", "/console/refunds"] {
+        let totals = ["120 · 1,800.00 CNY", "80 · 1,200.00 CNY", "40 · 600.00 CNY"];
+        assert_shows(&console.page(path).await, &totals);
     }
+
+    console.stop().await;
+    world.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -73,10 +104,8 @@ async fn only_a_current_confirmation_decides_about_a_payment() {
     let console = TestConsole::start_console_only(&world).await;
     let path = format!("/console/orders/{}", order.id);
 
-    let list = console.page("/console/refunds").await;
-    assert_shows(&list, &["paid 15.00 CNY at Alipay, but 19.99 CNY was due"]);
-    let default_button = between(between(&list, "<article", "</article>"), "<button", ">");
-    assert_shows(default_button, &["disabled"]);
+    let problem = console.page(&console.first_problem().await).await;
+    assert_shows(&problem, &["paid 15.00 CNY at Alipay, but 19.99 CNY was due"]);
 
     let stale = press(&console, &path, "payment-accept", &[]).await;
     assert_shows(
@@ -119,7 +148,7 @@ async fn unknown_payments_are_assigned_or_dismissed_as_confirmed() {
     insert_unknown(&world, "first").await;
     insert_unknown(&world, "second").await;
     let console = TestConsole::start_console_only(&world).await;
-    let path = "/console/refunds";
+    let path = &console.first_problem().await;
 
     let stale = press(&console, path, "payment-dismiss", &[]).await;
     assert_shows(&stale, &["2026-11-01", "14.00 CNY"]);
@@ -134,10 +163,15 @@ async fn unknown_payments_are_assigned_or_dismissed_as_confirmed() {
     let assignment = press(&console, path, "payment-assign", &[("order", order.id.as_str())]).await;
     console.perform("payment-assign", &hidden_fields(&assignment)).await;
 
-    let dismissal = press(&console, path, "payment-dismiss", &[]).await;
+    let list = console.page("/console/attention?number=second").await;
+    let path = follow(
+        "/console/attention",
+        between(between(&list, "<tbody", "</tr>"), "href=\"", "\""),
+    );
+    let dismissal = press(&console, &path, "payment-dismiss", &[]).await;
     let list = console.perform("payment-dismiss", &hidden_fields(&dismissal)).await;
     assert_shows(&list, &["2 dismissed", "has assigned the payment to this order"]);
-    assert_eq!(list.matches("<article").count(), 1);
+    assert_eq!(list.matches("class=\"subject\"").count(), 1);
 
     console.stop().await;
     world.close().await;

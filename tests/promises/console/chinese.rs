@@ -147,7 +147,8 @@ pub(crate) async fn assert_pages_are_chinese(console: &TestConsole) {
     reader.assert_no_english();
 }
 
-async fn populate(world: &World) {
+/// Creates the orders `A-1` to `A-4`, and a subject for every action.
+pub(super) async fn populate(world: &World) {
     world.add_stock("tea", 10).await;
     for number in 1..=4 {
         let order = NewOrder {
@@ -191,6 +192,8 @@ impl<'a> Reader<'a> {
             "/console/parked/1",
             "/console/parked/list?state=dropped",
             "/console/parked/confirm?action=drop&reason=not_json&until=99",
+            "/console/attention?problem=unplaced-3",
+            "/console/attention?number=none",
             "/console/nowhere",
         ];
         for path in PAGES.into_iter().chain(others) {
@@ -200,7 +203,7 @@ impl<'a> Reader<'a> {
 
     async fn read_confirmation(&mut self, action: Action, form: &[(&str, &str)]) {
         let form = [form, &[("action", action.slug())]].concat();
-        let request = self.console.request(Method::POST, "/console/refunds/confirm", OPERATOR);
+        let request = self.console.request(Method::POST, "/console/confirm", OPERATOR);
 
         let page = self.read(with_form(request, &form)).await;
         assert!(page.contains("id=\"confirm\""), "{action:?}: {page}");

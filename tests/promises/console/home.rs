@@ -38,7 +38,7 @@ async fn start_page_shows_open_items_results_and_the_last_reconciled_day() {
         "Last reconciled day: 2024-01-01",
         "reconciliation is behind",
         "not verified: 1",
-        "href=\"console/orders/A-1\"",
+        "href=\"console/attention?problem=1&",
     ] {
         console.wait_for_text("/console", text).await;
     }
@@ -50,6 +50,28 @@ async fn start_page_shows_open_items_results_and_the_last_reconciled_day() {
 
     let charts = console.get("/console?period=day&every=5").send().await.unwrap();
     assert_eq!(redirect_path(&charts), "/console/system?period=day&every=5");
+
+    console.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn start_page_names_a_gateway_whose_few_calls_keep_failing() {
+    let world = World::without_topology(&[]).await;
+    let worker = "
+        insert into processes (id, host, pid, version, roles, started_at, seen_at, circuits)
+        select gen_random_uuid(), 'h', 1, '0', '{worker}', now(), now() + interval '1 hour',
+               jsonb_agg(jsonb_build_object('of', 'gateway', 'name', name, 'call', 'query', 'failures', 2,
+                                            'fault_at', at, 'failing_since', at - span))
+        from (values ('alipay', interval '2 minutes'), ('stripe', interval '1 second')) gateways (name, span),
+             (select now() + interval '1 hour' as at) last_failure";
+    world.execute(worker).await;
+    let console = TestConsole::start_console_only(&world).await;
+
+    console.wait_for_text("/console", "Alipay").await;
+    let page = console.page("/console").await;
+    let faults = between(&page, "class=\"problems\"", "</section>");
+    assert!(faults.contains("Alipay") && !faults.contains("Stripe"), "{faults}");
 
     console.stop().await;
     world.close().await;
@@ -72,7 +94,8 @@ async fn every_page_has_the_search_and_uses_the_viewers_zone_or_else_the_machine
         assert!(header.contains("name=\"id\""), "{path}");
         assert_eq!(header.matches("aria-current").count(), 1, "{path}");
         assert!(page.contains("Time zone: Asia/Tokyo"), "{path}");
-        assert!(!page.contains("UTC") && !page.contains("data-posted"), "{path}");
+        assert!(!page.replace("CSV file has times in UTC", "").contains("UTC"), "{path}");
+        assert!(!page.contains("data-posted"), "{path}");
     }
 
     for (cookie, time) in [

@@ -6,7 +6,7 @@ use std::time::Duration;
 use console::hash_password;
 use reqwest::{Client, Method, RequestBuilder, Response, StatusCode};
 use tests::{Process, World, eventually};
-use url::Position;
+use url::{Position, Url};
 
 /// A process that serves the console to [`OPERATOR`] and [`VIEWER`], with a client that does not follow redirects.
 pub(crate) struct TestConsole {
@@ -96,6 +96,15 @@ impl TestConsole {
         text
     }
 
+    /// Returns the path of the first problem's page.
+    pub(crate) async fn first_problem(&self) -> String {
+        let list = self.page("/console/attention").await;
+        follow(
+            "/console/attention",
+            between(between(&list, "<tbody", "</tr>"), "href=\"", "\""),
+        )
+    }
+
     /// Reloads a page until it contains `text`.
     pub(crate) async fn wait_for_text(&self, path: &str, text: &str) {
         eventually(&format!("{path} shows {text:?}"), async || {
@@ -154,6 +163,27 @@ pub(crate) fn between<'a>(html: &'a str, start: &str, end: &str) -> &'a str {
         panic!("{start} is missing in {html}");
     };
     rest.split(end).next().unwrap()
+}
+
+pub(crate) fn assert_shows(page: &str, texts: &[&str]) {
+    for text in texts {
+        assert!(page.contains(text), "{text:?} is missing in {page}");
+    }
+}
+
+/// Returns the names and values of the hidden fields of a form.
+pub(crate) fn hidden_inputs(form: &str) -> Vec<(&str, &str)> {
+    let inputs = form.split("type=\"hidden\"").skip(1);
+
+    inputs
+        .map(|input| (between(input, "name=\"", "\""), between(input, "value=\"", "\"")))
+        .collect()
+}
+
+/// Returns the path and query that a link or form on the page at `path` refers to.
+pub(crate) fn follow(path: &str, reference: &str) -> String {
+    let page = Url::parse(&format!("http://console{path}")).unwrap();
+    page.join(&reference.replace("&#38;", "&")).unwrap()[Position::BeforePath..].to_owned()
 }
 
 /// Returns the path and query of a redirect's target, resolved as a browser does.

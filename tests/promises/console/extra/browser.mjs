@@ -88,8 +88,10 @@ const scenarios = {
     await page.getByRole("searchbox").fill(process.env.CONSOLE_ORDER);
     await page.getByRole("button", { name: "Search" }).click();
     must(page.url().endsWith(`/console/orders/${process.env.CONSOLE_ORDER}`), `the search leads to the story: ${page.url()}`);
-    await page.getByLabel("Reason").fill("the customer called");
+    await page.getByLabel("Note on the close").fill("the customer called");
+    await page.keyboard.press("Enter");
     await page.getByRole("button", { name: "Close now" }).click();
+    await page.locator("#confirm").click();
     must(await page.getByText("Close order").first().isVisible(), "the close is told of");
     for (let tries = 0; tries < 50 && !(await page.locator(".headline", { hasText: "was closed" }).count()); tries++) await page.reload();
     must((await page.locator(".headline", { hasText: "was closed" }).count()) === 1, "the order is closed");
@@ -205,6 +207,22 @@ const scenarios = {
     must(shown === 60, `sixty tabs are there (${shown})`);
     must(renewals - before > 60, `and renew themselves (${renewals - before} times in ten seconds)`);
     await context.close();
+  },
+
+  // The list of problems on a small laptop and on a phone.
+  async rows(browser) {
+    for (const [width, height, rowsMin] of [[1366, 768, 15], [360, 740, 4]]) {
+      for (const locale of ["en-GB", "zh-CN"]) {
+        const context = await open(browser, { locale, viewport: { width, height } });
+        const page = await context.newPage();
+        await page.goto(`${base}/console/attention`);
+        const bottoms = await page.locator("td.subject").evaluateAll((cells) => cells.map((cell) => cell.parentElement.getBoundingClientRect().bottom));
+        const rows = bottoms.filter((bottom) => bottom <= height).length;
+        must(rows >= rowsMin, `${rows} rows fit ${width}x${height} in ${locale}`);
+        must((await page.evaluate(() => document.documentElement.scrollWidth)) <= width, "nothing is cut off");
+        await context.close();
+      }
+    }
   },
 
   // Pictures for the manual. A name may end in a locale, as in `overview.zh-CN`.

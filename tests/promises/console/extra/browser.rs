@@ -11,6 +11,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::size::insert_large_data_set;
+use crate::console::attention::MANY_PROBLEMS;
 use crate::console::stage::{OPERATOR, TestConsole, User, VIEWER, park_messages};
 
 /// Runs these scenarios of `browser.mjs`, which reads its parameters from environment variables.
@@ -162,6 +163,7 @@ async fn pages_render_readably_without_policy_violations() {
             "/console/system?period=day",
             "/console/system?period=month",
             "/console/orders/A-0",
+            "/console/attention?problem=overdue-7",
             "/console/orders?id=nothing",
             "/console/orders?show=parked",
         ])
@@ -175,6 +177,18 @@ async fn pages_render_readably_without_policy_violations() {
         &[("CONSOLE_PAGES", pages)],
     )
     .await;
+
+    console.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fifteen_problems_fit_on_a_small_screen() {
+    let world = World::new().await;
+    world.execute(MANY_PROBLEMS).await;
+    let console = TestConsole::start_console_only(&world).await;
+
+    browse(&console, OPERATOR, &["rows"], &[]).await;
 
     console.stop().await;
     world.close().await;

@@ -74,7 +74,7 @@ async function returnWrongAmount(browser) {
 
   await page.locator("#confirm").click();
   assert.match(await headline(page), texts.refunded);
-  assert.deepEqual(posted, ["/console/refunds/confirm", "/console/act/payment-return"]);
+  assert.deepEqual(posted, ["/console/confirm", "/console/act/payment-return"]);
 }
 
 async function openConsole(browser, options) {

@@ -36,7 +36,7 @@ async fn screenshots_of_the_pages_for_support_are_generated() {
     let shots = json!({
         "overview": "/console",
         "overview.zh-CN": "/console",
-        "attention": "/console/refunds",
+        "attention": "/console/attention",
         "order": "/console/orders/2",
         "orders": "/console/orders",
     });

@@ -34,7 +34,7 @@ texts! {
     refresh_every: "Refresh every", "刷新间隔";
     refresh_off: "off", "关闭";
     seconds_short(seconds): "{seconds} s", "{seconds} 秒";
-    user_and_role(user, role): "Operator: {user} ({role})", "操作人：{user}（{role}）";
+    user_and_role(user, role): "Operator: {user} ({role})", "操作员：{user}（{role}）";
     may_look: "look", "只读";
     may_act: "act", "可操作";
     as_of: "As of", "数据时间：";
@@ -83,7 +83,7 @@ texts! {
     count: "Count", "数量";
     detail: "Details", "详情";
     at: "Time", "时间";
-    operator: "Operator", "操作人";
+    operator: "Operator", "操作员";
     object: "Object", "对象";
 
     // System.

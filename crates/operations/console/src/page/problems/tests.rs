@@ -18,7 +18,7 @@ fn missing_roles_and_their_effects_are_one_fault() {
 
     let texts: Vec<&str> = faults.iter().map(|fault| fault.text.as_str()).collect();
     assert_eq!(texts, ["Overdue 的部分组件未运行，订单可能无法按时关闭"]);
-    assert_eq!(faults[0].details.len(), 3, "{:?}", faults[0].details);
+    assert_eq!(faults[0].details.len(), 4, "{:?}", faults[0].details);
 }
 
 #[test]

@@ -38,9 +38,9 @@ fn without_payment(at: Location) -> Vec<Case> {
 
     vec![
         (at.order(Pending, 30), "waiting", Step::AwaitDeadline, "until 15:30"),
-        (at.order(Pending, NEVER), "waiting", Step::SetDeadline, "still open"),
+        (at.order(Pending, NEVER), "waiting", Step::SetDeadline, "still pending"),
         (begun, "payment_begun", Step::AwaitDeadline, "was started"),
-        (under_way, "payment_under_way", Step::AwaitPayment, "still open"),
+        (under_way, "payment_under_way", Step::AwaitPayment, "still pending"),
         (found, "payment_found", Step::CompareWithGateway, "reported a payment"),
         (at.order(Paid, 10), "marked_paid", Step::Nothing, "is marked as paid."),
         (unpaid, "ended_unpaid", Step::Nothing, "closed at 15:10"),
@@ -92,7 +92,7 @@ fn overdue(at: Location) -> Vec<Case> {
         (paused_at(10), "overdue_paused", Step::AwaitResume, "closing is paused"),
         (parked, "overdue_parked", Step::OpenParked, "an error"),
         (mismatched(), "payment_found", Step::CompareWithGateway, "reported"),
-        (left_open, "resolved", Step::SettleInShop, "is still open"),
+        (left_open, "resolved", Step::SettleInShop, "is still pending"),
         (half_accepted, "not_recorded", Step::RecordInShop, "several orders"),
         (alone, "overdue_no_worker", Step::StartWorker, "interrupted"),
         (down, "overdue_gateway_down", Step::AwaitGateway, "gateway"),
