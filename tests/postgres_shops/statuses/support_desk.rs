@@ -56,7 +56,7 @@ async fn commands_and_pages_take_any_number_but_never_guess() {
             "{command}: {output:?}"
         );
     }
-    let extended = "select distinct order_id from public.order_log where reason like '%deadline%' order by 1";
+    let extended = "select id from public.orders where payment_deadline > now() + interval '30 minutes' order by id";
     assert_eq!(stage.query_strings(extended).await, ["1", "3"]);
 
     for (path, text) in [

@@ -41,7 +41,7 @@ fn hidden_fields(page: &str) -> Vec<(&str, &str)> {
 
 /// Presses a button of the first problem on a page, and returns the next page.
 async fn press(console: &TestConsole, path: &str, action: &str, typed: &[(&str, &str)]) -> String {
-    let page = console.page(path).await;
+    let page = console.page(path).await.replace("&#38;", "&");
     assert!(page.contains(&format!("data-action=\"{action}\"")), "{page}");
 
     let form = [
@@ -51,7 +51,8 @@ async fn press(console: &TestConsole, path: &str, action: &str, typed: &[(&str, 
     ]
     .concat();
     let request = console.request(Method::POST, "/console/refunds/confirm", OPERATOR);
-    with_form(request, &form).send().await.unwrap().text().await.unwrap()
+    let response = with_form(request, &form).send().await.unwrap();
+    response.text().await.unwrap().replace("&#38;", "&")
 }
 
 /// 80 wrong amounts and 40 older missed payments, of 15.00 CNY each, for the orders `O-1` to `O-120`.
@@ -72,7 +73,7 @@ async fn the_list_has_each_problem_once_by_cause_and_no_actions() {
         assert!(!page.contains("method=\"post\""), "{page}");
 
         let rows = page.split("class=\"subject\"").skip(1);
-        rows.map(|row| between(row, "?problem=entry-", "&").parse().unwrap())
+        rows.map(|row| between(row, "?problem=entry-", "\"").parse().unwrap())
             .collect()
     };
 

@@ -14,7 +14,7 @@ use crate::helpers::{count_rows, wait_for_lock_waiters, wait_for_rows};
 const MORE_ROWS: &str = r#"
     insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
                          reason, state)
-    values ('missed', 'unmatched', 'missed_by_shop', 'A-1', 'wechat', 'm', 'm', 1999, 'CNY', 'x', 'needs_person');
+    values ('missed', 'unmatched', 'missed_by_shop', 'A-4', 'wechat', 'm', 'm', 1999, 'CNY', 'x', 'needs_person');
 
     insert into processes (id, host, pid, version, roles, started_at, seen_at, circuits)
     values (gen_random_uuid(), 'h2', 8, '0', '{webhooks}', now(), now() + interval '1 hour',
@@ -104,7 +104,7 @@ impl Submission {
             path: follow(path, direct.or(targets.clone().next()).unwrap()),
             fields: fields
                 .iter()
-                .map(|&(name, value)| (name.into(), value.into()))
+                .map(|&(name, value)| (name.into(), value.replace("&#38;", "&")))
                 .collect(),
             is_confirmation: form.contains("id=\"confirm\""),
         }
@@ -177,7 +177,7 @@ async fn a_double_click_extends_once_although_the_browser_drops_its_first_reques
     let console = TestConsole::start_console_only(&world).await;
     let path = format!("/console/orders/{}", order.id);
     let open_form = async || Submission::on_page(&path, &console.page(&path).await, Action::OrderExtend);
-    let extensions = "order_log where reason like '%deadline%'";
+    let extensions = "select round(extract(epoch from payment_deadline - created_at) / 300)::bigint - 12 from orders";
 
     let submission = open_form().await;
     let lock = world.lock_order(&order.id).await;
@@ -191,7 +191,7 @@ async fn a_double_click_extends_once_although_the_browser_drops_its_first_reques
         console.page(&result).await.contains("<strong>done")
     })
     .await;
-    assert_eq!(count_rows(&world, extensions).await, 1);
+    assert_eq!(world.query_i64(extensions).await, 1);
 
     // A new page, and a request from a shell, each extend again.
     open_form().await.send(&console).await;
@@ -200,7 +200,7 @@ async fn a_double_click_extends_once_although_the_browser_drops_its_first_reques
             .perform("order-extend", &[("order", order.id.as_str()), ("minutes", "5")])
             .await;
     }
-    assert_eq!(count_rows(&world, extensions).await, 4);
+    assert_eq!(world.query_i64(extensions).await, 4);
 
     console.stop().await;
     world.close().await;

@@ -38,7 +38,7 @@ async fn start_page_shows_open_items_results_and_the_last_reconciled_day() {
         "Last reconciled day: 2024-01-01",
         "reconciliation is behind",
         "not verified: 1",
-        "href=\"console/attention?problem=1&",
+        "href=\"console/attention?problem=1\"",
     ] {
         console.wait_for_text("/console", text).await;
     }
