@@ -5,6 +5,9 @@ on:
   push:
     tags: ["v*"]
 permissions: {}
+env:
+  # The pinned image supplies Debian and rustup. Each job installs this compiler.
+  RUSTUP_TOOLCHAIN: "1.100"
 concurrency:
   group: release
   cancel-in-progress: false
@@ -27,6 +30,7 @@ jobs:
           fetch-depth: 0 # for the last release
       - name: Let Git read the checkout, which has another owner than the container's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: make test
       - run: make test-all PARTS="statements promises postgres_shops model api upgrade ledger"
       - run: make test-ci PARTS=faults
@@ -43,6 +47,7 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: scripts/check-advisories
 
   build:
@@ -66,6 +71,7 @@ jobs:
           persist-credentials: false
       - name: Let Git read the checkout, which has another owner than the container's user
         run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: scripts/package all
       - name: The tag is the version
         run: test "$GITHUB_REF_NAME" = "v$(target/dist/overdue --version | cut -d' ' -f2)"
@@ -180,10 +186,10 @@ jobs:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
           persist-credentials: false
-      - run: rustup toolchain install 1.95 --profile minimal
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - uses: rust-lang/crates-io-auth-action@c6f97d42243bad5fab37ca0427f495c86d5b1a18 # v1.0.5
         id: registry
       # `make test-deploy` has built the packages. Here nothing of others runs beside the token.
-      - run: cargo +1.95 publish --no-verify --package overdue-order --package overdue-trace --package overdue-outbox
+      - run: cargo publish --no-verify --package overdue-order --package overdue-trace --package overdue-outbox
         env:
           CARGO_REGISTRY_TOKEN: ${{ steps.registry.outputs.token }}

@@ -58,7 +58,7 @@ impl From<Ratio> for Figure {
 
 pub(crate) fn table(goals: &[Goal]) -> String {
     let mut table = Table::new();
-    table.load_preset(presets::ASCII_MARKDOWN);
+    table.load_style(presets::ASCII_MARKDOWN);
     table.set_header(["Goal", "Bound", "Measured", "Met"]);
 
     for goal in goals {

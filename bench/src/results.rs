@@ -199,7 +199,7 @@ impl Measurement {
 
 pub(crate) fn table(measurements: &[Measurement]) -> String {
     let mut table = Table::new();
-    table.load_preset(presets::ASCII_MARKDOWN);
+    table.load_style(presets::ASCII_MARKDOWN);
     table.set_header([
         "Measurement",
         "Runs",

@@ -2,8 +2,8 @@
 #
 #     docker build --file deploy/docker/Dockerfile --tag overdue .
 #
-# RUST is an image with Rust 1.95 or later and a C compiler. If your builds must be reproducible, pin it by digest.
-ARG RUST=rust:1.95-bookworm
+# RUST is an image with Rust 1.100 or later and a C compiler. If your builds must be reproducible, pin it by digest.
+ARG RUST=rust:1.100-bookworm
 FROM ${RUST} AS program
 WORKDIR /src
 COPY . .

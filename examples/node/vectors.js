@@ -1,6 +1,7 @@
 // Runs the test vectors for the code in this folder: node vectors.js ../../docs/vectors
 const { readFileSync } = require('node:fs');
 const { join } = require('node:path');
+const { crc32 } = require('node:zlib');
 const { isGenuine, isGenuineWebhook } = require('./signatures');
 
 let passed = 0;
@@ -18,16 +19,6 @@ function check(test, holds) {
     failed += 1;
     console.log(`${test.tcId}: ${test.comment}`);
   }
-}
-
-// CRC-32 as in zlib and gzip. Node 22 and later have it as zlib.crc32.
-function crc32(bytes) {
-  let crc = ~0;
-  for (const byte of bytes) {
-    crc ^= byte;
-    for (let bit = 0; bit < 8; bit += 1) crc = (crc >>> 1) ^ (0xedb88320 & -(crc & 1));
-  }
-  return ~crc >>> 0;
 }
 
 for (const test of tests('signatures.json', 'HmacSha256')) check(test, isGenuine(test) === (test.result === 'valid'));

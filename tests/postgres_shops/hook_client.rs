@@ -20,7 +20,7 @@ fn client(url: &str) -> HookClient {
 }
 
 fn client_with(url: &str, keys: HookKeys) -> HookClient {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = network::tls::provider().install_default();
     HookClient::new(url, "shop.orders", Arc::new(keys), TIMEOUT).unwrap()
 }
 

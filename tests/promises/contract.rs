@@ -455,7 +455,7 @@ async fn gateway_verify_fails_if_the_service_is_unreachable() {
 async fn a_response_of_more_than_one_mebibyte_must_be_streamed() {
     const MIB: usize = 1 << 20;
 
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = network::tls::provider().install_default();
     let transport = HttpTransport::new(Duration::from_secs(60)).unwrap();
 
     for (bytes, expected) in [(MIB, Ok(MIB)), (MIB + 1, Err(TransportErrorKind::TooLarge))] {

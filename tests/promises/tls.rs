@@ -103,7 +103,7 @@ fn acceptor(certificate: impl AsRef<Path>, key: impl AsRef<Path>) -> TlsAcceptor
     let certificate = CertificateDer::from_pem_file(certificate).unwrap();
     let key = PrivateKeyDer::from_pem_file(key).unwrap();
 
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(network::tls::provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -77,7 +77,7 @@ impl Gateway {
 
 pub(crate) fn http_client() -> reqwest::Client {
     // Another test may have installed the provider already.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = network::tls::provider().install_default();
 
     tests::http::builder().no_proxy().build().unwrap()
 }

@@ -115,7 +115,7 @@ async fn assert_close_is_atomic(language: Language) {
 
 #[tokio::test]
 async fn a_request_needs_the_key_and_a_current_timestamp() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = network::tls::provider().install_default();
     let ping = json!({ "action": "ping" });
 
     for language in [Language::Php, Language::Spring] {

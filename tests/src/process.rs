@@ -39,12 +39,13 @@ pub fn binary() -> PathBuf {
     BINARY.clone()
 }
 
-/// Searches two levels, because the benchmark is in `target/<profile>` and tests are in `target/<profile>/deps`.
+/// Searches five levels, because the benchmark is in `target/<profile>`, and tests are below it, in
+/// `build/<package>/<hash>/out`.
 fn find_binary_near(executable: &Path) -> Option<PathBuf> {
     executable
         .ancestors()
         .skip(1)
-        .take(2)
+        .take(5)
         .map(|directory| directory.join("overdue"))
         .find(|path| path.is_file())
 }

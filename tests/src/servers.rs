@@ -135,7 +135,7 @@ pub(crate) fn with_path(url: &str, path: &str) -> String {
 
 /// Installs the TLS provider and a logger, whose output is shown for failed tests. Repeated calls have no effect.
 pub(crate) fn install() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = network::tls::provider().install_default();
 
     let filter = tracing_subscriber::EnvFilter::new(
         "info,overdue_worker=debug,overdue_relay=debug,lapin=off,sqlx=warn,sqlx::query=error",

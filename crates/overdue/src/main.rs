@@ -45,7 +45,7 @@ async fn execute() -> Result<(), Failure> {
     }
 
     // rustls needs the process to choose a provider before the first TLS connection.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = network::tls::provider().install_default();
 
     // The company's CA certificates are installed before telemetry, because an HTTP client reads them when it
     // is created, and telemetry creates the first client. `ignored` has a reason for each unusable certificate.

@@ -12,6 +12,16 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use support::text;
 
+/// Returns the cryptography of all TLS connections.
+#[expect(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange, but also signs the requests to gateways"
+)]
+#[must_use]
+pub fn provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
 /// Error for a certificate or key file that cannot be used.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("cannot use {path}: {reason}")]
@@ -64,7 +74,7 @@ impl Certificates {
 
     /// Returns the TLS configuration with this verification.
     pub fn client_config(&self, verify: Verify) -> Result<ClientConfig, BadCertificates> {
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(provider());
         let inner = match verify {
             Verify::Nothing => None,
             Verify::Authority | Verify::AuthorityAndName => {

@@ -49,7 +49,7 @@ pub fn print_list(list: &[impl Serialize], json: bool, if_empty: &str, table: Ta
 /// An empty `header` is omitted.
 pub fn table(header: &[&str], rows: impl IntoIterator<Item: IntoIterator<Item: AsRef<str>>>) -> Table {
     let mut table = Table::new();
-    table.load_preset(presets::UTF8_HORIZONTAL_ONLY);
+    table.load_style(presets::UTF8_HORIZONTAL_ONLY);
     if !header.is_empty() {
         table.set_header(header);
     }
@@ -63,7 +63,7 @@ pub fn table(header: &[&str], rows: impl IntoIterator<Item: IntoIterator<Item: A
 /// Like [`table`], but without lines.
 pub fn plain_table(header: &[&str], rows: impl IntoIterator<Item: IntoIterator<Item: AsRef<str>>>) -> Table {
     let mut table = table(header, rows);
-    table.load_preset(presets::NOTHING);
+    table.load_style(presets::NOTHING);
     table
 }
 

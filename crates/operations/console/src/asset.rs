@@ -60,11 +60,11 @@ pub(crate) async fn serve(Path(name): Path<String>) -> Response {
 mod tests {
     use super::*;
 
-    /// The digest is of htmx 4.0.1, as published on npm.
+    /// The digest is of htmx 4.0.2, as published on npm.
     #[test]
     fn third_party_files_are_unchanged() {
         let htmx = ASSETS.iter().find(|asset| asset.name == "htmx.min.js").unwrap();
-        let digest = "a0abb04f2f45a1f89d1d4844023245537e5e6014c87b144553e0607b4cc32130";
+        let digest = "fd25ba3fe5e44768756f23862a6daa4f928192199a121e825e882e719bc8aabd";
         assert_eq!(HEXLOWER.encode(&Sha256::digest(htmx.content)), digest);
     }
 }

@@ -6,9 +6,7 @@ use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use argon2::Argon2;
-use argon2::password_hash::rand_core::OsRng;
-use argon2::password_hash::{PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
+use argon2::{Argon2, PasswordHash, PasswordHasher, PasswordVerifier, password_hash};
 use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
@@ -56,7 +54,7 @@ impl Users {
         Self {
             by_name: BTreeMap::new(),
             logins: Mutex::default(),
-            pepper: Sha256::digest(SaltString::generate(&mut OsRng).as_str()).into(),
+            pepper: Sha256::digest(password_hash::generate_salt()).into(),
             hashing: Arc::new(Semaphore::new(HASHING_MAX)),
             attempts: RateLimiter::keyed(Quota::per_second(ATTEMPTS_PER_SECOND).allow_burst(ATTEMPTS_BURST)),
             source: None,
@@ -166,8 +164,7 @@ impl Users {
 /// Hashes a password for the file of users: Argon2id with the parameters that OWASP recommends
 /// (<https://cheatsheetseries.owasp.org/cheatsheets/Password_Storage_Cheat_Sheet.html>).
 pub fn hash_password(password: &str) -> Result<String, String> {
-    let salt = SaltString::generate(&mut OsRng);
-    let hash = Argon2::default().hash_password(password.as_bytes(), &salt);
+    let hash = Argon2::default().hash_password(password.as_bytes());
     hash.map(|hash| hash.to_string()).map_err(|error| error.to_string())
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use argon2::password_hash::PasswordHash;
+use argon2::PasswordHash;
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use support::text;

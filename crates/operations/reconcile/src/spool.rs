@@ -41,7 +41,7 @@ impl<T: Serialize + DeserializeOwned> Spool<T> {
     pub(crate) fn push(&mut self, value: &T) -> io::Result<Position> {
         let position = Position::try_from(self.ends.len()).map_err(io::Error::other)?;
 
-        postcard::to_io(value, &mut self.buffer).map_err(io::Error::other)?;
+        postcard::to_extend(value, &mut self.buffer).map_err(io::Error::other)?;
         self.ends.push(self.file_bytes + self.buffer.len() as u64);
 
         if self.buffer.len() >= BUFFER_BYTES_MAX {

@@ -48,7 +48,7 @@ impl Certificates {
         let mut root_sns = Vec::new();
         for der in keys.certificates("alipay-root")? {
             let root = Certificate::from_der(&der)?;
-            if root.signature_algorithm.oid.parent() == Some(PKCS_1) {
+            if root.signature_algorithm().oid.parent() == Some(PKCS_1) {
                 root_sns.push(sn(&root)?);
             }
         }
@@ -109,9 +109,9 @@ fn leaf_sn(keys: &Keys, name: &str) -> anyhow::Result<String> {
 
 /// Computes an SN from the issuer in the notation of RFC 4514 and the decimal serial number.
 fn sn(certificate: &Certificate) -> anyhow::Result<String> {
-    let fields = &certificate.tbs_certificate;
-    let serial = HEXLOWER.encode(fields.serial_number.as_bytes());
+    let fields = certificate.tbs_certificate();
+    let serial = HEXLOWER.encode(fields.serial_number().as_bytes());
     let serial = u128::from_str_radix(&serial, 16).context("a serial number is longer than 16 bytes")?;
 
-    Ok(HEXLOWER.encode(&Md5::digest(format!("{}{serial}", fields.issuer))))
+    Ok(HEXLOWER.encode(&Md5::digest(format!("{}{serial}", fields.issuer()))))
 }

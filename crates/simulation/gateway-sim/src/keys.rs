@@ -280,7 +280,7 @@ impl Keys {
         let certificate = Certificate::from_der(&certificate).with_context(cannot_read)?;
 
         // DER puts a zero byte before a number whose highest bit is set.
-        let serial = HEXUPPER.encode(certificate.tbs_certificate.serial_number.as_bytes());
+        let serial = HEXUPPER.encode(certificate.tbs_certificate().serial_number().as_bytes());
         Ok(serial.strip_prefix("00").unwrap_or(&serial).to_owned())
     }
 

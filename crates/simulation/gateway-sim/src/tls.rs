@@ -15,6 +15,7 @@ const HANDSHAKE: u8 = 0x16;
 
 /// Builds the server's side of TLS. The only client certificate that the test CA has issued is the merchant's.
 pub(crate) fn acceptor(keys: &Keys) -> anyhow::Result<TlsAcceptor> {
+    #[expect(deprecated, reason = "the simulator needs no post-quantum key exchange")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
 
     let mut roots = RootCertStore::empty();

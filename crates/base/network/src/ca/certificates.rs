@@ -84,22 +84,19 @@ fn trust_anchor(der: Vec<u8>) -> Option<CertificateDer<'static>> {
 /// is an error, because nothing can be verified with it.
 fn require_ca(certificate: CertificateDer<'static>) -> Result<CertificateDer<'static>, String> {
     // `x509_cert` is stricter than rustls. A certificate that it cannot parse is kept, because rustls has accepted it.
-    let Ok(Certificate {
-        tbs_certificate: contents,
-        ..
-    }) = Certificate::from_der(&certificate)
-    else {
+    let Ok(parsed) = Certificate::from_der(&certificate) else {
         return Ok(certificate);
     };
+    let contents = parsed.tbs_certificate();
 
-    let is_ca = matches!(contents.get::<BasicConstraints>(), Ok(Some((_, constraints))) if constraints.ca);
-    if is_ca || contents.issuer == contents.subject {
+    let is_ca = matches!(contents.get_extension::<BasicConstraints>(), Ok(Some((_, constraints))) if constraints.ca);
+    if is_ca || contents.issuer() == contents.subject() {
         return Ok(certificate);
     }
 
     Err(format!(
         "({}) belongs to a server or client, not to a CA",
-        contents.subject
+        contents.subject()
     ))
 }
 

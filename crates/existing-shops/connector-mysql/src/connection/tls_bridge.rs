@@ -65,7 +65,7 @@ pub(super) async fn connect(
 
 /// Returns a TLS server that has this key, and accepts only a client with the same one.
 fn acceptor(key: &CertifiedKey<KeyPair>) -> Result<TlsAcceptor, BoxDynError> {
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(network::tls::provider());
     let mut roots = RootCertStore::empty();
     roots.add(key.cert.der().clone())?;
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build()?;

@@ -331,7 +331,7 @@ impl OrderLocks {
         let decrement = |doublings: u32| Some(doublings.saturating_sub(1));
         let _ = self
             .doublings
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, decrement);
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, decrement);
     }
 
     /// Returns the time limit of a call about this many orders. It never exceeds the client's statement timeout.
