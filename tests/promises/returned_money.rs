@@ -120,6 +120,26 @@ async fn a_cancelled_order_that_the_shop_has_refunded_needs_no_operator() {
     world.close().await;
 }
 
+/// Alipay reports only the amount that is left, which is not what the customer paid.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_payment_that_is_first_seen_after_its_refund_is_not_shown_as_zero() {
+    let (world, simulator) = world_with_simulator().await;
+    let order = order_at_alipay(&world, &simulator, &[]).await;
+    assert!(simulator.ledger().pay(order.id.as_str()));
+    simulator.ledger().refund_manually(order.id.as_str());
+
+    let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
+    let entries = "select count(*) from refunds where went_back";
+    eventually("the refund is known", async || world.query_i64(entries).await == 1).await;
+    process.stop().await;
+
+    let shown = world.run_cli(&["order", "show", order.id.as_str()]).await;
+    let shown = String::from_utf8(shown.stdout).unwrap();
+    assert!(shown.contains("a refund made outside Overdue"), "{shown}");
+    assert!(!shown.contains(" 0.00"), "{shown}");
+    world.close().await;
+}
+
 /// This happens if staging and production share a merchant account, and generate the same order IDs.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_older_than_its_order_is_refunded_only_by_an_operator() {

@@ -73,7 +73,7 @@ async fn the_list_has_each_problem_once_by_cause_and_no_actions() {
         assert!(!page.contains("method=\"post\""), "{page}");
 
         let rows = page.split("class=\"subject\"").skip(1);
-        rows.map(|row| between(row, "?problem=entry-", "\"").parse().unwrap())
+        rows.map(|row| between(row, "problem=entry-", "\"").parse().unwrap())
             .collect()
     };
 
@@ -170,8 +170,11 @@ async fn unknown_payments_are_assigned_or_dismissed_as_confirmed() {
         between(between(&list, "<tbody", "</tr>"), "href=\"", "\""),
     );
     let dismissal = press(&console, &path, "payment-dismiss", &[]).await;
-    let list = console.perform("payment-dismiss", &hidden_fields(&dismissal)).await;
-    assert_shows(&list, &["2 dismissed", "has assigned the payment to this order"]);
+    let result = console.perform("payment-dismiss", &hidden_fields(&dismissal)).await;
+    assert_shows(&result, &["2 dismissed"]);
+
+    let list = console.page("/console/attention").await;
+    assert_shows(&list, &["has assigned the payment to this order"]);
     assert_eq!(list.matches("class=\"subject\"").count(), 1);
 
     console.stop().await;

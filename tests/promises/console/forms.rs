@@ -10,8 +10,10 @@ use super::chinese::populate;
 use super::stage::{OPERATOR, TestConsole, between, follow, hidden_inputs, redirect_path, with_form};
 use crate::helpers::{count_rows, wait_for_lock_waiters, wait_for_rows};
 
-/// Adds a missed payment, and a process that reports an endpoint as down.
+/// Adds a trade to `A-1`, a missed payment, and a process that reports an endpoint as down.
 const MORE_ROWS: &str = r#"
+    insert into payments (order_id, gateway) values ('A-1', 'wechat');
+
     insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
                          reason, state)
     values ('missed', 'unmatched', 'missed_by_shop', 'A-4', 'wechat', 'm', 'm', 1999, 'CNY', 'x', 'needs_person');

@@ -105,7 +105,11 @@ async fn every_page_has_the_search_and_uses_the_viewers_zone_or_else_the_machine
         ("overdue_zone", "21:00"),
     ] {
         eventually(cookie, async || {
-            let response = console.get("/console/timers").header("cookie", cookie).send().await;
+            let response = console
+                .get("/console/timers")
+                .header("cookie", cookie.as_bytes())
+                .send()
+                .await;
             let page = response.unwrap().text().await.unwrap();
             page.contains(&format!(">2090-07-01 {time}:00</time>"))
         })

@@ -18,7 +18,7 @@ pub(super) struct Entry {
 }
 
 /// Delimiters that the columns of a file may have.
-const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
+const DELIMITERS: [u8; 3] = *b",;\t";
 
 /// Usual headers of a column with order IDs, in lower case and without punctuation.
 const HEADERS: [&str; 8] = [

@@ -5,7 +5,7 @@
 
 use syn::spanned::Spanned as _;
 use syn::visit::{self, Visit};
-use syn::{Arm, Attribute, BinOp, Block, Expr, ExprIf, ExprWhile, ImplItemFn, Item, Stmt};
+use syn::{Arm, Attribute, BinOp, Block, Expr, ExprIf, ExprWhile, ImplItemFn, Item, Pat, PatGuard, Stmt};
 
 use crate::guard::Collector;
 
@@ -105,7 +105,7 @@ impl<'ast> Visit<'ast> for Rewrite<'_, '_> {
     }
 
     fn visit_arm(&mut self, arm: &'ast Arm) {
-        if let Some((_, guard)) = &arm.guard {
+        if let Pat::Guard(PatGuard { guard, .. }) = &arm.pat {
             self.condition(guard, true);
             self.branch(guard);
         }

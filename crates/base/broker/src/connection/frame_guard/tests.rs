@@ -138,7 +138,7 @@ fn unreadable_properties_are_replaced_by_a_header_with_their_bytes() {
 
 #[test]
 fn headers_nested_too_deeply_are_replaced_by_a_header_with_their_bytes() {
-    for kind in [b'F', b'A'] {
+    for kind in *b"FA" {
         let table = |depth| with_headers(&[b"\x01n".as_slice(), &nested(kind, depth)].concat());
         let fine = header_frame(&table(DEPTH_MAX));
         assert_eq!(filtered(&fine, 1000), fine);
