@@ -63,7 +63,7 @@ async fn commands_and_pages_take_any_number_but_never_guess() {
         ("orders/SN1", "Extend deadline"),
         ("orders?id=SN1", "Extend deadline"),
         ("orders?id=4", "internal ID"),
-        ("orders/3", "also matches"),
+        ("orders/3", "Another order has 3 as its order number"),
     ] {
         let page = page(&format!("{base}/console/{path}")).await;
         assert!(page.contains(text), "{path}: {page}");

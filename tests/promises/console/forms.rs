@@ -7,22 +7,22 @@ use reqwest::{Method, RequestBuilder};
 use tests::{World, eventually, repository, simulator, wechat_environment};
 
 use super::chinese::populate;
-use super::stage::{OPERATOR, TestConsole, between, follow, hidden_inputs, redirect_path, with_form};
+use super::stage::{OPERATOR, TestConsole, assert_shows, between, follow, hidden_inputs, redirect_path, with_form};
 use crate::helpers::{count_rows, wait_for_lock_waiters, wait_for_rows};
 
 /// Adds a trade to `A-1`, a missed payment, and a process that reports an endpoint as down.
 const MORE_ROWS: &str = r#"
-    insert into payments (order_id, gateway) values ('A-1', 'wechat');
+    insert into payments (order_id, gateway, trade_no) values ('A-1', 'wechat', 'trade-1');
 
     insert into refunds (refund_no, kind, cause, order_id, gateway, trade_no, transaction_id, amount_minor, currency,
                          reason, state)
-    values ('missed', 'unmatched', 'missed_by_shop', 'A-4', 'wechat', 'm', 'm', 1999, 'CNY', 'x', 'needs_person');
+    values ('missed', 'unmatched', 'missed_by_shop', 'A-4', 'wechat', 'trade-4', 'm', 1999, 'CNY', 'x', 'needs_person');
 
-    insert into processes (id, host, pid, version, roles, started_at, seen_at, circuits)
-    values (gen_random_uuid(), 'h2', 8, '0', '{webhooks}', now(), now() + interval '1 hour',
+    insert into processes (id, host, pid, version, roles, started_at, seen_at, obeys_pauses, circuits)
+    values (gen_random_uuid(), 'h2', 8, '0', '{webhooks}', now(), now() + interval '1 hour', true,
             '[{"of": "endpoint", "name": "e1", "open_since": "2026-01-01T00:00:00Z"}]')"#;
 
-/// Returns the page that offers an action, and whether the action must be confirmed.
+/// Returns the page that offers an action or lists its problem, and whether the action must be confirmed.
 fn offer(action: Action) -> (&'static str, bool) {
     match action {
         Action::OrderClose => ("orders/A-2", true),
@@ -36,8 +36,8 @@ fn offer(action: Action) -> (&'static str, bool) {
         Action::PaymentAccept => ("attention?problem=unplaced-3", true),
         Action::PaymentReturn => ("attention?problem=unplaced-4", true),
         Action::PaymentCheck => ("attention?problem=missed", false),
-        Action::PaymentAssign => ("attention?problem=u1&transaction=u1", true),
-        Action::PaymentDismiss => ("attention?problem=u2&transaction=u2", true),
+        Action::PaymentAssign => ("attention?number=u1", true),
+        Action::PaymentDismiss => ("attention?number=u2", true),
         Action::CircuitProbe | Action::EndpointStop | Action::EndpointResume => ("gateways", false),
         Action::ProcessForget => ("processes", false),
         Action::TimerFire | Action::TimerCancel => ("timers", true),
@@ -69,7 +69,19 @@ struct Submission {
 impl Submission {
     /// Fills in the form of an action, and passes through the confirmation page if it leads to one.
     async fn prepare(console: &TestConsole, action: Action) -> Self {
-        let path = format!("/console/{}", offer(action).0);
+        let mut path = format!("/console/{}", offer(action).0);
+        if path.contains("?number=") {
+            let list = console.page(&path).await.replace("&#38;", "&");
+            path = follow(&path, between(between(&list, "<tbody", "</tr>"), "href=\"", "\""));
+        }
+
+        if action == Action::PaymentCheck {
+            // Only a shop with its own tables has this button, which sends the form of the decisions elsewhere.
+            return Self {
+                path: format!("/console/act/payment-check?once={}", uuid::Uuid::now_v7().simple()),
+                ..Self::on_page(&path, &console.page(&path).await, Action::RefundResolve)
+            };
+        }
         console.wait_for_text(&path, action.slug()).await;
 
         let first = Self::on_page(&path, &console.page(&path).await, action);
@@ -129,6 +141,8 @@ impl Submission {
 async fn every_action_ignores_enter_is_confirmed_if_irreversible_and_acts_once() {
     let world = World::new().await;
     let simulator = simulator().await;
+    simulator.ledger().open("trade-1", 1999, "CNY");
+    simulator.ledger().open("trade-4", 1999, "CNY");
     populate(&world).await;
     world.execute(MORE_ROWS).await;
     let gateway = wechat_environment(&simulator);
@@ -143,8 +157,11 @@ async fn every_action_ignores_enter_is_confirmed_if_irreversible_and_acts_once()
         assert_eq!([&second, &submission.send(&console).await], [&first; 2]);
 
         let rows = format!("operator_actions where id > 2 and action = '{}'", action.name());
-        wait_for_rows(&world, &format!("{rows} and state = 'done'"), 1).await;
+        wait_for_rows(&world, &format!("{rows} and state in ('done', 'failed')"), 1).await;
         assert_eq!(count_rows(&world, &rows).await, 1, "{action:?}");
+
+        let page = console.page(&first).await;
+        assert_shows(between(&page, "role=\"status\">\n  <p>", "</div>"), &["<strong>done"]);
     }
 
     console.stop().await;
