@@ -122,6 +122,17 @@ async fn state_files_of_earlier_releases_are_converted_without_a_message() {
 
     with_codes.retain(|line| !line.starts_with("unverified"));
     with_codes.extend(REFUND_WITH_CODES);
+
+    // Those releases also store the effects of a problem.
+    let queues = STATE_WITHOUT_CODES
+        .iter()
+        .filter_map(|line| line.split_once(": has no consumer"));
+    let queues: Vec<_> = queues
+        .map(|(queue, _)| format!(r#"["consumer_missing","{queue}",null]"#))
+        .collect();
+    with_codes.extend(queues.iter().map(String::as_str));
+    with_codes.push(r#"["sweep_missing","sweep",null]"#);
+
     with_codes.sort_unstable();
     std::fs::write(&file, with_codes.join("\n")).unwrap();
     assert_eq!(notifier.message(&[], &[]).await, None);

@@ -19,7 +19,7 @@ pub const ORDERS: [(u32, &str, &str, &str); 13] = [
     (8, "paid", "paid", "Paid 19.99 CNY at Alipay at 2026-01-05 10:01, and"),
     (9, "closed", "refunded", "after the order had ended; it was refunded"),
     (10, "closed", "refund_failed", "has not gone through"),
-    (11, "closed", "resolved", "marked the case as resolved"),
+    (11, "closed", "resolved", "marked the problem as resolved"),
     (12, "closed", "ended_unpaid", "reported it as unpaid"),
     (13, "closed", "ended", "no payment is known"),
 ];
@@ -98,7 +98,7 @@ impl<F: Fn(&[&str]) -> Command> Readers<F> {
             let page = self.assert_state(id, code, words).await;
 
             let needs_decision = matches!(code, "not_recorded" | "wrong_amount" | "refund_failed");
-            assert_eq!(page.contains("name=\"note\""), needs_decision, "{page}");
+            assert_eq!(page.contains("name=\"refund_no\""), needs_decision, "{page}");
             assert_eq!(page.contains("parked/"), code == "overdue_parked", "{page}");
             assert_eq!(
                 page.contains("one payment for the orders"),
@@ -146,7 +146,7 @@ impl<F: Fn(&[&str]) -> Command> Readers<F> {
         world
             .execute("insert into pauses (begun_at) values (now() - interval '30 minutes')")
             .await;
-        self.assert_state(2, "payment_begun", "stays open while closing is paused")
+        self.assert_state(2, "payment_begun", "stays pending while closing is paused")
             .await;
         assert!(self.lists_order_2("show=pending", ">paused<").await);
         assert!(!self.lists_order_2("show=overdue", "").await);

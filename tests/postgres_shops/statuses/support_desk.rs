@@ -59,7 +59,11 @@ async fn commands_and_pages_take_any_number_but_never_guess() {
     let extended = "select id from public.orders where payment_deadline > now() + interval '30 minutes' order by id";
     assert_eq!(stage.query_strings(extended).await, ["1", "3"]);
 
+    let extend = tests::http::client().post(format!("{base}/console/act/order-extend"));
+    extend.body("order=1&minutes=5").send().await.unwrap();
+
     for (path, text) in [
+        ("actions", "<strong>SN1</strong>"),
         ("orders/SN1", "Extend deadline"),
         ("orders?id=SN1", "Extend deadline"),
         ("orders?id=4", "internal ID"),

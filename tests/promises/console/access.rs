@@ -106,15 +106,15 @@ async fn trusted_proxy_identifies_the_user_and_the_users_file_sets_the_role() {
         request.send().await.unwrap().text().await.unwrap()
     };
 
-    assert!(page_for("alice").await.contains("User: alice (act)"));
+    assert!(page_for("alice").await.contains("Operator: alice (act)"));
     assert!(
-        page_for("carol").await.contains("User: carol (look)"),
+        page_for("carol").await.contains("Operator: carol (look)"),
         "a user who is not in the file is a viewer"
     );
     assert_eq!(status_of(console.get_anonymously("/console")).await, 401);
 
     assert!(
-        console.page("/console").await.contains("User: alice (act)"),
+        console.page("/console").await.contains("Operator: alice (act)"),
         "a password works too"
     );
 

@@ -107,6 +107,15 @@ async fn only_a_current_confirmation_decides_about_a_payment() {
 
     let problem = console.page(&console.first_problem().await).await;
     assert_shows(&problem, &["paid 15.00 CNY at Alipay, but 19.99 CNY was due"]);
+    assert!(!problem.contains("too much"), "{problem}");
+
+    world.execute("update refunds set amount_minor = 2500").await;
+    assert_shows(&console.page(&path).await, &["5.01 CNY too much"]);
+    assert_shows(
+        &press(&console, &path, "payment-accept", &[]).await,
+        &["If you confirm", "5.01 CNY too much"],
+    );
+    world.execute("update refunds set amount_minor = 1500").await;
 
     let stale = press(&console, &path, "payment-accept", &[]).await;
     assert_shows(

@@ -35,7 +35,7 @@ async fn start_page_shows_open_items_results_and_the_last_reconciled_day() {
         ">2</dd><dd>39.98 CNY</dd>\n",
         ">1,002</dd><dd>39.98 CNY</dd><dd>5,000 JPY</dd>\n",
         "because old orders are deleted",
-        "Last reconciled day: 2024-01-01",
+        "Last compared statement: 2024-01-01",
         "reconciliation is behind",
         "not verified: 1",
         "href=\"console/attention?problem=1\"",

@@ -178,7 +178,7 @@ async fn each_payment_has_a_row_and_a_refund_in_progress_is_a_next_step() {
 
     let rows = [
         "Alipay 19.99 CNY being refunded Refund overdue-2 second 2026",
-        "WeChat Pay 19.99 CNY paid first 4200",
+        "WeChat Pay 19.99 CNY recorded first 4200",
         "the payment service – no final result recorded &#60;third&#62; –",
     ];
     assert_eq!(payments(&page().await), rows);

@@ -310,7 +310,9 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
     for _ in 0..20 {
         world.create_order("tea", Duration::from_millis(300)).await;
     }
-    console.wait_for_text("/console/gateways", "circuit breaker open").await;
+    console
+        .wait_for_text("/console/gateways", "failing, calls paused")
+        .await;
     console
         .wait_for_text("/console", "Events do not reach the webhook shop")
         .await;

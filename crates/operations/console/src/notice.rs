@@ -31,9 +31,7 @@ impl Notice {
         let id: i64 = request.query.optional("done")?.parse().ok()?;
         let mut row = OperatorActions::new(console.client()).get(id).await.ok()??;
 
-        if let Some(order) = order_label(console, &row).await {
-            row.action.subject = order;
-        }
+        label_orders(console, std::slice::from_mut(&mut row)).await;
         Some(Self::of(&row, request, locale))
     }
 
@@ -61,22 +59,34 @@ impl Notice {
     }
 }
 
-/// Returns the number under which support knows the order of an action. The stored subject is an ID, or an entry.
-async fn order_label(console: &Console, row: &ActionRow) -> Option<String> {
+/// Replaces the subjects of actions on orders with the numbers under which support knows these orders.
+pub(crate) async fn label_orders(console: &Console, rows: &mut [ActionRow]) {
+    let mut orders = Vec::new();
+    for row in rows {
+        orders.extend(order_id(console, row).await.map(|id| (id, row)));
+    }
+
+    let ids: Vec<&str> = orders.iter().map(|(id, _)| id.as_str()).collect();
+    let numbers = console.context.helpdesk.numbers(&ids).await;
+    for (id, row) in orders {
+        row.action.subject = numbers.get(&id).cloned().unwrap_or(id);
+    }
+}
+
+/// Returns the order of an action. The stored subject is an ID, or the number of an entry.
+async fn order_id(console: &Console, row: &ActionRow) -> Option<String> {
     use Action::{
         OrderClose, OrderExtend, OrderLook, PaymentAccept, PaymentCheck, PaymentReturn, RefundResolve, RefundRetry,
     };
 
     let subject = &row.action.subject;
-    let id = match Action::of(row)? {
-        OrderClose | OrderExtend | OrderLook => subject.clone(),
+    match Action::of(row)? {
+        OrderClose | OrderExtend | OrderLook => Some(subject.clone()),
         PaymentAccept | PaymentCheck | PaymentReturn | RefundResolve | RefundRetry => {
-            Refunds::new(console.client()).get(subject).await.ok()??.order_id
+            Some(Refunds::new(console.client()).get(subject).await.ok()??.order_id)
         }
-        _ => return None,
-    };
-
-    Some(console.context.helpdesk.label(&id).await)
+        _ => None,
+    }
 }
 
 /// Returns the CSS class for the state of an action.

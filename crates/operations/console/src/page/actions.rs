@@ -8,6 +8,7 @@ use store::monitoring::{ActionRow, OperatorActions};
 
 use crate::console::ConsoleState;
 use crate::layout::{Layout, render};
+use crate::notice::label_orders;
 use crate::page::{ROWS, last_of_full_page};
 use crate::users_file::Role;
 
@@ -22,7 +23,11 @@ struct ActionsPage {
 pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
     let before = layout.request.query.get("before").parse().unwrap_or(i64::MAX);
 
-    let rows = OperatorActions::new(console.client()).page(before, ROWS).await;
+    let mut rows = OperatorActions::new(console.client()).page(before, ROWS).await;
+    if let Ok(rows) = &mut rows {
+        label_orders(&console, rows).await;
+    }
+
     let next = last_of_full_page(&rows).map(|last| layout.link(&format!("/console/actions?before={}", last.id)));
 
     render(&ActionsPage { rows, next, layout })

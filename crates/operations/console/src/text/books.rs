@@ -12,8 +12,9 @@ texts! {
     download: "Download as CSV", "下载 CSV";
     total(total): "Payments: {total}", "付款：{total}";
     scope:
-        "These are the payments that Overdue has seen, with their amounts before refunds. The CSV file has times in UTC.",
-        "此处是 Overdue 已知的付款，金额未扣除退款。CSV 文件中的时间为 UTC。";
+        "These are the payments that Overdue has seen, with their amounts before refunds. Unknown payments from \
+         statements are on the page Reconciliation. The CSV file has times in UTC.",
+        "此处是 Overdue 已知的付款，金额未扣除退款。账单中的未知付款见对账页面。CSV 文件中的时间为 UTC。";
     pruned(time):
         "Payments before {time} may be missing, because old orders are deleted.",
         "旧订单会被清理，{time} 之前的付款可能不完整。";
@@ -47,6 +48,9 @@ texts! {
     not_verified: "not verified", "未核实";
     open_differences: "Open differences", "未处理的差异";
     no_days: "No statement has been compared yet. The start page has the reason.", "尚未核对任何账单，原因见首页。";
+    day_zone:
+        "These days end at midnight in Beijing if you use WeChat Pay or Alipay, and otherwise in UTC.",
+        "使用微信支付或支付宝时，账单日按北京时间划分，否则按 UTC 划分。";
     all_days: "All days", "全部日期";
     no_differences: "No difference is on record for this day.", "当天没有差异记录。";
     more_differences(count): "Only the first {count} differences are listed.", "仅列出前 {count} 条差异。";

@@ -53,6 +53,6 @@ texts! {
     mark_stuck: "expired messages are stuck", "过期消息滞留";
     mark_paused: "closing is paused", "自动关单已暂停";
     mark_overdue(count): "past the deadline: {count}", "超时未关闭：{count}";
-    mark_gateway(gateway): "{gateway}: circuit breaker open", "{gateway}：已熔断";
+    mark_gateway(gateway): "{gateway}: failing, calls paused", "{gateway}：已熔断";
     mark_parked: "needs attention", "待处理";
 }

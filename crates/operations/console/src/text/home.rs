@@ -36,7 +36,7 @@ texts! {
 
     // Reconciliation.
     no_gateway: "No payment gateway is in use, so no statements are compared.", "未使用支付网关，没有可核对的账单。";
-    last_day(day): "Last reconciled day: {day}", "最近完成对账的日期：{day}";
+    last_day(day): "Last compared statement: {day}", "最近核对的账单：{day}";
     no_day: "No statement has been compared yet.", "尚未核对任何账单。";
     no_verified_day: "No day is verified yet. “All days” has the reasons.", "尚无核实完毕的日期，原因见“全部日期”。";
     behind: "The daily reconciliation is behind.", "每日对账进度滞后。";

@@ -83,7 +83,9 @@ texts! {
     assign_when_live:
         "If it belongs to an order of this shop, assign it after going live.",
         "如果属于本商城的订单，请在正式上线后关联。";
-    assign: "If it belongs to an order of this shop, assign it.", "如果属于本商城的订单，请关联到该订单。";
+    assign:
+        "If it belongs to an order of this shop, assign it; you can then accept or refund it.",
+        "如果属于本商城的订单，请关联到该订单，之后即可接受或退款。";
     look_up(gateway): "Look up the payment at {gateway}.", "请在{gateway}查看这笔付款。";
     dismiss(day):
         "If the remaining unknown payments of {day} are not this shop's, dismiss them.",

@@ -42,7 +42,7 @@ texts! {
         Some(Reason::WrongAmount) => "Wrong amount", "金额不符";
         Some(Reason::UnknownOrder) => "Order not found", "找不到订单";
         Some(Reason::MissedByShop) => "Not recorded by the shop", "商城未入账";
-        Some(Reason::UnclassifiedOrder) => "Order in an unknown status", "订单状态未分类";
+        Some(Reason::UnclassifiedOrder) => "Unclassified order", "订单状态未分类";
         Some(Reason::OlderThanOrder) => "Payment older than its order", "付款早于下单";
         Some(Reason::PaidAfterClose) => "Marked as paid after its end", "订单结束后被标记为已支付";
         Some(Reason::JointPayment) => "Joint payment does not fit", "合并付款与订单不符";

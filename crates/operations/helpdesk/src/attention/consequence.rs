@@ -3,7 +3,7 @@
 use shop_types::ShopStatus;
 
 use super::actions::{AttentionAction, has_status};
-use super::entry_advice::joint_warning;
+use super::entry_advice::{excess_warning, joint_warning};
 use super::item::{AttentionItem, AttentionSubject};
 use crate::{Locale, texts};
 
@@ -12,6 +12,7 @@ impl AttentionItem {
     #[must_use]
     pub fn consequence(&self, action: AttentionAction, locale: &Locale) -> String {
         let mut sentences = vec![self.direct_effect(action, locale)];
+        sentences.extend(excess_warning(self, action, locale));
         sentences.extend(joint_warning(self, locale.language));
         locale.language.join_sentences(&sentences)
     }
@@ -69,9 +70,8 @@ texts! {
          another way.",
         "Overdue 将再次通过{gateway}退款 {amount}。如果已通过其他方式退给顾客，请勿确认。";
     resolve_for_pending:
-        "The problem leaves the list, and Overdue refunds nothing. You must still mark the order as paid or cancel \
-         it yourself.",
-        "此问题将从列表中移除，Overdue 不会退款。你仍需自行将订单标记为已支付或取消订单。";
+        "Overdue refunds nothing. Mark the order as paid or cancel it yourself, or the problem may return.",
+        "Overdue 不会退款。请自行将订单标记为已支付或取消订单，否则此问题可能再次出现。";
     resolve:
         "The problem leaves the list, and Overdue refunds nothing. This cannot be undone.",
         "此问题将从列表中移除，Overdue 不会退款。此操作无法撤销。";

@@ -1,12 +1,13 @@
 //! The advice on an entry: a first step, and then a sentence for each offered action that suits the reason.
 
+use order::Money;
 use shop_types::ShopStatus;
 use store::money::OperatorReason as Reason;
 
 use super::actions::{
     AttentionAction, ReturnBlocker, has_status, is_fully_refunded, is_undecided_payment, return_blocker,
 };
-use super::item::AttentionItem;
+use super::item::{AttentionItem, AttentionSubject};
 use super::refund_text::remedy;
 use crate::attention::records::OpenRecord;
 use crate::{Language, Locale, texts};
@@ -30,6 +31,7 @@ pub(super) fn entry_advice(item: &AttentionItem, entry: &OpenRecord, locale: &Lo
             _ => None,
         };
         sentences.extend(sentence.map(str::to_owned));
+        sentences.extend(excess_warning(item, *action, locale));
     }
 
     let blocker = return_blocker(entry).filter(|_| is_undecided_payment(&entry.record));
@@ -49,6 +51,24 @@ pub(super) fn joint_warning(item: &AttentionItem, language: Language) -> Option<
     let others = item.joint_labels.join(texts.comma());
 
     Some(texts.joint_payment(first, others))
+}
+
+/// Names the part of an overpayment that accepting it leaves with the shop.
+pub(super) fn excess_warning(item: &AttentionItem, action: AttentionAction, locale: &Locale) -> Option<String> {
+    let (AttentionSubject::Entry(entry), AttentionAction::Accept) = (&item.subject, action) else {
+        return None;
+    };
+    let (paid, due) = entry.record.amount().zip(entry.facts.expected())?;
+    let is_comparable = entry.record.operator_reason() == Some(Reason::WrongAmount)
+        && !entry.record.went_back()
+        && item.joint_labels.is_empty()
+        && paid.currency == due.currency;
+
+    let minor = paid
+        .minor
+        .checked_sub(due.minor)
+        .filter(|minor| is_comparable && *minor > 0)?;
+    Some(Texts::of(locale.language).excess(Money { minor, ..paid }.readable(), item.gateway(locale)))
 }
 
 fn first_step(entry: &OpenRecord, reason: Reason, gateway: &str, locale: &Locale) -> Option<String> {
@@ -111,9 +131,11 @@ fn when_to_return(reason: Reason, language: Language) -> Option<&'static str> {
     Some(match reason {
         Reason::Undecided | Reason::PaidAfterClose => return None,
         Reason::WrongAmount | Reason::MissedByShop | Reason::UnclassifiedOrder => texts.return_if_undelivered(),
-        Reason::UnknownOrder | Reason::OlderThanOrder | Reason::InvalidReport | Reason::JointPayment => {
-            texts.return_if_unneeded()
-        }
+        Reason::UnknownOrder
+        | Reason::OlderThanOrder
+        | Reason::InvalidReport
+        | Reason::JointPayment
+        | Reason::AssignedByOperator => texts.return_if_unneeded(),
         Reason::CancelledByShop | Reason::SurplusNow | Reason::BeforeStart | Reason::OldOrder => {
             texts.return_unless_delivered()
         }
@@ -178,8 +200,8 @@ texts! {
         "请查明顾客是否已因这笔付款收到商品或补偿。";
     cancel_first: "If the order will not be delivered, cancel it first.", "如果不再发货，请先取消订单。";
     end_order:
-        "Cancel the order if the customer has the money back, or else mark it as paid. This problem then ends.",
-        "如果顾客已收到退款，请取消订单，否则请将订单标记为已支付。此问题随后会自动结束。";
+        "Mark the order as paid if you keep the money for this order, and otherwise cancel it. This problem then ends.",
+        "如果这笔钱用于支付此订单，请将订单标记为已支付，否则请取消订单。此问题随后会自动结束。";
     check_stock:
         "Check that the stock has returned only once, and that the customer has the money back.",
         "请确认库存只退回了一次，且顾客已收到退款。";
@@ -193,6 +215,9 @@ texts! {
         "请在商城中核对商品、积分和通知：订单已支付的，应只发放一次；未支付的，不应发放。";
     look_up_payments: "Look up the order and all its payments.", "请核对订单及其所有付款。";
     accept_amount: "If you agree to this amount, accept the payment.", "如果认可这个金额，请接受付款。";
+    excess(amount, gateway):
+        "The customer has paid {amount} too much, which Overdue will not refund: do that at {gateway} after accepting.",
+        "顾客多付了 {amount}，Overdue 不会退还差额，请在接受后到{gateway}退还。";
     accept_if_shipped: "If you ship, accept the payment.", "如果照常发货，请接受付款。";
     accept_if_it_pays: "If this is the payment that pays the order, accept it.", "如果订单应由这笔付款支付，请接受。";
     return_if_undelivered: "If the order will not be delivered, refund the payment.", "如果不再发货，请退款给顾客。";

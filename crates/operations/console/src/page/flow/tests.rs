@@ -145,7 +145,7 @@ fn each_problem_marks_its_part_by_colour_sign_and_words() {
     assert_marked(&cards[CLOSED], "bad", "past the deadline: 17");
 
     let cards = draw_with(|database, _| database.processes[0].heartbeat.circuits = vec![open_circuit("wechat")]);
-    assert_marked(&cards[PAID], "bad", "wechat: circuit breaker open");
+    assert_marked(&cards[PAID], "bad", "wechat: failing, calls paused");
 
     let cards = draw_with(|database, _| database.groups = vec![parked(3), parked(4)]);
     assert_marked(&cards[PARKED], "warn", "needs attention");

@@ -14,7 +14,7 @@ use store::orders::order_list::ListedOrder;
 
 use super::line_notes::{LineNotes, apply_pauses};
 use crate::console::Console;
-use crate::format::order_path;
+use crate::format::{encode, order_path};
 use crate::layout::{Layout, render};
 use crate::page::ROWS;
 use crate::text::search::Texts;
@@ -102,11 +102,13 @@ impl SearchPage {
         self.layout.plain(describe_orphan(payment, &self.locale))
     }
 
-    fn needs_attention(&self) -> bool {
-        self.result
-            .orphans
-            .iter()
-            .any(|payment| payment.state == OrphanState::NeedsOperator)
+    fn attention_link(&self) -> Option<String> {
+        let mut payments = self.result.orphans.iter();
+        let open = payments.find(|payment| payment.state == OrphanState::NeedsOperator)?;
+        Some(
+            self.layout
+                .link(&format!("/console/attention?number={}", encode(&open.reference))),
+        )
     }
 }
 

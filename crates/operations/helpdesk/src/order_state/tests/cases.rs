@@ -129,7 +129,12 @@ fn with_payment(at: Location) -> Vec<Case> {
         (joint, "under_review", Step::Decide, "several orders"),
         (orphan, "without_order", Step::Decide, "no order matches"),
         (cancelled, "left_to_shop", Step::CompareWithGateway, "was cancelled"),
-        (at.order(Paid, 10).decided("accepted"), "kept", Step::Nothing, "was accepted"),
+        (
+            at.order(Paid, 10).decided("accepted"),
+            "kept",
+            Step::Nothing,
+            "was accepted",
+        ),
         (resolved, "resolved", Step::Nothing, "as resolved"),
         (watched(Pending), "not_recorded", Step::RecordInShop, "not recorded"),
         (watched(Paid), "paid", Step::Nothing, "is marked as paid"),

@@ -81,7 +81,7 @@ texts! {
         Event::Closed => "Order closed", "关闭订单";
         Event::Cancelled => "Order cancelled", "取消订单";
         Event::SeenEnded => "The shop reported the order as ended", "商城显示订单已结束";
-        Event::SeenUnclassified => "The shop reported a status of its own", "商城显示订单处于其他状态";
+        Event::SeenUnclassified => "The shop reported an unclassified status", "商城显示订单处于未分类的状态";
         Event::Reopened => "Order reopened", "重新打开订单";
         Event::DeadlineMoved => "Deadline changed", "修改支付截止时间";
         Event::DeadlineFollowed =>
