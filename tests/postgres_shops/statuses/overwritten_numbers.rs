@@ -42,7 +42,12 @@ async fn a_payment_with_an_overwritten_number_is_refunded_only_when_an_operator_
     let finding = format!("{day}: 2 at stripe (24.99 CNY), such as trade pi_11, which may belong to order 1");
     expect(&stage, "doctor", Err(&finding)).await;
     expect(&stage, "payments unknown --limit 1", Ok("pi_11")).await;
-    expect(&stage, "payments assign pi_11 7 --reason x", Err("there is no order 7")).await;
+    expect(
+        &stage,
+        "payments assign pi_11 7 --reason x",
+        Err("order 7 does not exist"),
+    )
+    .await;
     expect(&stage, "payments assign pi_11 1 --reason x", Ok("order 1 (cancelled")).await;
     expect(&stage, "payments assign pi_11 2 --reason x", Err("no unknown payment")).await;
     expect(&stage, &format!("payments dismiss {day} --reason x"), Ok(": 1")).await;

@@ -86,6 +86,9 @@ async fn the_list_has_each_problem_once_by_cause_and_no_actions() {
     assert_eq!(orders("cause=missed_by_shop&number=trade-11").await, [117, 114, 111]);
     assert!(orders("cause=%3Cb%3E&number=%25").await.is_empty());
 
+    let second = console.page("/console/attention?page=2").await;
+    assert_shows(between(&second, "On other pages", "</p>"), &["?cause=missed_by_shop"]);
+
     // The second address is that of earlier releases.
     for path in ["/console/attention?page=2", "/console/refunds"] {
         let totals = ["120 · 1,800.00 CNY", "80 · 1,200.00 CNY", "40 · 600.00 CNY"];

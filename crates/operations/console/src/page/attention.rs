@@ -6,6 +6,7 @@ use helpdesk::{AttentionItem, HelpdeskError, SearchText};
 
 use super::listing::{PageNumber, Tally};
 use crate::console::ConsoleState;
+use crate::format::encode;
 use crate::layout::{Layout, render};
 
 /// Maximum number of problems of each kind that are loaded.
@@ -73,6 +74,10 @@ pub(crate) async fn show(console: ConsoleState, layout: Layout) -> Response {
 }
 
 impl List {
+    fn has_other_groups(&self) -> bool {
+        self.groups.iter().any(|group| group.items.is_empty())
+    }
+
     fn new(mut items: Vec<AttentionItem>, is_complete: bool, layout: &Layout) -> Self {
         let query = &layout.request.query;
         if let Ok(text) = SearchText::parse(query.get("number")) {

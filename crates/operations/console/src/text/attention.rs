@@ -30,6 +30,7 @@ texts! {
     order_to_assign: "Order to assign it to", "要关联的订单";
 
     // The confirmation.
+    on_other_pages: "On other pages:", "其他页：";
     if_confirmed: "Nothing has changed yet. If you confirm:", "尚未执行。确认后：";
     confirm(action): "Confirm: {action}", "确认{action}";
     other_match: "Not chosen, although it also matches", "同样匹配但未选用的订单";
