@@ -109,7 +109,8 @@ async fn scanned_rows_by_table(client: &Client) -> Vec<(&'static str, i64)> {
     counts
 }
 
-/// Loads each page ten times, and prints its latency.
+/// Loads each page ten times, and prints its latency. The page of payments is left out: like its command, it traces all
+/// stored payments.
 async fn load_all_pages(world: &World) {
     let console = TestConsole::start_console_only(world).await;
     let overview = console.page("/console/system").await;
@@ -134,7 +135,6 @@ async fn load_all_pages(world: &World) {
         "/console/parked/7",
         "/console/parked/confirm?action=drop&reason=not_json&until=99999999",
         "/console/attention",
-        "/console/payments",
         "/console/recent-refunds",
         "/console/reconciliation",
         "/console/gateways",
