@@ -311,7 +311,7 @@ async fn open_circuit_of_an_endpoint_is_shown_and_probed_on_request() {
         world.create_order("tea", Duration::from_millis(300)).await;
     }
     console
-        .wait_for_text("/console/gateways", "failing, calls paused")
+        .wait_for_text("/console/gateways", "failing, deliveries paused")
         .await;
     console
         .wait_for_text("/console", "Events do not reach the webhook shop")
