@@ -156,7 +156,11 @@ async fn one_payment_at_an_account_that_its_trade_does_not_name_fails_the_check(
     let trades = file.lines().find(|line| line.starts_with("trades =")).unwrap();
 
     for (app_id, exit_code, expected) in [
-        ("2021000000000009", 1, "they stay open (configured: wechat, wechat:app)"),
+        (
+            "2021000000000009",
+            1,
+            "they stay pending (configured: wechat, wechat:app)",
+        ),
         (
             "2021000000000002",
             0,

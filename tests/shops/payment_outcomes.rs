@@ -49,7 +49,7 @@ async fn an_operator_accepts_or_returns_a_payment_of_a_wrong_amount() {
     wait_for_rows(&world, 1, rows).await;
 
     let details = output_of(world.command(&["order", "show", "501"])).await;
-    assert_contains_all(&details, &["0.01 CNY", "operator (missed_by_shop)", "open      parked"]);
+    assert_contains_all(&details, &["0.01 CNY", "operator (missed_by_shop)", "obstacle  parked"]);
 
     // Returning the payment refunds it and closes the order.
     decide_as_operator(&world, "return-payment", "502").await;

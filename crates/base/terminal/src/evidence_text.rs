@@ -24,7 +24,7 @@ pub fn lines(evidence: &Evidence) -> Vec<String> {
         .collect()
 }
 
-/// Returns each problem with its advice and its effects below. Advice may have several lines, such as statements to run.
+/// Returns each problem with its advice and its effects below. Advice may have several lines, such as statements.
 pub fn items(findings: &[Finding]) -> Vec<String> {
     Finding::groups(findings).map(item).collect()
 }

@@ -127,8 +127,8 @@ async fn list(refunds: &Refunds, state: Option<StateName>, limit: i64, json: boo
 async fn resolve(refunds: &Refunds, refund_no: &str, note: &str) -> Result<(), Failure> {
     if !refunds.entries().resolve(refund_no, note).await? {
         return Err(Failure::negative(format!(
-            "no open problem has the number {refund_no}. This command takes the number of a problem, such as unplaced-…, \
-             which `overdue order show ORDER` prints"
+            "no open problem has the number {refund_no}. This command takes the number of a problem, such as \
+             unplaced-…, which `overdue order show ORDER` prints"
         )));
     }
     print(format_args!("problem {refund_no} is resolved"));

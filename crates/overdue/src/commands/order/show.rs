@@ -235,8 +235,11 @@ fn problem_lines(state: &OrderState, locale: &Locale) -> Vec<Line> {
     }
 
     if state.order.is_overdue {
-        let outage = state.stale.as_ref().map(|_| "the shop cannot be read".to_owned());
-        lines.extend(outage.or(state.obstacle.clone()).map(|reason| ("obstacle", reason)));
+        let outage = state
+            .stale
+            .as_ref()
+            .map(|_| "the shop cannot be read from here".to_owned());
+        lines.extend(state.obstacle.clone().or(outage).map(|reason| ("obstacle", reason)));
     }
     lines
 }
