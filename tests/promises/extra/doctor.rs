@@ -76,7 +76,7 @@ async fn database_problems_are_reported() {
         ("outbox", "1 timeout and 0 events, the oldest for 60 min"),
         ("orders", "1 is pending"),
         ("orders at a gateway", "1 is pending ten minutes after its deadline"),
-        ("refunds", "1 needs attention"),
+        ("payments and refunds", "1 needs attention"),
     ] {
         assert_finding(&found, object, problem);
     }
