@@ -132,7 +132,7 @@ fn assert_texts(item: &AttentionItem) {
     for (word, action) in [
         ("accept ", Accept),
         ("retry", Retry),
-        ("as resolved", Resolve),
+        (" as resolved", Resolve),
         ("check it here", Check),
     ] {
         assert!(!english.contains(word) || item.actions().contains(&action), "{english}");
