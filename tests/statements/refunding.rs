@@ -102,6 +102,8 @@ async fn retrying_one_refund_overrides_only_the_hold_that_stopped_it() {
         ("waiting", None),
         ("entry", None),
     ] {
+        let outdated = Some(time::OffsetDateTime::UNIX_EPOCH);
+        assert_eq!(refunds.retry_as_of(number, outdated).await.unwrap(), None, "{number}");
         assert_eq!(refunds.retry(number).await.unwrap(), expected, "{number}");
     }
 

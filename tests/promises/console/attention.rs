@@ -7,6 +7,7 @@ use serde_json::Value;
 use tests::World;
 
 use super::stage::{OPERATOR, TestConsole, assert_shows, between, follow, hidden_inputs, redirect_path, with_form};
+use crate::helpers::wait_for_lock_waiters;
 
 const OPEN_ENTRIES: &str = "select count(*) from refunds where state = 'needs_person'";
 
@@ -148,6 +149,32 @@ async fn only_a_current_confirmation_decides_about_a_payment() {
     );
     let accepted = "select count(*) from order_log where reason = 'payment 9.50 CNY accepted: ticket 81'";
     assert_eq!(world.query_i64(accepted).await, 1);
+
+    console.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_problem_that_changes_while_its_decision_is_stored_stays_open() {
+    let world = World::new().await;
+    world.add_stock("tea", 1).await;
+    let order = world.create_order("tea", Duration::from_hours(1)).await;
+    insert_entry(&world, order.id.as_str()).await;
+    let console = TestConsole::start_console_only(&world).await;
+    let confirmation = press(&console, &console.first_problem().await, "payment-return", &[]).await;
+    let fields = hidden_fields(&confirmation);
+
+    let lock = world.lock_order(&order.id).await;
+    let revise = async {
+        wait_for_lock_waiters(&world, 1).await;
+        world.execute("update refunds set obstacle = 'other_payment'").await;
+        lock.rollback().await.unwrap();
+    };
+    let (result, ()) = tokio::join!(console.perform("payment-return", &fields), revise);
+
+    assert_shows(&result, &["nothing was done"]);
+    assert_eq!(world.query_i64(OPEN_ENTRIES).await, 1);
+    assert_eq!(world.query_i64("select count(*) from payment_decisions").await, 0);
 
     console.stop().await;
     world.close().await;

@@ -45,9 +45,11 @@ pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
     let record = action_record(request, &refunds, refund_no).await;
 
     let work = async {
+        // A retry overrides the hold that the refund has, which a review may replace at any time.
+        let updated_at = refunds.get(refund_no).await?.map(|refund| refund.times.updated_at);
         require_unchanged(request, &refunds).await?;
         ensure!(
-            refunds.retry(refund_no).await?.is_some(),
+            refunds.retry_as_of(refund_no, updated_at).await?.is_some(),
             ActionError::NotRetryable(refund_no.to_owned())
         );
         Ok(ActionResult::RefundRetried)
@@ -88,7 +90,10 @@ pub(super) async fn decide(request: &ActionRequest) -> Result<ActionId> {
         };
 
         let decisions = &request.console.context.decisions;
-        Ok(match decisions.decide(&decision, WAIT_MAX).await?.state {
+        let id = decisions
+            .submit_if(&decision, require_unchanged(request, &refunds))
+            .await?;
+        Ok(match decisions.finish(id, WAIT_MAX).await?.state {
             DecisionState::Rejected(problem) => return Err(explained(ActionError::EntryChanged, problem)),
             DecisionState::Pending(_) => ActionResult::DecisionPending,
             DecisionState::Unverified(_) => ActionResult::DecisionUnverified,

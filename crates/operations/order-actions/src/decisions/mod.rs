@@ -99,6 +99,22 @@ impl Decisions {
         Ok(stored::insert(connection, request, &number?).await?)
     }
 
+    /// Stores a decision only if `is_current` succeeds afterwards. It must compare the entry with what the operator has
+    /// seen, because the decision waives the finding that the entry has when it is stored.
+    pub async fn submit_if<E: From<ChangeError>>(
+        &self,
+        request: &DecisionRequest,
+        is_current: impl Future<Output = Result<(), E>>,
+    ) -> Result<i64, E> {
+        let mut connection = self.pool.get().await.map_err(ChangeError::from)?;
+        let mut transaction = connection.begin().await.map_err(ChangeError::from)?;
+
+        let id = self.submit(&mut transaction, request).await?;
+        is_current.await?;
+        transaction.commit().await.map_err(ChangeError::from)?;
+        Ok(id)
+    }
+
     /// Tries to apply a stored decision, and otherwise waits for a worker. Both take about `wait` at most.
     #[boxed]
     pub async fn finish(&self, id: i64, wait: Duration) -> Result<Decided, ChangeError> {

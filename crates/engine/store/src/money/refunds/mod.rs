@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use database::{Arguments, Client};
 use support::rejection::Rejection;
+use time::OffsetDateTime;
 
 pub use self::due_refund::DueRefund;
 use self::due_refund::due_refund;
@@ -150,9 +151,18 @@ impl Refunds {
     /// Returns a refund that needs an operator to the workers, which request it under the same number. Returns `None`
     /// if there is no such refund.
     pub async fn retry(&self, refund_no: &str) -> Result<Option<Retry>, StoreError> {
+        self.retry_as_of(refund_no, None).await
+    }
+
+    /// As [`Self::retry`], but returns `None` if the refund has changed since it had this time of its last update.
+    pub async fn retry_as_of(
+        &self,
+        refund_no: &str,
+        updated_at: Option<OffsetDateTime>,
+    ) -> Result<Option<Retry>, StoreError> {
         let rows = self
             .client
-            .query(include_str!("retry_refund.sql"), &[&refund_no])
+            .query(include_str!("retry_refund.sql"), &[&refund_no, &updated_at])
             .await?;
         let Some(row) = rows.first() else { return Ok(None) };
 

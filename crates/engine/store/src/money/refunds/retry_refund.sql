@@ -1,6 +1,7 @@
 -- Retries one refund that needs an operator, and returns the hold that this overrides, if any.
 --
 -- $1: refund number.
+-- $2: time of its last update, or null for any.
 --
 -- A failed refund may get an obstacle from a later review. The operator may only know of the failure, so that obstacle
 -- is not overridden.
@@ -11,6 +12,7 @@ with refund as materialized (
                 then obstacle end as hold
     from refunds
     where refund_no = $1 and (state = 'needs_person') is true and kind = 'refund'
+      and updated_at = coalesce($2::timestamptz, updated_at)
     for update
 )
 
