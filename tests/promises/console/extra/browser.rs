@@ -249,13 +249,15 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
         world.vhost
     );
 
-    let before = world.query_i64(&commits).await;
+    let (before, started) = (world.query_i64(&commits).await, std::time::Instant::now());
     browse(&console, OPERATOR, &["tabs"], &[]).await;
     let cost = world.query_i64(&commits).await - before;
+    let seconds = started.elapsed().as_secs().cast_signed();
 
-    println!("transactions while sixty tabs refreshed: {cost}");
-    // The tabs refresh 300 times in ten seconds. Without sharing, each refresh would cost about ten statements.
-    assert!(cost < 1_500, "{cost} transactions");
+    // Shared results are renewed by the clock, and a busy machine needs minutes to open the tabs. Without sharing, each
+    // of up to 30 refreshes per second would cost about ten statements.
+    println!("transactions while sixty tabs refreshed: {cost} in {seconds} s");
+    assert!(cost < 1_500.max(40 * seconds), "{cost} transactions in {seconds} s");
 
     console.stop().await;
     world.close().await;

@@ -37,10 +37,11 @@ select k.gateway, k.trade_no, nullif(k.transaction_id, '') as transaction_id, k.
            as is_joint
 from (select distinct on (trade_no, gateway, transaction_id) * from known
       order by trade_no, gateway, transaction_id, source) k
-cross join lateral (select exists (select from refunds r
-                                   where r.trade_no = k.trade_no and split_part(r.gateway, '@', 1) = k.gateway
-                                     and overdue_transaction_key(r.transaction_id) = k.transaction_id
-                                     and r.went_back) as went_back) outside
+-- The offset keeps the planner from scanning all refunds for the few that have gone back.
+cross join lateral (select coalesce(bool_or(r.went_back), false) as went_back
+                    from (select * from refunds where trade_no = k.trade_no collate "C" offset 0) r
+                    where split_part(r.gateway, '@', 1) = k.gateway
+                      and overdue_transaction_key(r.transaction_id) = k.transaction_id) outside
 left join overdue_payment_outcome(k.trade_no, k.gateway, k.transaction_id, '1 minute') current on true
 where current.outcome is distinct from 'duplicate'
 order by coalesce(k.paid_at, k.known_at), k.known_at, k.trade_no
