@@ -68,7 +68,10 @@ pub(super) async fn insert_large_data_set(world: &World) {
          from generate_series(1, {other_rows}) n;
 
          insert into payments (order_id, gateway, trade_no)
-         select 'o-' || 2 * n, 'wechat', 'o-' || 2 * n from generate_series(1, {other_rows}) n"
+         select 'o-' || 2 * n, 'wechat', 'o-' || 2 * n from generate_series(1, {other_rows}) n;
+
+         -- Their early queries would become due during the test.
+         update payments set ask_at = now() + interval '1 day', early_at = null"
     );
     world.execute(&insert).await;
 
