@@ -12,6 +12,7 @@ use crate::api::{Server, TOKEN};
 use crate::closing::publish_due;
 use crate::commands::{assert_fails_with, assert_success, stdout_of};
 use crate::gateway_messages::{deliver_notification, start_gateway_worker, transaction_id};
+use crate::helpers::while_locked;
 use crate::money::{
     count_refunds_in_state, gateway_trade_state, start_with_simulator, wait_for_one_refund, wait_for_trade_state,
     world_with_simulator,
@@ -48,8 +49,8 @@ async fn an_underpayment_is_accepted_or_refunded_on_the_command_line() {
     let output = world.run_cli(&["order", "pay", accepted.id.as_str()]).await;
     assert_fails_with(&output, 1, "will close unless it has a payment");
 
-    // Accept the first payment. The decision is logged, and cannot be repeated.
-    let output = decide(&world, "accept-payment", &accepted).await;
+    // Accept the first payment. The decision waits for a lock, is logged, and cannot be repeated.
+    let output = while_locked(&world, &accepted.id, decide(&world, "accept-payment", &accepted)).await;
     assert_success(&output);
     assert_eq!(stdout_of(&output), format!("order {} is paid\n", accepted.id));
     let output = decide(&world, "accept-payment", &accepted).await;

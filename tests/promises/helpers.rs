@@ -1,6 +1,7 @@
 //! Shorthands for counting rows, running commands and publishing messages.
 
 use lapin::BasicProperties;
+use order::OrderId;
 use tests::{AmqpClient, World, eventually};
 
 /// Exit code for a failed check or a rejected request.
@@ -27,6 +28,22 @@ pub(crate) async fn wait_for_rows(world: &World, rows: &str, expected: i64) {
 pub(crate) async fn wait_for_lock_waiters(world: &World, expected: i64) {
     let description = format!("{expected} statements wait for a lock");
     eventually(&description, async || world.lock_waiter_count().await == expected).await;
+}
+
+/// Runs `action` while another transaction holds the order for longer than the lock timeouts of workers and the API.
+pub(crate) async fn while_locked<T>(world: &World, id: &OrderId, action: impl Future<Output = T>) -> T {
+    let long_waits = "pg_stat_activity where datname = current_database() and wait_event_type = 'Lock'
+                      and query_start < clock_timestamp() - interval '400 ms'";
+    let lock = world.lock_order(id).await;
+    let mut action = Box::pin(action);
+
+    tokio::select! {
+        _ = &mut action => panic!("the action did not wait for the lock"),
+        () = wait_for_rows(world, long_waits, 1) => {}
+    }
+
+    lock.rollback().await.unwrap();
+    action.await
 }
 
 /// Runs `overdue`, asserts that it succeeds, and returns its standard output.

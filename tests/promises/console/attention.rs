@@ -7,7 +7,7 @@ use serde_json::Value;
 use tests::World;
 
 use super::stage::{OPERATOR, TestConsole, assert_shows, between, follow, hidden_inputs, redirect_path, with_form};
-use crate::helpers::wait_for_lock_waiters;
+use crate::helpers::{wait_for_lock_waiters, while_locked};
 
 const OPEN_ENTRIES: &str = "select count(*) from refunds where state = 'needs_person'";
 
@@ -161,22 +161,63 @@ async fn a_problem_that_changes_while_its_decision_is_stored_stays_open() {
     let order = world.create_order("tea", Duration::from_hours(1)).await;
     insert_entry(&world, order.id.as_str()).await;
     let console = TestConsole::start_console_only(&world).await;
-    let confirmation = press(&console, &console.first_problem().await, "payment-return", &[]).await;
-    let fields = hidden_fields(&confirmation);
 
-    let lock = world.lock_order(&order.id).await;
-    let revise = async {
-        wait_for_lock_waiters(&world, 1).await;
-        world.execute("update refunds set obstacle = 'other_payment'").await;
-        lock.rollback().await.unwrap();
-    };
-    let (result, ()) = tokio::join!(console.perform("payment-return", &fields), revise);
+    for action in ["payment-return"] {
+        world.execute("update refunds set obstacle = null").await;
+        let confirmation = press(&console, &console.first_problem().await, action, &[]).await;
+        let fields = hidden_fields(&confirmation);
 
-    assert_shows(&result, &["nothing was done"]);
-    assert_eq!(world.query_i64(OPEN_ENTRIES).await, 1);
-    assert_eq!(world.query_i64("select count(*) from payment_decisions").await, 0);
+        // The console still reads the old reason until the review commits.
+        let mut review = world.lock_order(&order.id).await;
+        let revise = sqlx::query("select overdue_revise_entry('entry-*', 'other_payment', null)");
+        revise.execute(&mut *review).await.unwrap();
+        let commit = async {
+            wait_for_lock_waiters(&world, 1).await;
+            review.commit().await.unwrap();
+        };
+        let (result, ()) = tokio::join!(console.perform(action, &fields), commit);
+
+        assert_shows(&result, &["nothing was done"]);
+        assert_eq!(world.query_i64(OPEN_ENTRIES).await, 1, "{action}");
+        assert_eq!(world.query_i64("select count(*) from payment_decisions").await, 0);
+    }
 
     console.stop().await;
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn actions_wait_for_an_order_that_is_briefly_locked() {
+    let world = World::new().await;
+    world.add_stock("tea", 4).await;
+
+    // With the role `api`, the console shares parts of that role.
+    for roles in ["console", "console,api"] {
+        let console = TestConsole::start_with(&world, &["run", "--only", roles], &[]).await;
+        let unpaid = world.create_order("tea", Duration::from_hours(1)).await.id;
+        let underpaid = world.create_order("tea", Duration::from_hours(1)).await.id;
+        world.execute("delete from refunds").await;
+        insert_entry(&world, underpaid.as_str()).await;
+
+        for (action, id) in [
+            ("order-extend", &unpaid),
+            ("order-close", &unpaid),
+            ("payment-accept", &underpaid),
+        ] {
+            let form = [
+                ("order", id.as_str()),
+                ("minutes", "5"),
+                ("refund_no", "entry-*"),
+                ("note", "ticket 81"),
+            ];
+            let result = while_locked(&world, id, console.perform(action, &form)).await;
+            assert_shows(&result, &["<strong>done"]);
+        }
+
+        assert_eq!(world.status(&underpaid).await, "paid");
+        console.stop().await;
+    }
+
     world.close().await;
 }
 

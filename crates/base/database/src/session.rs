@@ -12,7 +12,7 @@ pub enum Purpose {
     /// Creating and changing single orders, and queries over whole tables.
     Shop,
     /// Creating and changing orders for HTTP clients. A statement waits only briefly for a lock, so that a locked order
-    /// does not occupy a connection; the request is retried instead.
+    /// does not occupy a connection. The caller must retry, because a worker can hold an order for longer.
     Clients,
     /// Reading orders from a read replica.
     Replica,

@@ -88,7 +88,7 @@ impl DecideArgs {
     async fn connect(&self) -> Result<(Decisions, OrderId), Failure> {
         let database = &self.orders.database;
         let mut connection = servers::migrated_database(database).await?;
-        let pool = servers::pool(database, 1, Purpose::Clients)?;
+        let pool = servers::pool(database, 1, Purpose::Shop)?;
         let client = servers::client(database, 1, Purpose::Settle)?;
 
         // A payment without an order is stored under its trade number.

@@ -53,14 +53,17 @@ pub(super) fn pages(
     let scope = Scope::of(settings, context.lane_settings, &context.http.management);
     let client = servers::client(&database, CONNECTIONS, Purpose::Shop)?;
     let deadlines = Deadlines {
-        pool: servers::pool(&database, CONNECTIONS, Purpose::Clients)?,
+        pool: servers::pool(&database, CONNECTIONS, Purpose::Shop)?,
         helpdesk: context.orders.helpdesk(&client),
         mode: context.mode(),
         checker: orders.map(|orders| orders.checker.clone()),
     };
 
     let decisions = match orders {
-        Some(orders) => orders.decisions.clone(),
+        Some(orders) => Decisions {
+            pool: deadlines.pool.clone(),
+            ..orders.decisions.clone()
+        },
         None => Decisions::for_workers(deadlines.pool.clone(), client.clone(), context.orders.shop().is_some()),
     };
 
