@@ -162,7 +162,7 @@ async fn a_problem_that_changes_while_its_decision_is_stored_stays_open() {
     insert_entry(&world, order.id.as_str()).await;
     let console = TestConsole::start_console_only(&world).await;
 
-    for action in ["payment-return"] {
+    for action in ["payment-return", "refund-resolve"] {
         world.execute("update refunds set obstacle = null").await;
         let confirmation = press(&console, &console.first_problem().await, action, &[]).await;
         let fields = hidden_fields(&confirmation);

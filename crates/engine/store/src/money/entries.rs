@@ -2,6 +2,7 @@
 //! how they change while they wait. The crate `shop` has the decisions to accept or return a payment.
 
 use database::{Arguments, Client};
+use time::OffsetDateTime;
 
 use crate::StoreError;
 use crate::money::OperatorReason;
@@ -40,8 +41,20 @@ impl Entries {
 
     /// Ends an entry that an operator has settled outside Overdue. Returns false if no such entry is open.
     pub async fn resolve(&self, number: &str, note: &str) -> Result<bool, StoreError> {
+        self.resolve_as_of(number, note, None).await
+    }
+
+    /// As [`Self::resolve`], but returns false if the entry has changed since it was open with this time of its last
+    /// update.
+    pub async fn resolve_as_of(
+        &self,
+        number: &str,
+        note: &str,
+        updated_at: Option<OffsetDateTime>,
+    ) -> Result<bool, StoreError> {
+        let revision = updated_at.map(|at| at.to_string());
         let end = "overdue_end_entry(refund_no, 'resolved', 'resolved by hand: ' || $3)";
-        self.call_if_unchanged(number, None, end, &[&note]).await
+        self.call_if_unchanged(number, revision.as_deref(), end, &[&note]).await
     }
 
     /// Applies the result of a review to the row with this number. Returns false if it does not have this revision.

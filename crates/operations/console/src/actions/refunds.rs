@@ -7,8 +7,10 @@ use helpdesk::{Action, ActionError, ActionResult, OpenProblems};
 use order::OrderId;
 use order_actions::{DecisionKind, DecisionRequest, DecisionState};
 use shop::PaymentDecision;
-use store::money::Refunds;
+use store::StoreError;
+use store::money::{RecordStatus, Refunds};
 use store::monitoring::NewAction;
+use time::OffsetDateTime;
 
 use super::action_request::{ActionId, ActionRequest};
 use super::decision::{current_offer, required_note, signed_note};
@@ -28,9 +30,9 @@ pub(super) async fn resolve(request: &ActionRequest) -> Result<ActionId> {
     let record = action_record(request, &refunds, refund_no).await;
 
     let work = async {
-        require_unchanged(request, &refunds).await?;
+        let resolve = async |updated_at| refunds.entries().resolve_as_of(refund_no, &note, updated_at).await;
         ensure!(
-            refunds.entries().resolve(refund_no, &note).await?,
+            change_as_shown(request, &refunds, resolve).await?,
             ActionError::NoWaitingEntry(refund_no.to_owned())
         );
         Ok(ActionResult::Resolved)
@@ -45,11 +47,9 @@ pub(super) async fn retry(request: &ActionRequest) -> Result<ActionId> {
     let record = action_record(request, &refunds, refund_no).await;
 
     let work = async {
-        // A retry overrides the hold that the refund has, which a review may replace at any time.
-        let updated_at = refunds.get(refund_no).await?.map(|refund| refund.times.updated_at);
-        require_unchanged(request, &refunds).await?;
+        let retry = async |updated_at| Ok(refunds.retry_as_of(refund_no, updated_at).await?.is_some());
         ensure!(
-            refunds.retry_as_of(refund_no, updated_at).await?.is_some(),
+            change_as_shown(request, &refunds, retry).await?,
             ActionError::NotRetryable(refund_no.to_owned())
         );
         Ok(ActionResult::RefundRetried)
@@ -137,6 +137,29 @@ pub(super) async fn check(request: &ActionRequest) -> Result<ActionResult> {
         tokio::time::sleep(CHECK_POLL_INTERVAL).await;
     }
     Ok(ActionResult::EntryEnded)
+}
+
+/// Changes an open entry only as the operator has seen it, although a review may revise it at any time. `change` must
+/// return false unless the entry still has the given time of its last update.
+async fn change_as_shown(
+    request: &ActionRequest,
+    refunds: &Refunds,
+    change: impl AsyncFnOnce(Option<OffsetDateTime>) -> Result<bool, StoreError>,
+) -> Result<bool> {
+    let last_update = async || -> Result<_> {
+        let entry = refunds.get(request.field("refund_no")).await?;
+        let open = entry.filter(|entry| entry.status == RecordStatus::NeedsOperator);
+        Ok(open.map(|entry| entry.times.updated_at))
+    };
+
+    let updated_at = last_update().await?;
+    require_unchanged(request, refunds).await?;
+    if updated_at.is_some() && change(updated_at).await? {
+        return Ok(true);
+    }
+
+    ensure!(last_update().await? == updated_at, ActionError::EntryChanged);
+    Ok(false)
 }
 
 /// Fails if the entry differs from what the operator has seen. Pages send its `revision`; scripts may send its `cause`.
