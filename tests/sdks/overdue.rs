@@ -96,11 +96,8 @@ impl Overdue {
             request = request.header(name, value.as_str().unwrap());
         }
 
-        let response = request
-            .body(notification["body"].as_str().unwrap().to_owned())
-            .send()
-            .await
-            .unwrap();
+        let body = notification["body"].as_str().unwrap().to_owned();
+        let response = tests::http::deliver(request.body(body)).await;
         json!({ "status": response.status().as_u16(), "body": response.text().await.unwrap() })
     }
 

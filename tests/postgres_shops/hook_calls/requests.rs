@@ -94,10 +94,7 @@ async fn the_payer_reaches_the_hook_from_a_query_a_notification_or_an_acceptance
     let (headers, body) = gateway.alipay_notification("trade_3");
     let url = format!("{}/payments/alipay/notify", process.http_base().await);
     let notify = tests::http::client().post(url).headers(headers).body(body);
-    eventually("the notification is accepted", async || {
-        notify.try_clone().unwrap().send().await.unwrap().status() == 200
-    })
-    .await;
+    assert_eq!(tests::http::deliver(notify).await.status(), 200);
 
     place_paid(&shop, &gateway, 4, 1000, r#"{"due": 1}"#).await;
     shop.wait_for_row("refunds where cause = 'wrong_amount'").await;

@@ -39,10 +39,7 @@ async fn order_history_shows_operator_close_late_payment_and_refund() {
         .post(format!("{}/payments/wechat/notify", console.base))
         .headers(headers)
         .body(body);
-    eventually("the notification is accepted", async || {
-        notify.try_clone().unwrap().send().await.unwrap().status().is_success()
-    })
-    .await;
+    assert!(tests::http::deliver(notify).await.status().is_success());
     let refunded = "select count(*) from refunds where state = 'succeeded'";
     eventually("the refund succeeds", async || world.query_i64(refunded).await == 1).await;
 

@@ -152,14 +152,8 @@ async fn notification_routes_accept_only_signed_notifications() {
     let (headers, body) = simulator.notification(order.id.as_str());
     let send = async |body: Vec<u8>| {
         let request = server.client.post(format!("{}/payments/wechat/notify", server.base));
-        request
-            .headers(headers.clone())
-            .body(body)
-            .send()
-            .await
-            .unwrap()
-            .status()
-            .as_u16()
+        let response = tests::http::deliver(request.headers(headers.clone()).body(body)).await;
+        response.status().as_u16()
     };
 
     let mut forged = body.clone();
@@ -185,7 +179,7 @@ async fn notification_routes_accept_only_signed_notifications() {
         .post(format!("{}/payments/alipay/notify", server.base))
         .headers(headers)
         .body(body);
-    let response = request.send().await.unwrap();
+    let response = tests::http::deliver(request).await;
     assert_eq!(response.status(), 200);
     assert_eq!(response.text().await.unwrap(), "success");
 

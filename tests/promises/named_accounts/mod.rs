@@ -146,5 +146,5 @@ async fn notify(process: &Process, gateway: &str, (headers, body): (HeaderMap, V
     let url = format!("{}/payments/{gateway}/notify", process.http_base().await);
     let request = tests::http::client().post(url).headers(headers).body(body);
 
-    request.send().await.unwrap().status()
+    tests::http::deliver(request).await.status()
 }

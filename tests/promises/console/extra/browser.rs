@@ -110,7 +110,7 @@ pub(super) async fn start_with_sample_data(world: &World) -> (TestConsole, Simul
         .post(format!("{}/payments/wechat/notify", console.base))
         .headers(headers)
         .body(body);
-    assert!(notify.send().await.unwrap().status().is_success());
+    assert!(tests::http::deliver(notify).await.status().is_success());
 
     // A pending order with a timer.
     let pending = shop::NewOrder {
