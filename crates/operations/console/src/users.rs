@@ -11,17 +11,17 @@ use governor::{DefaultKeyedRateLimiter, Quota, RateLimiter};
 use parking_lot::Mutex;
 use sha2::{Digest, Sha256};
 use support::text;
-use tokio::sync::Semaphore;
+use tokio::sync::{OnceCell, Semaphore};
 
 use crate::users_file::{self, InvalidUsers, NAME_BYTES_MAX, Password, Role, User};
 
 /// `Users` has the users from `OVERDUE_CONSOLE_USERS_FILE` (parsed by `users_file.rs`), and checks their passwords.
 pub struct Users {
     by_name: BTreeMap<String, User>,
-    /// Results of earlier logins by fingerprint of the credentials: the user's name, or `None` if the password was
-    /// wrong. They are cached because browsers send the password with every request, and Argon2 is slow on purpose.
-    /// Failures are cached too, so that an open page that keeps sending an old password does not use up `attempts`.
-    logins: Mutex<HashMap<[u8; 32], Option<String>>>,
+    /// Logins by fingerprint of the credentials. They are cached because browsers send the password with every request,
+    /// and Argon2 is slow on purpose. Failures are cached too, so that an open page that keeps sending an old password
+    /// does not use up `attempts`.
+    logins: Mutex<HashMap<[u8; 32], Login>>,
     /// Secret of this process that makes the fingerprints useless outside it.
     pepper: [u8; 32],
     /// Limits how many passwords are hashed concurrently, so that logins leave CPU time for closing orders.
@@ -32,6 +32,9 @@ pub struct Users {
     /// Path of the file.
     source: Option<PathBuf>,
 }
+
+/// Check of a name and a password, which simultaneous requests share. Its result is true if they are right.
+type Login = Arc<OnceCell<bool>>;
 
 /// Error of a login after too many different passwords for the same name from the same address.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -103,10 +106,18 @@ impl Users {
         password: &str,
         from: Option<IpAddr>,
     ) -> Result<Option<Role>, TooManyAttempts> {
+        let login = self.login_for(name, password, from)?;
+        let is_valid = login.get_or_init(|| self.is_password_of(name, password)).await;
+
+        Ok(is_valid.then(|| self.role_of(name)))
+    }
+
+    /// Returns the check of these credentials, which may still be running. Only a new one counts as an attempt.
+    fn login_for(&self, name: &str, password: &str, from: Option<IpAddr>) -> Result<Login, TooManyAttempts> {
         let credentials = self.fingerprint(name, password);
-        let cached = self.logins.lock().get(&credentials).cloned();
-        if let Some(user) = cached {
-            return Ok(user.map(|name| self.role_of(&name)));
+        let mut logins = self.logins.lock();
+        if let Some(login) = logins.get(&credentials) {
+            return Ok(Arc::clone(login));
         }
 
         self.attempts.retain_recent();
@@ -115,15 +126,10 @@ impl Users {
             .check_key(&(from, limited_name))
             .map_err(|_| TooManyAttempts)?;
 
-        let user = self.is_password_of(name, password).await.then(|| name.to_owned());
-        let role = user.as_deref().map(|name| self.role_of(name));
-
-        let mut logins = self.logins.lock();
         if logins.len() >= LOGINS_MAX {
             logins.clear();
         }
-        logins.insert(credentials, user);
-        Ok(role)
+        Ok(Arc::clone(logins.entry(credentials).or_default()))
     }
 
     async fn is_password_of(&self, name: &str, password: &str) -> bool {
@@ -154,7 +160,12 @@ impl Users {
 
     fn fingerprint(&self, name: &str, password: &str) -> [u8; 32] {
         let mut hash = Sha256::new();
-        for part in [&self.pepper[..], name.as_bytes(), b"\0", password.as_bytes()] {
+        for part in [
+            &self.pepper[..],
+            &name.len().to_be_bytes(),
+            name.as_bytes(),
+            password.as_bytes(),
+        ] {
             hash.update(part);
         }
         hash.finalize().into()
