@@ -10,7 +10,6 @@ use tests::{World, env, repository, simulator};
 use tokio::process::Command;
 use tokio::time::timeout;
 
-use super::size::insert_large_data_set;
 use crate::console::attention::MANY_PROBLEMS;
 use crate::console::stage::{OPERATOR, TestConsole, User, VIEWER, park_messages};
 
@@ -234,30 +233,6 @@ async fn assert_buttons_work(user: User, host: &str, environment: &[(&str, &str)
         ("CONSOLE_URL", console.base.replace("127.0.0.1", host)),
     ];
     browse(&console, user, &["plain"], &variables).await;
-
-    console.stop().await;
-    world.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn sixty_tabs_cost_the_database_no_more_than_one() {
-    let world = World::new().await;
-    insert_large_data_set(&world).await;
-    let console = TestConsole::start_console_only(&world).await;
-    let commits = format!(
-        "select xact_commit from pg_stat_database where datname = '{}'",
-        world.vhost
-    );
-
-    let (before, started) = (world.query_i64(&commits).await, std::time::Instant::now());
-    browse(&console, OPERATOR, &["tabs"], &[]).await;
-    let cost = world.query_i64(&commits).await - before;
-    let seconds = started.elapsed().as_secs().cast_signed();
-
-    // Shared results are renewed by the clock, and a busy machine needs minutes to open the tabs. Without sharing, each
-    // of up to 30 refreshes per second would cost about ten statements.
-    println!("transactions while sixty tabs refreshed: {cost} in {seconds} s");
-    assert!(cost < 1_500.max(40 * seconds), "{cost} transactions in {seconds} s");
 
     console.stop().await;
     world.close().await;

@@ -5,3 +5,4 @@ mod jobs;
 mod sample_shop;
 mod screenshots;
 mod size;
+mod tabs;
