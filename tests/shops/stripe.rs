@@ -94,8 +94,13 @@ async fn an_event_that_arrives_before_the_shop_records_the_payment_needs_no_rede
 
     let (headers, body) = simulator.stripe_notification("pi_1");
     let url = format!("{}/payments/stripe/notify", process.http_base().await);
-    let notify = tests::http::client().post(url).headers(headers).body(body);
-    assert!(tests::http::deliver(notify).await.status().is_success());
+    tests::http::client()
+        .post(url)
+        .headers(headers)
+        .body(body)
+        .send()
+        .await
+        .unwrap();
     wait_for_rows(&world, 1, "received_payments where reason = 'missed_by_shop'").await;
 
     shop.execute("update orders set status = 1").await;
