@@ -3,12 +3,12 @@
 use std::time::Instant;
 
 use futures_util::future::join_all;
-use tests::{World, eventually};
+use tests::World;
 
 use super::browser::browse;
 use super::size::insert_large_data_set;
 use crate::console::stage::{OPERATOR, TestConsole};
-use crate::helpers::count_rows;
+use crate::helpers::wait_for_rows;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sixty_tabs_of_one_browser_refresh_themselves() {
@@ -42,7 +42,7 @@ async fn sixty_tabs_cost_the_database_no_more_than_one() {
 
     // A session has reported all its transactions when it ends.
     let sessions = "pg_stat_activity where datname = current_database() and application_name = 'overdue'";
-    eventually("the sessions end", async || count_rows(&world, sessions).await == 0).await;
+    wait_for_rows(&world, sessions, 0).await;
     let cost = world.query_i64(commits).await - before;
 
     // Shared results expire by the clock, so their cost grows with the time and not with the requests.
