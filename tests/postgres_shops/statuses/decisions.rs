@@ -36,19 +36,27 @@ async fn a_worker_checks_the_decisions_of_a_process_without_settings() {
     }
     stage.wait_for_row("(select from refunds offset 2) all_entries").await;
 
-    // No review may notice these changes first.
-    stage
-        .world
-        .execute("update refunds set next_attempt_at = now() + interval '1 hour'")
-        .await;
-    stage.ledger().refund_manually("pi_2");
+    // The gateway hides the refund until the decision is stored. Otherwise, any query could update the entry first.
     for call in 1..100 {
-        stage.ledger().plan("pi_3", Call::Query(call), InjectedFault::StaleRead);
+        for trade_no in ["pi_2", "pi_3"] {
+            stage
+                .ledger()
+                .plan(trade_no, Call::Query(call), InjectedFault::StaleRead);
+        }
     }
-    let (returned, refunded, pending) = tokio::join!(
+    stage.ledger().refund_manually("pi_2");
+    let reveal_refund = async {
+        stage.wait_for_row("payment_decisions where order_id = '2'").await;
+        stage.ledger().clear_plan("pi_2");
+        let skip_pause = "update payment_decisions set due_at = now() where order_id = '2' and state = 'pending'";
+        stage.world.execute(skip_pause).await;
+    };
+
+    let (returned, refunded, pending, ()) = tokio::join!(
         decide_without_settings(&stage, "return-payment", "1"),
         decide_without_settings(&stage, "accept-payment", "2"),
         decide_without_settings(&stage, "return-payment", "3"),
+        reveal_refund,
     );
 
     assert!(
