@@ -219,9 +219,11 @@ async fn a_refunded_payment_cannot_be_accepted_or_refunded_again() {
     publish_due(&world, &refunded_order.id).await;
     wait_for_one_refund(&world, &refunded_order.id, "needs_person").await;
 
+    // The order still needs attention, so the message must not deny that.
+    let message = format!("no payment of order {} needs a decision", refunded_order.id);
     for action in ["accept-payment", "return-payment"] {
         let output = decide(&world, action, &refunded_order).await;
-        assert_fails_with(&output, 1, "no payment of order");
+        assert_fails_with(&output, 1, &message);
     }
 
     worker.stop().await;

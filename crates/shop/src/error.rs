@@ -121,7 +121,7 @@ pub enum OrderError {
     #[error("{0}")]
     BadCurrency(String),
     /// No payment of the order needs a decision.
-    #[error("no payment of order {0} needs attention")]
+    #[error("no payment of order {0} needs a decision")]
     NoWaitingPayment(OrderId),
     /// Several payments of the order need a decision.
     #[error("several payments of order {id} need attention; name one of them: {}", payments.join(", "))]

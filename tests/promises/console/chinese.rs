@@ -123,7 +123,7 @@ async fn pages_and_results_of_actions_are_chinese() {
     let english = console.page(newest).await + &console.page(oldest).await;
     for result in [
         "done on your decision alone",
-        "this payment does not need attention",
+        "this payment does not need a decision",
         "requires the role act",
         "an older result",
     ] {

@@ -186,7 +186,7 @@ texts! {
         ActionError::NotRetryable(number) =>
             "no refund {number} needs attention and can be retried",
             "{number} 不是可以重试的退款";
-        ActionError::NoWaitingPayment => "this payment does not need attention", "这笔付款目前无需处理";
+        ActionError::NoWaitingPayment => "this payment does not need a decision", "这笔付款目前无需处理";
         ActionError::EntryChanged =>
             "the situation has changed, so nothing was done; read the new advice, and decide again",
             "情况已有变化，本次未做任何更改，请阅读新的处理建议后再决定";
