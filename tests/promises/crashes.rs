@@ -167,10 +167,11 @@ async fn a_second_signal_exits_immediately_and_loses_nothing() {
     process.terminate().await;
     process.wait_for_log("stopping: the roles finish").await;
     // Signals in quick succession count as one, so repeat the second until the process logs it.
-    while !process.log_text().contains("second signal: exiting immediately") {
+    eventually("the second signal is logged", async || {
         process.terminate().await;
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        process.log_text().contains("second signal: exiting immediately")
+    })
+    .await;
     assert_eq!(process.wait_for_exit().await.code(), Some(EXIT_SIGTERM));
 
     gate.open().await;

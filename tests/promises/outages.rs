@@ -125,9 +125,6 @@ async fn a_subscription_that_ends_during_a_batch_is_renewed() {
     declare_topology(&world).await;
     gate.open().await;
 
-    // A blocked order is retried through a lane, and is parked if it returns while the queue is missing.
-    // Publishing it again covers that case.
-    amqp.publish_due(in_progress.id.as_str().as_bytes()).await;
     world.wait_for_status(&in_progress.id, "closed").await;
     assert_worker_closes_an_order(&world, &amqp).await;
 

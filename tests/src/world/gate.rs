@@ -17,14 +17,18 @@ pub struct Gate {
 
 impl World {
     /// Makes every `event` (such as `insert on order_log`) wait until the gate is opened, regardless of
-    /// `lock_timeout`.
+    /// `lock_timeout` and `statement_timeout`. The latter is half a second for a close, and fires once per statement.
     pub async fn block_at(&self, event: &str) -> Gate {
         let gate = self.closed_gate().await;
 
         self.execute(&format!(
             "create function pass_gate() returns trigger language plpgsql set lock_timeout = 0 as $$
              begin
-                 perform pg_advisory_xact_lock_shared({LOCK_ID});
+                 begin
+                     perform pg_advisory_xact_lock_shared({LOCK_ID});
+                 exception when query_canceled then
+                     perform pg_advisory_xact_lock_shared({LOCK_ID});
+                 end;
                  return case when tg_op = 'DELETE' then old else new end;
              end $$;
              create trigger gate before {event} for each row execute function pass_gate()"
