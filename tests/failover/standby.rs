@@ -227,13 +227,11 @@ impl Pair {
             .await
             .expect("a position");
         let has_caught_up = format!("select pg_last_wal_replay_lsn() >= '{position}'");
-        while !sqlx::query_scalar::<_, bool>(AssertSqlSafe(has_caught_up.as_str()))
-            .fetch_one(&mut standby)
-            .await
-            .expect("a response")
-        {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        eventually("the standby has caught up", async || {
+            let query = sqlx::query_scalar(AssertSqlSafe(has_caught_up.as_str()));
+            query.fetch_one(&mut standby).await.expect("a response")
+        })
+        .await;
 
         execute(&self.standby_url, "alter system set primary_conninfo = ''").await;
         execute(&self.standby_url, "select pg_reload_conf()").await;
