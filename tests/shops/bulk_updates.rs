@@ -3,8 +3,9 @@
 use store::orders::{ClosedOrder, Reply};
 use tests::World;
 
+use crate::locks::commit_during_close;
 use crate::shop::Shop;
-use crate::support::orders::{assert_rejected, load_for_close, settle};
+use crate::support::orders::{assert_rejected, id, load_for_close, settle};
 
 /// A due order with a single line.
 struct Order {
@@ -135,19 +136,16 @@ async fn a_bulk_update_holds_no_locks_while_it_waits_for_a_customer() {
     let world = World::without_broker().await;
     let orders = [1, 2].map(|sku| Order { sku, quantity: 1 });
     let shop = open_mall(&world, &orders).await;
-    let mut customer = shop
+    let customer = shop
         .lock_rows("select id from pms_sku_stock where id = 2 for update")
         .await;
 
     // The customer also needs SKU 1, which would deadlock if the waiting close had it locked.
-    tokio::join!(close_all(&world, &shop), async {
-        shop.wait_for_lock_waiter().await;
-        let reserve = "update pms_sku_stock set lock_stock = lock_stock + 5 where id = 1; commit";
-        sqlx::raw_sql(reserve).execute(&mut customer).await.unwrap();
-    });
+    let reserve = "update pms_sku_stock set lock_stock = lock_stock + 5 where id = 1";
+    let ids = shop.query_column("select id from oms_order").await;
+    let ids = Vec::from_iter(ids.iter().map(|text| id(text)));
+    commit_during_close(&shop, (customer, reserve), (&shop.url(), &ids)).await;
 
-    // On a slow machine, the first close may have timed out.
-    close_all(&world, &shop).await;
     assert_eq!(reserved_per_sku(&shop).await, ["13", "8", "9", "9"]);
     world.close().await;
 }

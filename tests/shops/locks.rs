@@ -1,14 +1,42 @@
 //! Closes that need rows which other transactions have locked.
 
+use std::cell::Cell;
+
 use connector::Closed;
 use order::OrderId;
-use sqlx::Connection as _;
+use sqlx::{AssertSqlSafe, MySqlConnection};
 use store::orders::{ItemReply, OrderStore};
 use tests::{World, eventually};
 
 use crate::shop::Shop;
 use crate::support::mall;
-use crate::support::orders::{actor, assert_done, close, id, load_for_close, reply_of, settle};
+use crate::support::orders::{actor, assert_done, close, id, load_for_close, reply_of, settle, try_close};
+
+/// Lets a customer run `statements` and commit while a close of `orders` at `url` waits for the customer's locks, and
+/// asserts that they do not deadlock.
+pub(crate) async fn commit_during_close(
+    shop: &Shop,
+    (mut customer, statements): (MySqlConnection, &str),
+    (url, orders): (&str, &[OrderId]),
+) {
+    // A close waits only one second for a lock, so it is repeated until one has started after the commit.
+    let has_committed = Cell::new(false);
+    let closing = eventually("the orders close", async || {
+        let is_last = has_committed.get();
+        let result = try_close(&shop.connector_at(url), orders).await;
+        is_last && result.is_ok()
+    });
+
+    tokio::join!(closing, async {
+        shop.wait_for_lock_waiter().await;
+        let commit = sqlx::raw_sql(AssertSqlSafe(format!("{statements}; commit")));
+        commit.execute(&mut customer).await.unwrap();
+        has_committed.set(true);
+    });
+
+    let deadlocks = "select count from information_schema.innodb_metrics where name = 'lock_deadlocks'";
+    assert_eq!(shop.query_column(deadlocks).await, ["0"], "deadlocks");
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_locked_row_delays_only_the_orders_that_need_it() {
@@ -53,25 +81,18 @@ async fn assert_only_order_101_waits(shop: &Shop, store: &dyn OrderStore, lock_q
 async fn a_waiting_close_does_not_deadlock_with_a_customer() {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;
-    let store = shop.store(&world);
 
     // The order has SKUs 201 and 202. If the close locked 201 while it waited for 202, it would cause a deadlock.
-    let requests = load_for_close(&*store, &["101"]).await;
-    let mut customer = shop
+    let customer = shop
         .lock_rows("select id from pms_sku_stock where id = 202 for update")
         .await;
-    let closing = tokio::spawn({
-        let store = store.clone();
-        async move { store.close(&requests, &actor(), None).await }
-    });
+    let reserve = "update pms_sku_stock set lock_stock = lock_stock + 1 where id = 201";
+    commit_during_close(&shop, (customer, reserve), (&shop.url(), &[id("101")])).await;
 
-    shop.wait_for_lock_waiter().await;
-    let reserve = "update pms_sku_stock set lock_stock = lock_stock + 1 where id = 201; commit";
-    sqlx::raw_sql(reserve).execute(&mut customer).await.unwrap();
-    customer.close().await.unwrap();
-
-    let reply = closing.await.unwrap().unwrap();
-    assert_done(&reply, "101");
+    assert_eq!(
+        shop.query_column("select status from oms_order where id = 101").await,
+        ["4"]
+    );
     world.close().await;
 }
 

@@ -4,6 +4,7 @@ use connector::Closed;
 use shop_types::{MissedPayment, Trade};
 use tests::{World, eventually};
 
+use crate::locks::commit_during_close;
 use crate::shop::Shop;
 use crate::small_shop::{CUSTOMER, ITEMS, RESTOCK, due_orders, step};
 use crate::support::orders::{close, id};
@@ -156,21 +157,12 @@ async fn an_unbatched_close_holds_no_row_while_it_waits_for_a_customer() {
     for rows in [ITEMS, locking_rows] {
         shop.reopen_orders().await;
         shop.set_steps(&step(rows, &[&format!("{RESTOCK} -- comment")]));
-        let connector = shop.connector_at(&shop.clerk_url());
-        let orders = due_orders();
-        let mut customer = shop.lock_rows("select id from skus where id = 2 for update").await;
+        let customer = shop.lock_rows("select id from skus where id = 2 for update").await;
 
         // The customer also needs SKU 1, which would deadlock if the waiting close had it locked.
-        tokio::join!(close(&connector, &orders), async {
-            shop.wait_for_lock_waiter().await;
-            sqlx::raw_sql("update skus set stock = stock - 50 where id = 1; commit")
-                .execute(&mut customer)
-                .await
-                .unwrap();
-        });
+        let reserve = "update skus set stock = stock - 50 where id = 1";
+        commit_during_close(&shop, (customer, reserve), (&shop.clerk_url(), &due_orders())).await;
 
-        // On a slow machine, the first close may have timed out.
-        close(&shop.connector(), &orders).await;
         let query = "select stock from skus order by id";
         assert_eq!(shop.query_column(query).await, ["54", "102"]);
     }
