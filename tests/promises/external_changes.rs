@@ -256,15 +256,16 @@ async fn a_refund_lost_in_a_database_restore_is_not_repeated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_shop_sees_that_the_trade_of_an_extended_order_is_closed() {
     let (world, simulator) = world_with_simulator().await;
-    let order = world
-        .order_at_gateway(&simulator, &[(Query(2), InjectedFault::Slow(1_000))])
-        .await;
+    // The query that confirms the close is repeated if it times out.
+    let plan = Vec::from_iter((2..100).map(|call| (Query(call), InjectedFault::Held)));
+    let order = world.order_at_gateway(&simulator, &plan).await;
 
     let process = start_with_simulator(&world, &simulator, "relay,worker", &[]).await;
     wait_for_trade_state(&simulator, order.id.as_str(), State::Closed).await;
     world
         .execute("update orders set payment_deadline = now() + interval '1 hour'")
         .await;
+    simulator.ledger().clear_plan(order.id.as_str());
 
     eventually("the trade is recorded as closed", async || {
         payment_state(&world, order.id.as_str()).await == "closed"

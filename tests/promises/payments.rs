@@ -13,7 +13,9 @@ use gateway_sim::Call::{Close, Query};
 use gateway_sim::{Call, InjectedFault, Simulator, State};
 use order::{CloseRules, OrderId};
 use shop::Order;
-use tests::{AmqpClient, Roles, Stock, World, eventually, fast_gateway_settings, gateways, simulator};
+use tests::{
+    AmqpClient, Roles, Stock, World, eventually, fast_gateway_settings, gateways, patient_gateway_settings, simulator,
+};
 use worker::{GatewaySettings, Gateways, PipelineSettings};
 
 use crate::helpers::{count_rows, wait_for_lock_waiters, wait_for_rows};
@@ -340,12 +342,13 @@ async fn an_order_that_was_cancelled_is_closed_at_the_gateway_too() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_extension_during_a_gateway_query_keeps_the_order_pending() {
-    let fixture = PaymentFixture::start().await;
-    let order = fixture.create_order(&[(Query(1), InjectedFault::Slow(1_000))]).await;
+    let fixture = PaymentFixture::with_settings(patient_gateway_settings()).await;
+    let order = fixture.create_order(&[(Query(1), InjectedFault::Held)]).await;
 
     fixture.publish_due(&order).await;
     eventually("the query has started", async || fixture.calls(&order.id).queries == 1).await;
     fixture.world.set_deadline(&order.id, 3600.0).await;
+    fixture.simulator.ledger().clear_plan(order.id.as_str());
 
     eventually("the order is rescheduled", async || {
         fixture.worker.counters().waiting == 1
@@ -360,8 +363,8 @@ async fn an_extension_during_a_gateway_query_keeps_the_order_pending() {
 /// While one trade is being queried, the shop extends the order and starts another trade, which is paid.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_response_about_one_trade_does_not_apply_to_its_replacement() {
-    let fixture = PaymentFixture::start().await;
-    let order = fixture.create_order(&[(Query(2), InjectedFault::Slow(1_500))]).await;
+    let fixture = PaymentFixture::with_settings(patient_gateway_settings()).await;
+    let order = fixture.create_order(&[(Query(2), InjectedFault::Held)]).await;
 
     fixture.publish_due(&order).await;
     eventually("the first trade is being confirmed", async || {
@@ -378,6 +381,7 @@ async fn a_response_about_one_trade_does_not_apply_to_its_replacement() {
 
     // The new deadline has also passed by the time the response arrives.
     fixture.world.set_deadline(&order.id, -0.5).await;
+    fixture.simulator.ledger().clear_plan(order.id.as_str());
     fixture.world.wait_for_status(&order.id, "paid").await;
     assert_eq!(
         fixture.trade_state(&order.id),

@@ -11,7 +11,7 @@ use shop::Order;
 use store::StoreError;
 use store::money::{RefundProgress, RefundStep, Refunds};
 use store::orders::{Actor, CloseRequest, ItemReply, PaymentOutcome};
-use tests::{World, eventually, fast_gateway_settings, gateways, simulator};
+use tests::{World, eventually, fast_gateway_settings, gateways, patient_gateway_settings, simulator};
 use worker::{Gateways, NotificationError, NotificationOutcome, Notifications, PipelineSettings};
 
 /// Creates an order, closes it while its trade is still open, and then pays the trade.
@@ -330,21 +330,15 @@ async fn a_completed_refund_is_counted_once_whether_queried_or_notified() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_for_an_order_paid_in_cash_needs_an_operator() {
-    let (world, simulator, gateways) = set_up().await;
-    let order = world
-        .order_at_gateway(
-            &simulator,
-            &[
-                (Query(1), InjectedFault::PayBefore),
-                (Query(1), InjectedFault::Slow(1_000)),
-            ],
-        )
-        .await;
+    let (world, simulator, _) = set_up().await;
+    let plan = [(Query(1), InjectedFault::PayBefore), (Query(1), InjectedFault::Held)];
+    let order = world.order_at_gateway(&simulator, &plan).await;
 
     let amqp = world.amqp_client().await;
+    let gateways = gateways(&simulator, patient_gateway_settings());
     let worker = world.start_worker_with_gateways(gateways, PipelineSettings::default());
     amqp.publish_due(order.id.as_str().as_bytes()).await;
-    eventually("the slow query has started", async || {
+    eventually("the query has started", async || {
         simulator
             .ledger()
             .trade(order.id.as_str())
@@ -359,6 +353,7 @@ async fn a_payment_for_an_order_paid_in_cash_needs_an_operator() {
              update inventory set reserved = 0",
         )
         .await;
+    simulator.ledger().clear_plan(order.id.as_str());
 
     let needing_operator = "select count(*) from refunds where state = 'needs_person' and problem like '%cash%'";
     eventually("the payment needs attention", async || {

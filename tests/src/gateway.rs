@@ -71,6 +71,15 @@ pub fn fast_gateway_settings() -> GatewaySettings {
     }
 }
 
+/// Like [`fast_gateway_settings`], but a call that the simulator holds does not time out.
+#[must_use]
+pub fn patient_gateway_settings() -> GatewaySettings {
+    GatewaySettings {
+        call_timeout: Duration::from_mins(1),
+        ..fast_gateway_settings()
+    }
+}
+
 /// Returns the WeChat Pay (v3) settings for the simulator.
 #[must_use]
 pub fn wechat_settings(simulator: &Simulator) -> WeChatSettings {

@@ -51,8 +51,8 @@ pub use endpoints::{ENDPOINT_KEY, EndpointFile, endpoint};
 pub use eventually::{eventually, eventually_within, wait_for_zero};
 pub use gateway::{
     alipay_environment, alipay_settings, fast_gateway_command, fast_gateway_settings, gateways, gateways_of, key_file,
-    keys, named_environment, service_settings, simulator, stripe, v3_credentials, wechat, wechat_environment,
-    wechat_settings, wechat_v2, wechat_v2_gateways,
+    keys, named_environment, patient_gateway_settings, service_settings, simulator, stripe, v3_credentials, wechat,
+    wechat_environment, wechat_settings, wechat_v2, wechat_v2_gateways,
 };
 pub use heavy::heavy_load_permit;
 pub use mysql_server::{MySqlKind, MySqlServer, free_port};

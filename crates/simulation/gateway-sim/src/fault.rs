@@ -36,6 +36,8 @@ pub enum InjectedFault {
     Hang(u64),
     /// The call is handled after this number of milliseconds.
     Slow(u64),
+    /// The call is handled once the plan of its trade has been cleared.
+    Held,
     /// The body of the response is sent one byte at a time, with this number of milliseconds in between.
     Drip(u64),
     /// The call is not handled; the response has this status and this error code in JSON. Alipay and WeChat Pay v2

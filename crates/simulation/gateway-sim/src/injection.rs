@@ -20,6 +20,12 @@ pub(crate) async fn before_call(ledger: &Ledger, trade_no: &str, fault: &Injecte
             tokio::time::sleep(Duration::from_millis(ms)).await;
             ControlFlow::Continue(())
         }
+        InjectedFault::Held => {
+            while ledger.trade(trade_no).is_some_and(|trade| !trade.plan.is_empty()) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            ControlFlow::Continue(())
+        }
         InjectedFault::Hang(ms) => {
             tokio::time::sleep(Duration::from_millis(ms)).await;
             ControlFlow::Break(None)
