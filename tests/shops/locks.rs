@@ -1,8 +1,6 @@
 //! Closes that need rows which other transactions have locked.
 
-use std::cell::Cell;
-
-use connector::Closed;
+use connector::{Closed, ErrorKind, OrderError};
 use order::OrderId;
 use sqlx::{AssertSqlSafe, MySqlConnection};
 use store::orders::{ItemReply, OrderStore};
@@ -19,19 +17,27 @@ pub(crate) async fn commit_during_close(
     (mut customer, statements): (MySqlConnection, &str),
     (url, orders): (&str, &[OrderId]),
 ) {
-    // A close waits only one second for a lock, so it is repeated until one has started after the commit.
-    let has_committed = Cell::new(false);
+    // A close waits only one second for a lock, so it is repeated for the orders that were blocked.
+    let mut open = orders.to_vec();
     let closing = eventually("the orders close", async || {
-        let is_last = has_committed.get();
-        let result = try_close(&shop.connector_at(url), orders).await;
-        is_last && result.is_ok()
+        match try_close(&shop.connector_at(url), &open).await {
+            Err(error) => assert_eq!(error.kind, ErrorKind::Slow, "{error}"),
+            Ok(results) => {
+                let mut results = results.into_iter();
+                open.retain(|order| match results.next().unwrap() {
+                    Ok(_) => false,
+                    Err(OrderError::Blocked(_)) => true,
+                    Err(error) => panic!("{order}: {error}"),
+                });
+            }
+        }
+        open.is_empty()
     });
 
     tokio::join!(closing, async {
         shop.wait_for_lock_waiter().await;
         let commit = sqlx::raw_sql(AssertSqlSafe(format!("{statements}; commit")));
         commit.execute(&mut customer).await.unwrap();
-        has_committed.set(true);
     });
 
     let deadlocks = "select count from information_schema.innodb_metrics where name = 'lock_deadlocks'";
