@@ -71,7 +71,7 @@ pub fn fast_gateway_settings() -> GatewaySettings {
     }
 }
 
-/// Like [`fast_gateway_settings`], but a call that the simulator holds does not time out.
+/// Like [`fast_gateway_settings`], but with a minute per call, so that a slow or held call is not repeated.
 #[must_use]
 pub fn patient_gateway_settings() -> GatewaySettings {
     GatewaySettings {

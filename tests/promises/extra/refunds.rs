@@ -1,13 +1,11 @@
 //! A payment for a closed order is refunded exactly once, despite duplicate notifications, races and gateway errors.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use gateway_sim::Call::{Query, Refund};
 use gateway_sim::{InjectedFault, State};
 use sqlx::PgTransaction;
 use store::orders::{Actor, PaymentOutcome};
-use tests::{Stock, World, eventually, fast_gateway_settings, gateways};
+use tests::{Stock, World, eventually, fast_gateway_settings, gateways, patient_gateway_settings};
 use worker::{GatewaySettings, NotificationOutcome, PipelineSettings};
 
 use crate::refunds::{
@@ -185,13 +183,7 @@ async fn run_queued_behind<A: Send + 'static, B: Send + 'static>(
 async fn two_workers_request_each_refund_only_once() {
     let (world, simulator, _) = set_up().await;
     // A call that timed out would be retried and counted twice.
-    let gateways = gateways(
-        &simulator,
-        GatewaySettings {
-            call_timeout: Duration::from_secs(60),
-            ..fast_gateway_settings()
-        },
-    );
+    let gateways = gateways(&simulator, patient_gateway_settings());
 
     let orders =
         join_all((0..20).map(|_| create_order_paid_late(&world, &simulator, &[(Refund(1), InjectedFault::Slow(500))])))
