@@ -58,3 +58,21 @@ create procedure close_unpaid_orders() language sql as $$
     )
     update skus set stock = stock + released.quantity from released where skus.id = released.sku_id;
 $$;
+
+-- The three routines below are the shop's code that sample_hook.py calls.
+
+-- Locks an order until the end of the transaction, and returns its current status.
+create function lock_order(bigint) returns text language sql as $$
+    select status from orders where id = $1 for update;
+$$;
+
+-- Cancels an order and returns its stock. As in many shops, it does not check the status first.
+create procedure cancel_order(bigint) language sql as $$
+    update orders set status = 'closed', closed_at = now() where id = $1;
+
+    update skus set stock = stock + quantity from order_lines where order_id = $1 and skus.id = sku_id;
+$$;
+
+create procedure pay_order(bigint) language sql as $$
+    update orders set status = 'paid', paid_at = now() where id = $1;
+$$;
