@@ -7,7 +7,7 @@
 # Console:  http://127.0.0.1:8081/console, as `admin` with the password in secrets.d/console-password
 #
 # Attach your order service to the network `overdue_default`. It reaches PostgreSQL and RabbitMQ by the URLs in secrets.d.
-# docs/containers.md shows how to close a first order, and how to add a shop file and gateway keys.
+# docs/guides/containers.md shows how to close a first order, and how to add a shop file and gateway keys.
 name: overdue
 
 x-overdue: &overdue
@@ -52,7 +52,7 @@ services:
     healthcheck: { test: [CMD, pg_isready, --host, 127.0.0.1, --username, overdue], interval: 2s, retries: 30 }
 
   rabbitmq:
-    # RabbitMQ supports upgrades to 4.3 only from 4.2. docs/containers.md shows how to upgrade an older volume.
+    # RabbitMQ supports upgrades to 4.3 only from 4.2. docs/guides/containers.md shows how to upgrade an older volume.
     image: rabbitmq:${RABBITMQ_VERSION:-4.3}-management
     # RabbitMQ names its data directory after the host, so the name must not change.
     hostname: rabbitmq

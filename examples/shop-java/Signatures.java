@@ -11,7 +11,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/** Signs and verifies calls with HMAC-SHA256, over the four lines that docs/order-service.md describes. */
+/** Signs and verifies calls with HMAC-SHA256, over the four lines that docs/reference/order-service.md describes. */
 final class Signatures {
     private static final long AGE_MAX_S = 300;
 

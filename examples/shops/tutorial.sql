@@ -1,4 +1,4 @@
--- The tables of a typical tutorial, for docs/publish.md.
+-- The tables of a typical tutorial, for docs/guides/publish.md.
 
 create table products (id bigint primary key, stock integer not null);
 

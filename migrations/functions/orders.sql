@@ -1,5 +1,5 @@
 -- Triggers on `orders`, which follow the changes of the shop's own SQL. If `orders` is a view, its table needs similar ones
--- (docs/own-tables.md).
+-- (docs/reference/own-tables.md).
 --
 -- A session sets `overdue.writes_log` if it logs and arms orders itself. Other changes count as made by hand. While the setting
 -- `overdue.keeps_attempt` is on, triggers store rows of `payments` as they are, without checking or adding any. The table

@@ -1,5 +1,5 @@
 -- The decision table for payments, and the outcome that a payment has now.
--- docs/decision-table.md explains the values.
+-- docs/design/decision-table.md explains the values.
 
 -- Returns the decision table. The first matching rule decides, and null matches every value. Only a payment whose facts are all certain
 -- reaches a rule that refunds it.

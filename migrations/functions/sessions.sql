@@ -52,7 +52,7 @@ create or replace function overdue_refuse_copy(relation text, key text) returns 
 begin
     raise exception using errcode = 'OV006',
         message = format('%s has more than one row for %s, so nothing was changed', relation, key),
-        hint = 'docs/own-tables.md describes how to write the view.';
+        hint = 'docs/reference/own-tables.md describes how to write the view.';
 end
 $$;
 
@@ -64,7 +64,7 @@ begin
     if skipped is not null then
         raise exception using errcode = 'OV008',
             message = format('a trigger of inventory did not write the stock of %s, so nothing was changed', skipped),
-            hint = 'docs/own-tables.md describes how to write the trigger.';
+            hint = 'docs/reference/own-tables.md describes how to write the trigger.';
     end if;
 end
 $$;

@@ -159,7 +159,7 @@ create or replace function overdue_refuse_while_watching() returns void language
 begin
     if exists (select from watch_mode where is_only and ended_at is null) then
         raise exception using errcode = 'OV007',
-            message = 'Overdue only watches, and changes no order, stock, payment or refund: docs/deploy.md describes how to switch over';
+            message = 'Overdue only watches, and changes no order, stock, payment or refund: docs/operations/dry-run.md describes how to switch over';
     end if;
 end
 $$;

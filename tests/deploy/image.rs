@@ -95,7 +95,7 @@ pub(crate) async fn built_and_run() -> String {
     // The image's user can read the manual.
     run_checked(
         tool("setpriv")
-            .args(["--reuid=65532", "head", "own-tables.md"])
+            .args(["--reuid=65532", "head", "reference/own-tables.md"])
             .current_dir(root.join(DOCS)),
     )
     .await;
@@ -180,7 +180,7 @@ async fn assert_console_requires_password(root: &Path, address: &str) {
 
 /// Runs each `docker compose exec` of the manual with the settings of its service. The last one shows the order.
 async fn assert_documented_commands_close_an_order(root: &Path, services: &BTreeMap<String, Service>) {
-    let block = code_blocks(&section("docs/containers.md", "Docker Compose"), "sh").remove(0);
+    let block = code_blocks(&section("docs/guides/containers.md", "Docker Compose"), "sh").remove(0);
     let commands: Vec<Vec<&str>> = block
         .lines()
         .filter_map(|line| line.split('#').next()?.split_once("docker compose exec "))

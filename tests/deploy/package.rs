@@ -125,7 +125,7 @@ pub(crate) async fn debian() -> String {
         "usr/share/bash-completion/completions/overdue",
         "usr/share/doc/overdue/copyright",
         "usr/share/doc/overdue/database-roles.sql",
-        "usr/share/doc/overdue/docs/own-tables.md",
+        "usr/share/doc/overdue/docs/reference/own-tables.md",
         "usr/share/doc/overdue/rabbitmq/README.md",
     ] {
         assert!(folder.join(file).is_file(), "{file}");
@@ -172,7 +172,7 @@ pub(crate) async fn archive() -> String {
     )
     .await;
     assert_prints_version(&folder.join("overdue")).await;
-    assert!(folder.join("doc/docs/own-tables.md").is_file(), "the manual");
+    assert!(folder.join("doc/docs/reference/own-tables.md").is_file(), "the manual");
 
     let licences = std::fs::read_to_string(folder.join("THIRD-PARTY-LICENSES")).expect("licences");
     let sbom: Value =

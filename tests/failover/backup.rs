@@ -27,7 +27,7 @@ pub(crate) async fn database_restored() -> ScenarioOutcome {
     let orders = customers.stop().await;
     let before = shop.statuses().await;
 
-    // Follow docs/deploy.md: stop the roles, restore the database, start the roles.
+    // Follow docs/operations/recovery.md: stop the roles, restore the database, start the roles.
     roles.stop().await;
     let admin = env("OVERDUE_DATABASE_URL");
     for statement in [

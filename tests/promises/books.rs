@@ -135,7 +135,7 @@ async fn an_export_to_a_full_disk_fails() {
 
 #[test]
 fn the_manual_lists_every_outcome() {
-    let table = section("docs/books.md", "Outcomes");
+    let table = section("docs/reference/books.md", "Outcomes");
     let listed: Vec<&str> = table
         .lines()
         .filter_map(|line| line.strip_prefix("| `")?.split('`').next())

@@ -132,7 +132,7 @@ async fn the_reduced_topology_fits_a_queue_limit_that_the_default_exceeds() {
     assert_eq!(
         live_topology(&world.vhost).await["queues"].as_array().unwrap().len(),
         31,
-        "docs/operations.md has the number"
+        "docs/operations/capacity.md has the number"
     );
 
     let process = world.start_command(with_few_lanes(&["run"]));

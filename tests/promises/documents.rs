@@ -1,6 +1,7 @@
 //! The documentation agrees with the code: settings, events, exit codes, links and test names.
 
 mod figures;
+mod guides;
 mod links;
 mod plurals;
 mod translations;
@@ -41,31 +42,13 @@ fn names<T: Copy>(kinds: &[T], name: fn(T) -> &'static str) -> BTreeSet<String> 
 }
 
 #[test]
-fn the_runbook_has_every_reason_for_parking_with_its_advice() {
-    let text = read("docs/runbook.md");
-    let rows: Vec<Vec<&str>> = text
-        .lines()
-        .skip_while(|line| !line.starts_with("| Reason |"))
-        .skip(2) // The header and the separator.
-        .take_while(|line| line.starts_with('|'))
-        .map(|line| line.trim_matches('|').split(" | ").map(str::trim).collect())
-        .collect();
+fn the_runbook_explains_every_reason_for_parking() {
+    let first_cells = captures_in_order(r"(?m)^\| (`.*?`) \|", &section("docs/runbook.md", "Reasons"));
 
-    // Reasons with the same advice share a row.
-    let mut documented = Vec::new();
-    for row in rows {
-        let [reasons, _, advice, ..] = row[..] else {
-            panic!("too few columns: {row:?}")
-        };
-        for reason in captures("`([a-z0-9_]+)`", reasons) {
-            documented.push((reason, advice));
-        }
-    }
-
-    let mut expected = ParkReason::ALL.map(|reason| (reason.code().to_owned(), reason.advice()));
-    documented.sort();
-    expected.sort();
-    assert_eq!(documented, expected);
+    assert_eq!(
+        captures("`([a-z0-9_]+)`", &first_cells.concat()),
+        names(&ParkReason::ALL, ParkReason::code)
+    );
 }
 
 #[tokio::test]
@@ -89,9 +72,9 @@ async fn event_types_match_in_code_schema_and_docs() {
     );
     assert_eq!(described, expected, "docs/asyncapi.json");
     assert_eq!(
-        captures(r"(?m)^\| `([a-z]+\.[a-z]+)` \|", &read("docs/contract.md")),
+        captures(r"(?m)^\| `([a-z]+\.[a-z]+)` \|", &read("docs/reference/contract.md")),
         expected,
-        "docs/contract.md"
+        "docs/reference/contract.md"
     );
 
     for kind in EventKind::ALL {
@@ -159,7 +142,7 @@ async fn every_setting_is_in_the_manual_with_its_default() {
         "stripe",
         "dev",
     ]
-    .map(|name| read(&format!("docs/{name}.md")))
+    .map(|name| read(&format!("docs/reference/{name}.md")))
     .concat();
     let mut documented = captures(r"`(OVERDUE_[A-Z0-9_]+)`", &page);
     documented.retain(|name| !name.starts_with("OVERDUE_PREVIOUS_"));
@@ -279,7 +262,7 @@ async fn the_test_vectors_are_up_to_date() {
 
 #[test]
 fn the_http_api_page_lists_every_problem_with_its_status() {
-    let page = read("docs/http-api.md");
+    let page = read("docs/reference/http-api.md");
     let status_row = Regex::new(r"^\| \d{3} \|").unwrap();
 
     let mut documented = BTreeSet::new();
@@ -303,10 +286,10 @@ async fn exit_codes_and_commands_are_the_same_in_help_and_page() {
     let help = String::from_utf8(world.run_cli(&["--help-all"]).await.stdout).unwrap();
 
     let codes_in_help = captures_in_order(r"(?m)^ {1,2}(\d+) {2}", &help);
-    let table = section("docs/commands.md", "Exit codes");
+    let table = section("docs/reference/commands.md", "Exit codes");
     assert_eq!(captures_in_order(r"(?m)^\| (\d+) \|", &table), codes_in_help);
 
-    let page = read("docs/commands.md");
+    let page = read("docs/reference/commands.md");
     let (_, after_heading) = help.split_once("Commands:\n").unwrap();
     let command_list = after_heading.split("\n\n").next().unwrap();
     let commands = captures(r"(?m)^  ([a-z][a-z-]*) ", command_list);
@@ -415,17 +398,13 @@ fn no_page_or_target_assumes_where_cargo_builds() {
 
 /// Returns the paths of the manual's pages.
 fn pages() -> Vec<String> {
-    let docs = std::fs::read_dir(repository("docs"))
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name())
-        .map(|name| format!("docs/{}", name.to_str().unwrap()))
-        .filter(|name| name.ends_with(".md"));
     let others = [
         "README.md",
         "README.zh-CN.md",
         "ARCHITECTURE.md",
         "CONTRIBUTING.md",
         "CHANGELOG.md",
+        "bench/README.md",
         "examples/README.md",
         "examples/shop-java/README.md",
         "examples/shops/README.md",
@@ -433,7 +412,18 @@ fn pages() -> Vec<String> {
         "tests/README.md",
     ];
 
-    others.into_iter().map(str::to_owned).chain(docs).collect()
+    others.into_iter().map(str::to_owned).chain(pages_in("docs")).collect()
+}
+
+/// Returns the paths of the pages in a folder and below it.
+fn pages_in(folder: &str) -> Vec<String> {
+    let root = repository(folder);
+
+    text_files(&root)
+        .iter()
+        .filter(|(path, _)| path.extension().is_some_and(|extension| extension == "md"))
+        .map(|(path, _)| format!("{folder}/{}", path.strip_prefix(&root).unwrap().display()))
+        .collect()
 }
 
 /// Returns the path and content of this file, or of each file under this folder. Binary files are skipped.

@@ -59,7 +59,12 @@ async fn closed_and_paid_events_list_their_items_as_documented() {
         )
         .await;
     world
-        .execute(&code_blocks(&section("docs/contract.md", "Who publishes `order.paid`"), "sql")[0])
+        .execute(
+            &code_blocks(
+                &section("docs/reference/contract.md", "Who publishes `order.paid`"),
+                "sql",
+            )[0],
+        )
         .await;
 
     let relay = world.start_relay();

@@ -16,7 +16,7 @@ async fn the_recipe_for_ci_closes_an_order() {
 
     // The recipe uses a fixed port. A loopback address derived from the process ID avoids conflicts with other tests.
     let [.., high, low] = std::process::id().to_be_bytes();
-    let recipe = code_blocks(&read("docs/testing.md"), "sh").remove(0);
+    let recipe = code_blocks(&read("docs/guides/testing.md"), "sh").remove(0);
     let recipe = recipe.replace("127.0.0.1", &format!("127.{high}.{low}.54"));
 
     let path = format!("{}:{}", binary().parent().unwrap().display(), tests::env("PATH"));
@@ -37,7 +37,7 @@ async fn the_recipe_for_ci_closes_an_order() {
 async fn orders_without_items_close_in_the_table_and_behind_a_view() {
     let view = "create table tickets (like orders including all);
                 drop table orders cascade; create view orders as select * from tickets";
-    let manual = section("docs/contract.md", "Create a timeout in your transaction");
+    let manual = section("docs/reference/contract.md", "Create a timeout in your transaction");
     let create = code_blocks(&manual, "sql")[0]
         .lines()
         .filter(|line| !line.contains("order_items") && !line.contains("inventory"))
@@ -65,11 +65,15 @@ async fn a_shop_with_custom_statuses_and_old_orders_passes_doctor_and_audit() {
     let mut world = World::new().await;
     world.execute("drop schema public cascade; create schema public").await;
 
-    let example = code_blocks(&section("docs/own-tables.md", "Example"), "sql");
+    let example = code_blocks(&section("docs/reference/own-tables.md", "Example"), "sql");
     let [shop_tables, views, create_order, ..] = example.as_slice() else {
         panic!("the example has fewer than three SQL blocks")
     };
-    let translation = code_blocks(&section("docs/own-tables.md", "Other names of statuses"), "sql").remove(0);
+    let translation = code_blocks(
+        &section("docs/reference/own-tables.md", "Other names of statuses"),
+        "sql",
+    )
+    .remove(0);
     let (function, trigger) = translation.split_once("-- The view").unwrap();
 
     world.execute(&shop_tables.replace("'pending'", "'unpaid'")).await;

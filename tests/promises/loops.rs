@@ -1,8 +1,6 @@
 //! A periodic loop that has stopped is reported. The crate `periodic` tests pauses and delays with a paused clock.
 
-use periodic::LoopName;
 use store::monitoring::LOOP_DELAY_MAX;
-use tests::manual::section;
 use tests::{World, eventually, read};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -37,20 +35,6 @@ async fn metrics_and_doctor_report_a_loop_that_always_fails() {
     }
 
     world.close().await;
-}
-
-#[test]
-fn the_manual_lists_every_loop() {
-    let table = section("docs/loops.md", "Loops");
-    let documented: Vec<&str> = table
-        .lines()
-        .filter_map(|line| line.strip_prefix("| `")?.split('`').next())
-        .collect();
-
-    assert_eq!(
-        documented,
-        Vec::from_iter(LoopName::ALL.iter().map(|name| name.as_str()))
-    );
 }
 
 #[test]

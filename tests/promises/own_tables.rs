@@ -1,4 +1,5 @@
-//! Overdue works on a shop's own tables, with their own column types, through the views of `docs/own-tables.md`.
+//! Overdue works on a shop's own tables, with their own column types, through the views of
+//! `docs/reference/own-tables.md`.
 
 mod documented_sql;
 
@@ -200,7 +201,10 @@ async fn assert_guard_function_explains_duplicates(world: &World) {
         error.message().contains("inventory has more than one row for tea"),
         "{error}"
     );
-    assert!(error.hint().unwrap().contains("docs/own-tables.md"), "{error:?}");
+    assert!(
+        error.hint().unwrap().contains("docs/reference/own-tables.md"),
+        "{error:?}"
+    );
 }
 
 async fn assert_order_with_duplicate_sku_is_parked(world: &World) {

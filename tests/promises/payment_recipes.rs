@@ -1,4 +1,4 @@
-//! The recipes of `docs/payment-recipes.md` for bank transfers and for orders paid in parts work as written.
+//! The recipes of `docs/guides/payment-recipes.md` for bank transfers and for orders paid in parts work as written.
 
 use store::orders::Actor;
 use tests::manual::{code_blocks, section};
@@ -9,7 +9,7 @@ use crate::remote_orders::id;
 
 /// Runs the first SQL block under `heading`.
 async fn run_recipe(world: &World, heading: &str) {
-    let blocks = code_blocks(&section("docs/payment-recipes.md", heading), "sql");
+    let blocks = code_blocks(&section("docs/guides/payment-recipes.md", heading), "sql");
     world.execute(&blocks[0]).await;
 }
 

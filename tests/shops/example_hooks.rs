@@ -4,7 +4,6 @@ use gateway_sim::{Simulator, State};
 use serde_json::{Value, json};
 use sqlx::{AssertSqlSafe, Row as _};
 use tempfile::NamedTempFile;
-use tests::manual::code_blocks;
 use tests::{
     ENDPOINT_KEY, HOOK_KEY, MySqlKind, MySqlServer, Process, World, eventually, free_port, read, repository, simulator,
 };
@@ -16,12 +15,6 @@ use crate::support::process::{wait_for_rows, wait_for_search};
 use crate::support::spring;
 
 const SHOP_FILE: &str = "examples/shops/php/shop.toml";
-
-#[test]
-fn the_manual_shows_the_tested_file() {
-    let shown = code_blocks(&read("docs/hooks.md"), "toml");
-    assert_eq!(shown[0].trim(), read(SHOP_FILE).trim());
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_php_hook_passes_the_checks_closes_an_order_and_records_a_missed_payment() {
@@ -65,6 +58,35 @@ async fn assert_settles_orders(language: Language) {
         "pi_5"
     );
     assert_eq!(shop.stripe.ledger().trade("pi_4").unwrap().state, State::Closed);
+
+    process.stop().await;
+    world.close().await;
+}
+
+/// The recipe `docs/guides/sharded-tables.md`, whose own commands use PostgreSQL.
+#[tokio::test(flavor = "multi_thread")]
+async fn orders_behind_a_union_view_close_unless_their_ids_collide() {
+    let world = World::new().await;
+    let shop = SampleShop::open(&world, Language::Php).await;
+    shop.execute(
+        "create table other_orders like orders;
+         insert into other_orders (id, status, total) values (2, 'paid', 16);
+         create view all_orders as select * from orders union all select * from other_orders",
+    )
+    .await;
+
+    let file = shop.file.path().to_str().unwrap();
+    let text = std::fs::read_to_string(file).unwrap();
+    std::fs::write(file, text.replace(r#"table = "orders""#, r#"table = "all_orders""#)).unwrap();
+    let process = world.start_command(shop.command(&world, &["run", "--shop-file", file]));
+    wait_for_search(&world).await;
+    shop.place_order(1).await;
+    shop.place_order(2).await;
+
+    wait_for_rows(&world, 1, "orders where id = '1' and status = 'closed'").await;
+    wait_for_rows(&world, 1, "parked where detail like '%two rows with this ID'").await;
+    assert_eq!(shop.state().await, "cancelled,new; stock 98");
+    assert_ne!(shop.stripe.ledger().trade("pi_2").unwrap().state, State::Closed);
 
     process.stop().await;
     world.close().await;

@@ -149,7 +149,7 @@ async fn one_payment_at_an_account_that_its_trade_does_not_name_fails_the_check(
     .await;
 
     // The query of the manual replaces that of the file, with this shop's table and gateway.
-    let documented = code_blocks(&section("docs/accounts.md", "Add a second account"), "toml").remove(0);
+    let documented = code_blocks(&section("docs/guides/accounts.md", "Add a second account"), "toml").remove(0);
     let documented = documented
         .replace("from orders", "from litemall_order")
         .replace("alipay", "wechat");

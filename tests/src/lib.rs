@@ -14,6 +14,7 @@ mod dev_folder;
 mod endpoints;
 mod eventually;
 mod gateway;
+mod guide;
 mod heavy;
 pub mod http;
 pub mod manual;
@@ -54,6 +55,7 @@ pub use gateway::{
     keys, named_environment, patient_gateway_settings, service_settings, simulator, stripe, v3_credentials, wechat,
     wechat_environment, wechat_settings, wechat_v2, wechat_v2_gateways,
 };
+pub use guide::follow_guide;
 pub use heavy::heavy_load_permit;
 pub use mysql_server::{MySqlKind, MySqlServer, free_port};
 pub use options::{is_full_run, option, seed, selected_scenarios};

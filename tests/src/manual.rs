@@ -42,6 +42,21 @@ pub fn code_blocks(text: &str, language: &str) -> Vec<String> {
         .collect()
 }
 
+/// Checks that the output has the lines of all `text` blocks, in their order. `…` stands for any text.
+///
+/// # Panics
+/// If a line is missing, or the text documents no output.
+pub fn assert_documented_output(text: &str, output: &str) {
+    let documented = code_blocks(text, "text").concat();
+    assert!(!documented.is_empty(), "no output is documented");
+
+    let mut rest = output;
+    for part in documented.split(['\n', '…']) {
+        let found = rest.split_once(part);
+        (_, rest) = found.unwrap_or_else(|| panic!("{part:?} is missing, or too early, in:\n{output}"));
+    }
+}
+
 /// Splits a block of SQL into statements, without comments. Some statements, such as `create index concurrently`,
 /// must be sent individually.
 #[must_use]

@@ -1,5 +1,5 @@
 //! `payment_outcomes.sql`: the table that decides the outcome of a payment, for all combinations of its inputs.
-//! `docs/decision-table.md` explains the inputs.
+//! `docs/design/decision-table.md` explains the inputs.
 
 use std::collections::BTreeSet;
 
@@ -129,18 +129,16 @@ async fn manual_lists_the_same_rules() {
         .remove(0)
         .replace("  ", " ");
 
-    let manual = read("docs/decision-table.md");
+    let manual = read("docs/design/decision-table.md");
     assert!(manual.contains(&format!("--- |\n{table}\n\n")), "{table}");
     world.close().await;
 }
 
 #[test]
-fn runbook_has_the_advice_for_every_operator_reason() {
+fn runbook_explains_every_operator_reason() {
     let runbook = read("docs/runbook.md");
 
     for reason in OperatorReason::ALL {
-        let first_cell = format!("| {} |", reason.code());
-        let row = runbook.lines().find(|line| line.starts_with(&first_cell));
-        assert!(row.is_some_and(|row| row.contains(reason.advice())), "{reason:?}");
+        assert!(runbook.contains(&format!("\n| {} | ", reason.code())), "{reason:?}");
     }
 }

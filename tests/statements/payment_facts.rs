@@ -1,5 +1,6 @@
 //! `record_payments.sql` and `balance.sql`: how the timing of a payment and the shop's records decide its outcome.
-//! `docs/decision-table.md` lists the reasons that are expected. Only `late` and `second_payment` cause a refund.
+//! `docs/design/decision-table.md` lists the reasons that are expected. Only `late` and `second_payment` cause a
+//! refund.
 //!
 //! `payment("a", 20)` is a payment of the order `a`, made 20 minutes ago, with the trade number `a/20`. A `ShopRecord`
 //! describes which payment the shop itself has stored for the order.

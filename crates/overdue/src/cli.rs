@@ -20,8 +20,8 @@ use crate::{demo, dev, help};
 
 /// Help text on where to find the manual pages that messages refer to.
 const MANUAL: &str = "Manual:
-  Files such as docs/runbook.md are in the repository, in /usr/share/doc/overdue of the Debian
-  package and of the image, and in doc/ of the archive.";
+  Start with docs/README.md. The folder is in the repository, in /usr/share/doc/overdue of the
+  Debian package and of the image, and in doc/ of the archive.";
 
 /// Closes unpaid orders when their payment deadline passes, and fires timers.
 #[derive(Debug, Parser)]

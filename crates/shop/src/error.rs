@@ -50,7 +50,7 @@ pub enum OrderError {
     /// `orders` is a view that computes the deadline from other columns, or whose trigger has not stored it.
     #[error(
         "the view orders computes payment_deadline or does not store it, so it cannot be set here: create the order \
-         or change it in the shop's own table, as docs/own-tables.md describes"
+         or change it in the shop's own table, as docs/reference/own-tables.md describes"
     )]
     DeadlineComputed,
     /// The inventory does not have the SKU.
@@ -84,8 +84,8 @@ pub enum OrderError {
     },
     /// A view over a shop's own tables shows several rows for one key.
     #[error(
-        "{relation} has more than one row for {key}, so nothing was changed; docs/own-tables.md explains how to \
-         write the view"
+        "{relation} has more than one row for {key}, so nothing was changed; docs/reference/own-tables.md explains how \
+         to write the view"
     )]
     DuplicateRows {
         /// Name of the view: `orders` or `inventory`.

@@ -16,7 +16,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Environment variables for all processes; docs/configuration.md lists them. Secrets are not allowed here.
+# Environment variables for all processes; docs/reference/configuration.md lists them. Secrets are not allowed here.
 settings:
   OVERDUE_PAYMENT_TIMEOUTS: 30m
   OVERDUE_LOG_FORMAT: json

@@ -21,7 +21,7 @@ import org.springframework.web.bind.annotation.RequestBody;
 import org.springframework.web.bind.annotation.RequestHeader;
 import org.springframework.web.bind.annotation.RestController;
 
-/** Overdue's hook in Spring; see docs/hooks.md. Adapt the query for the order, and the calls of OrderService. */
+/** Overdue's hook in Spring; see docs/reference/hooks.md. Adapt the query for the order, and the calls of OrderService. */
 @RestController
 public class OverdueHook {
     private static final int KEY_BYTES_MIN = 24;

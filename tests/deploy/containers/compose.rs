@@ -1,4 +1,4 @@
-//! Replays the Docker Compose example of `docs/containers.md`. Compose resolves the services, which then run as
+//! Replays the Docker Compose example of `docs/guides/containers.md`. Compose resolves the services, which then run as
 //! local processes.
 
 use std::collections::BTreeMap;

@@ -183,7 +183,7 @@ impl Shop {
 /// Returns the code blocks of an example, with the simulator's merchant number.
 pub(super) fn example(heading: &str, language: &str) -> Vec<String> {
     code_blocks(
-        &section("docs/containers.md", heading).replace("1900000001", MCHID),
+        &section("docs/guides/containers.md", heading).replace("1900000001", MCHID),
         language,
     )
 }

@@ -8,7 +8,11 @@ use crate::package::find_artifact;
 
 /// Installs and upgrades from the archive, and tries the faults on the same machine. Returns a summary.
 pub(crate) async fn from_archive() -> String {
-    let install = code_blocks(&section("docs/install.md", "Other Linux systems"), "sh").concat();
+    let install = code_blocks(
+        &section("docs/guides/other-installations.md", "Other Linux systems"),
+        "sh",
+    )
+    .concat();
     let machine = Machine::boot().await;
     machine.copy(&find_artifact(".tar.gz"), "overdue-new-linux-any.tar.gz");
     machine.run("apt install postgresql rabbitmq-server").await;

@@ -1,6 +1,6 @@
-//! The examples of docs/server.md, and mistakes in the settings, on a machine that is live.
+//! The examples of docs/operations/server.md, and mistakes in the settings, on a machine that is live.
 
-use super::machine::{Machine, documented_commands};
+use super::machine::{Machine, documented_commands, guide_commands};
 
 /// Runs the scenarios in turn on one machine, because booting and installing one is slow.
 pub(super) async fn check(machine: &Machine) {
@@ -183,12 +183,8 @@ async fn problems_are_reported(machine: &Machine) {
         .await;
     machine.run("apt install bsd-mailx; useradd --create-home owner").await;
 
-    machine
-        .assert_prints(
-            &documented_commands("Mail").replace("owner@example.com", "owner"),
-            "no problems found",
-        )
-        .await;
+    let by_mail = guide_commands(4).replace("owner@example.com", "owner");
+    machine.follow_step(4, &by_mail).await;
     machine
         .wait_until("grep 'Subject: Overdue on shop: no problems found' /var/mail/owner")
         .await;

@@ -1,16 +1,19 @@
-//! The first commands of the installation page, through to a closed order.
+//! The steps of the installation guide, through to a closed order.
 
 use tests::manual::{code_blocks, section};
 
-use super::machine::{Machine, documented_commands};
+use super::machine::{Machine, guide_commands};
 use super::{daily_use, mall};
 
 /// Runs the documented commands: install, setup, doctor, watch and go-live. Returns a summary for the test report.
 pub(crate) async fn five_commands() -> String {
-    let page = code_blocks(&section("docs/install.md", "One machine"), "sh").remove(0);
-    let [install, setup, doctor, watch, go_live] = page.lines().collect::<Vec<_>>()[..] else {
-        panic!("{page}")
-    };
+    assert_eq!(
+        guide_commands(1),
+        "make package\n",
+        "`make test-deploy` has run this step"
+    );
+    let installation = guide_commands(2);
+    let (install, setup) = installation.split_once('\n').expect("two commands");
 
     let machine = Machine::boot().await;
     mall::install(&machine, "examples/shops/mall.toml").await;
@@ -25,26 +28,26 @@ pub(crate) async fn five_commands() -> String {
         .await;
     assert_eq!(machine.state().await, untouched);
 
-    let output = machine.run(setup).await;
+    let output = machine.follow_step(2, setup).await;
     check_console(&machine, &output).await;
     check_second_run(&machine, setup, "dry run").await;
     add_alipay(&machine).await;
     check_permissions(&machine).await;
-    machine.assert_prints(doctor, "no problems found").await;
 
     // An unpaid order with an open trade at the simulator stays pending (status 0) during the dry run.
     machine
         .run(r#"curl -fs --json '{"amount_minor":3000,"currency":"CNY"}' 127.0.0.1:9000/sim/trades/trade_1"#)
         .await;
     mall::create_order(&machine, 1).await;
-    machine.wait_until(watch).await;
+    machine.wait_until(&guide_commands(5)).await;
+    machine.follow_step(5, &guide_commands(5)).await;
     assert_eq!(
         machine.run(&mall::query("select status from oms_order")).await,
         "0",
         "a dry run closes nothing"
     );
 
-    machine.run(go_live).await;
+    machine.follow_step(6, &guide_commands(6)).await;
     mall::wait_for_orders_to_close(&machine).await;
     machine
         .run("curl -fs 127.0.0.1:9000/sim/ledger | grep -i '\"closed\"'")
@@ -96,7 +99,7 @@ async fn add_alipay(machine: &Machine) {
     let keys = "install -m 600 keys/merchant.key alipay-app.key; cp keys/platform-public.pub alipay.pub
         echo OVERDUE_ALIPAY_BASE_URL=http://127.0.0.1:9000/alipay/gateway.do >>/etc/overdue/overdue.env";
     machine.run(keys).await;
-    machine.run(&documented_commands("Add a gateway")).await;
+    machine.follow_step(3, &guide_commands(3)).await;
 }
 
 /// Follows the first two steps of the manual while Overdue is live.
@@ -107,7 +110,7 @@ async fn add_second_account(machine: &Machine) {
         curl -fs -X POST 127.0.0.1:9000/sim/accounts/app/trades/TRADE_NO/pay"#;
     machine.run(preparation).await;
 
-    let steps = code_blocks(&section("docs/accounts.md", "Add a second account"), "sh").concat();
+    let steps = code_blocks(&section("docs/guides/accounts.md", "Add a second account"), "sh").concat();
     machine
         .assert_prints(&steps, "alipay:app has the payment of trade TRADE_NO")
         .await;

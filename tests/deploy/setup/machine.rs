@@ -5,7 +5,7 @@ use std::process::{Child, Stdio};
 use std::time::Duration;
 
 use tempfile::TempDir;
-use tests::manual::{code_blocks, section};
+use tests::manual::{assert_documented_output, code_blocks, section};
 use tests::{eventually, eventually_within, repository};
 use tokio::process::Command;
 
@@ -17,11 +17,20 @@ pub(super) struct Machine {
     container: Child,
 }
 
-/// Returns the shell commands under a heading of docs/server.md.
+/// Returns the shell commands under a heading of docs/operations/server.md.
 pub(super) fn documented_commands(heading: &str) -> String {
-    let commands = code_blocks(&section("docs/server.md", heading), "sh").concat();
+    let commands = code_blocks(&section("docs/operations/server.md", heading), "sh").concat();
     assert!(!commands.is_empty(), "{heading}");
     commands
+}
+
+/// Returns the shell commands of a numbered step of the installation guide.
+pub(super) fn guide_commands(step: u8) -> String {
+    code_blocks(&guide_step(step), "sh").concat()
+}
+
+fn guide_step(step: u8) -> String {
+    section("docs/guides/install.md", &format!("{step}. "))
 }
 
 impl Machine {
@@ -70,6 +79,13 @@ impl Machine {
     /// Runs shell commands as root, which must all succeed. Returns their output and errors.
     pub(super) async fn run(&self, script: &str) -> String {
         run_checked(&mut self.shell(script)).await.trim().to_owned()
+    }
+
+    /// Runs commands from a step of the installation guide, and compares the output with the guide's.
+    pub(super) async fn follow_step(&self, step: u8, commands: &str) -> String {
+        let output = self.run(commands).await;
+        assert_documented_output(&guide_step(step), &output);
+        output
     }
 
     /// Runs commands that must fail with this text, and change nothing.

@@ -4,8 +4,7 @@ use std::process::Stdio;
 
 use serde_json::json;
 use tempfile::{NamedTempFile, tempdir};
-use tests::manual::{code_blocks, section};
-use tests::{World, binary, read, repository};
+use tests::{follow_guide, read, repository};
 use time::macros::datetime;
 
 use super::fixture::{TRADES, items, open, reconcile, run, run_json};
@@ -23,23 +22,10 @@ async fn sample() -> (Shop, String) {
 
 #[tokio::test]
 async fn the_guide_prints_the_documented_report() {
-    let guide = section("docs/reconcile.md", "Try the sample");
-    let world = World::without_broker().await;
-    world.execute("drop schema public cascade; create schema public").await;
-    let clone = tempdir().unwrap();
-    std::os::unix::fs::symlink(repository("examples"), clone.path().join("examples")).unwrap();
+    let command = "overdue reconcile --shop-file shop.toml examples/shops/sample-bill.csv";
+    let guide = read("docs/guides/reconcile.md").replace(command, &format!("{command} && exit || test $? = 1"));
 
-    // This replaces the first block, which builds the program and starts the database.
-    let start = "PATH=$PROGRAM:$PATH; SHOP=$OVERDUE_DATABASE_URL; unset OVERDUE_DATABASE_URL OVERDUE_AMQP_URL";
-    let script = format!("{start}\n{}", code_blocks(&guide, "sh")[1]);
-    let mut command = world.other_command("bash", &["-ec", &script]);
-    command.env("PROGRAM", binary().parent().unwrap()).current_dir(&clone);
-    let (report, errors) = run(&mut command, 1).await;
-
-    for part in code_blocks(&guide, "text")[0].split("…\n") {
-        assert!(report.contains(part), "{part} is not in:\n{report}{errors}");
-    }
-    world.close().await;
+    follow_guide(&guide, &[]).await;
 }
 
 #[tokio::test]
@@ -66,7 +52,7 @@ async fn exports_have_the_documented_fields_and_keep_the_exit_code() {
     assert!(rows[1].contains("0002,,32.00,0.00,32.00,CNY,'1002,cancelled,"), "{csv}");
     assert!(notes.contains("Result: 1 difference found."), "{notes}");
 
-    let page = read("docs/reconcile.md");
+    let page = read("docs/reference/reconciliation.md");
     let objects = [&report, &report["items"][0]].map(|object| object.as_object().unwrap().keys());
     for field in objects
         .into_iter()

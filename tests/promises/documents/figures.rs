@@ -18,8 +18,8 @@ const SINGLE_RUNS: [&str; 4] = ["large_burst", "recovery", "report_own_tables", 
 
 /// Pages that print ratios.
 const PAGES_WITH_RATIOS: [&str; 3] = [
-    "docs/performance.md",
-    "docs/alternatives.md",
+    "docs/design/performance.md",
+    "docs/design/alternatives.md",
     "bench/reference/results.md",
 ];
 

@@ -9,59 +9,21 @@ use tests::{repository, run_script};
 
 use super::{captures, pages, text_files};
 
-/// References in the messages, SQL, examples and configuration files of released versions. They outlive an upgrade in
-/// logs, databases and `/etc`, so entries are only added. If content moves, leave a link in its old place.
+/// Paths that users' scripts and alert rules name, so entries are only added. Other pages may move, because each
+/// release ships its own manual.
 const RELEASED_REFERENCES: &[&str] = &[
     "CHANGELOG.md",
     "README.md",
     "deploy/grafana/overdue.json",
     "deploy/prometheus/alerts.yml",
-    "docs/alipay.md",
     "docs/api.openapi.json",
     "docs/asyncapi.json",
-    "docs/books.md",
-    "docs/configuration.md",
-    "docs/console.md",
-    "docs/containers.md",
-    "docs/contract.md",
     "docs/database-roles.sql",
-    "docs/deploy.md",
-    "docs/existing-shop.md",
-    "docs/gateway.md",
-    "docs/gateway.md#credentials",
-    "docs/http-api.md",
-    "docs/install.md",
-    "docs/mysql.md",
-    "docs/mysql.md#payments",
-    "docs/operations.md",
-    "docs/operations.md#small-rabbitmq-plans",
-    "docs/order-service.md",
     "docs/order-service.openapi.json",
-    "docs/own-tables.md",
-    "docs/own-tables.md#missing-columns",
-    "docs/own-tables.md#other-names-of-statuses",
-    "docs/own-tables.md#stock-model",
-    "docs/own-tables.md#stock-triggers",
-    "docs/own-tables.md#your-own-triggers",
     "docs/partitioned-tables.sql",
-    "docs/payment-recipes.md",
     "docs/payment-service.openapi.json",
-    "docs/payments.md",
-    "docs/payments.md#credentials",
-    "docs/payments.md#paid-orders-without-a-payment",
     "docs/runbook.md",
-    "docs/server.md",
-    "docs/server.md#rabbitmq",
-    "docs/server.md#start-again",
-    "docs/shop-file.md",
-    "docs/shop-file.md#limits",
-    "docs/shop-file.md#payments",
-    "docs/shop-file.md#time-zone",
-    "docs/shop-statuses.md",
-    "docs/stripe.md",
     "docs/vectors",
-    "docs/webhooks.md",
-    "docs/wechat-pay.md",
     "examples/shops/README.md",
     "rabbitmq/README.md",
     "rabbitmq/advanced.config",
@@ -69,6 +31,43 @@ const RELEASED_REFERENCES: &[&str] = &[
     "rabbitmq/rabbitmq.conf",
     "rabbitmq/users.json",
 ];
+
+/// Headings of the runbook, to which alert rules link.
+const RUNBOOK_ANCHORS: &[&str] = &[
+    "runbook",
+    "the-payment-page-is-down",
+    "a-customer-has-paid-but-the-order-is-unpaid",
+    "symptoms",
+    "database",
+    "rabbitmq",
+    "orders",
+    "payments",
+    "webhooks-commands-and-access",
+    "alerts",
+    "a-loop-has-stopped",
+    "payments-that-need-an-operator",
+    "parked-messages",
+    "reasons",
+    "repairs",
+    "reopen-a-closed-order",
+    "an-order-was-paid-with-another-amount",
+    "an-order-keeps-two-payments",
+    "move-deadlines",
+    "a-stock-import-has-overwritten-reserved-quantities",
+    "an-order-was-closed-by-plain-sql",
+    "orders-were-inserted-without-a-timeout",
+    "a-queue-with-waiting-messages-was-deleted-or-purged",
+    "move-or-cancel-many-timers",
+    "timers-were-restored-or-lost-their-messages",
+    "a-session-holds-rows-locked",
+];
+
+#[test]
+fn the_runbook_keeps_its_anchors() {
+    for anchor in RUNBOOK_ANCHORS {
+        assert!(has_heading(&repository("docs/runbook.md"), anchor), "{anchor}");
+    }
+}
 
 #[test]
 fn references_of_released_versions_resolve() {
@@ -105,8 +104,18 @@ async fn every_link_into_the_shipped_manual_resolves() {
         assert!(broken.is_empty(), "{page} links to {broken:?}");
     }
 
-    // References in code, SQL, scripts and examples.
-    for folder in ["crates", "deploy", "docs", "examples", "migrations", "scripts"] {
+    // References in messages, help, SQL, scripts and examples. Released migrations never change, so theirs may be old.
+    let folders = [
+        "bench/src",
+        "crates",
+        "deploy",
+        "docs",
+        "examples",
+        "migrations/functions",
+        "rabbitmq",
+        "scripts",
+    ];
+    for folder in folders {
         for name in referenced_docs(&repository(folder)) {
             assert!(resolves(&manual, &name), "{folder} names {name}");
         }
@@ -145,7 +154,7 @@ fn referenced_docs(folder: &Path) -> BTreeSet<String> {
     for (_, text) in text_files(folder) {
         // Paths such as /etc/rabbitmq/rabbitmq.conf are not files of the repository.
         for start in [r"\b(docs", r"[ `\x22(](rabbitmq"] {
-            let file = r"/[A-Za-z.-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z-]+)?)";
+            let file = r"/[A-Za-z./-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z0-9-]+)?)";
             names.extend(captures(&format!("{start}{file}"), &text));
         }
     }

@@ -7,6 +7,7 @@ use tests::manual::code_blocks;
 use tests::read;
 
 use super::captures;
+use super::guides::MAIN_GUIDES;
 
 #[test]
 fn both_readmes_have_the_same_commands_links_and_figures() {
@@ -21,30 +22,29 @@ fn both_readmes_have_the_same_commands_links_and_figures() {
 }
 
 #[test]
-fn both_guides_for_existing_shops_have_the_same_commands() {
-    let english = read("docs/existing-shop.md");
-    let chinese = read("docs/existing-shop.zh-CN.md");
+fn the_chinese_guides_have_the_same_commands_files_output_and_links() {
+    for name in MAIN_GUIDES {
+        let english = read(&format!("docs/guides/{name}.md"));
+        let chinese = read(&format!("docs/guides/{name}.zh-CN.md"));
 
-    assert_eq!(untranslated_code(&english), untranslated_code(&chinese));
+        assert_eq!(untranslated_code(&english), untranslated_code(&chinese), "{name}");
+        assert_eq!(link_targets(&english), link_targets(&chinese), "{name}");
+    }
 }
 
-/// Returns the page's code blocks without the parts that are translated: comments, and the labels of diagrams.
+/// Returns the page's code blocks without their comments, which are translated.
 fn untranslated_code(page: &str) -> Vec<String> {
-    let comment = Regex::new("(?m)(?:^| +)#.*").unwrap();
-    let label = Regex::new(r"\[.*?\]|\(.*?\)|\{.*?\}|\|.*?\|").unwrap();
-    let diagrams = code_blocks(page, "mermaid");
+    let comment = Regex::new("  +# .*").unwrap();
 
     code_blocks(page, "")
         .iter()
-        .map(|block| {
-            let translated = if diagrams.contains(block) { &label } else { &comment };
-            translated.replace_all(block, "").into_owned()
-        })
+        .map(|block| comment.replace_all(block, "").into_owned())
         .collect()
 }
 
 /// Returns the targets of links and images. `X.zh-CN.md` counts as `X.md`, and `X.zh-CN.png` as `X.png`. Links within
 /// the page are skipped, because its headings are translated.
 fn link_targets(page: &str) -> BTreeSet<String> {
-    captures(r"\]\(([^#)][^)]*)\)", &page.replace(".zh-CN.", "."))
+    let page = page.replace(".zh-CN.", ".").replace("#快速开始", "#quick-start");
+    captures(r"\]\(([^#)][^)]*)\)", &page)
 }

@@ -21,6 +21,7 @@ mod failure_isolation;
 mod first_steps;
 mod foreign;
 mod foreign_ids;
+mod guides;
 mod hostile_clients;
 mod linters;
 mod money;

@@ -12,7 +12,7 @@ use tests::{World, fast_gateway_settings, gateways};
 use super::{create_payable_order, start_with_simulator, wait_for_one_refund, world_with_simulator};
 use crate::helpers::count_rows;
 
-// SQLSTATE codes from `docs/contract.md`.
+// SQLSTATE codes from `docs/reference/contract.md`.
 const ORDER_ENDED: &str = "OV001";
 const ZERO_AMOUNT: &str = "OV002";
 const INVALID_TRADE_NO: &str = "OV003";

@@ -163,7 +163,7 @@ async fn the_settings_of_the_manual_add_an_account_beside_a_running_process() {
 
     let folder = tempfile::tempdir().unwrap();
     let (keys, etc) = (accounts.app.keys(), folder.path().display());
-    let script = code_blocks(&section("docs/accounts.md", "Add a second account"), "sh").remove(0);
+    let script = code_blocks(&section("docs/guides/accounts.md", "Add a second account"), "sh").remove(0);
     let script = format!(
         "mkdir credentials; cp {} app.key; cp {} app-alipay.pub; overdue() {{ :; }}
          printf 'OVERDUE_DATABASE_URL=%s\\nOVERDUE_AMQP_URL=%s\\n' $OVERDUE_DATABASE_URL $OVERDUE_AMQP_URL >overdue.env

@@ -1,4 +1,4 @@
-//! The SQL in `docs/own-tables.md` and `docs/contract.md` works as written.
+//! The SQL in `docs/reference/own-tables.md` and `docs/reference/contract.md` works as written.
 
 use order::OrderId;
 use sqlx::AssertSqlSafe;
@@ -18,9 +18,10 @@ async fn execute_as_shop(world: &World, grants: &str, statements: &str) {
         .await;
 }
 
-/// Returns the SQL from `docs/contract.md` that creates order 842317, pays it, and grants the privileges for both.
+/// Returns the SQL from `docs/reference/contract.md` that creates order 842317, pays it, and grants the privileges for
+/// both.
 fn contract_sql() -> [String; 3] {
-    let text = section("docs/contract.md", "Create a timeout in your transaction");
+    let text = section("docs/reference/contract.md", "Create a timeout in your transaction");
     code_blocks(&text, "sql").try_into().expect("three SQL blocks")
 }
 
@@ -31,7 +32,7 @@ async fn the_documented_example_closes_an_order_in_the_shops_tables() {
     world
         .execute(&format!("drop schema public cascade; create schema public; {revoke}"))
         .await;
-    let blocks = code_blocks(&section("docs/own-tables.md", "Example"), "sql");
+    let blocks = code_blocks(&section("docs/reference/own-tables.md", "Example"), "sql");
     let [tables, views, order, grants] = <[String; 4]>::try_from(blocks).expect("three steps and the grants");
 
     // Follow the steps: create the tables, migrate, then create the views and an order.
@@ -70,7 +71,7 @@ async fn the_documented_example_closes_an_order_in_the_shops_tables() {
         .await
         .unwrap();
     assert!(
-        String::from_utf8_lossy(&rejected.stderr).contains("docs/own-tables.md"),
+        String::from_utf8_lossy(&rejected.stderr).contains("docs/reference/own-tables.md"),
         "{rejected:?}"
     );
 
@@ -114,7 +115,7 @@ async fn the_documented_sql_does_not_pay_a_closed_order_or_take_other_orders_sto
     let world = World::new().await;
     world.add_stock("tea", 10).await;
     let [create, pay, _] = contract_sql();
-    let announce = code_blocks(&section("docs/contract.md", "Who publishes"), "sql").remove(0);
+    let announce = code_blocks(&section("docs/reference/contract.md", "Who publishes"), "sql").remove(0);
 
     let late = OrderId::new("842317").unwrap();
     world.execute(&create).await;

@@ -54,7 +54,7 @@ async fn payment_method_types_is_an_unknown_parameter() {
 
 #[tokio::test]
 async fn the_sandbox_recipe_creates_an_intent_in_the_clients_api_version() {
-    let page = include_str!("../../../docs/stripe.md");
+    let page = include_str!("../../../docs/reference/stripe.md");
     assert!(page.contains(&format!("Stripe-Version: {}", Stripe::API_VERSION)));
 
     let function = page.lines().find(|line| line.starts_with("intent()")).unwrap();

@@ -113,7 +113,10 @@ async fn incompatible_stock_model_gets_the_advice_to_use_a_shop_file() {
     // The order is paid, but its stock stays reserved.
     world.execute("update shop.orders set status = 'paid'").await;
     let evidence = doctor::database_setup::view_assumptions(&client).await.unwrap();
-    assert!(evidence.failed[0].advice.contains("docs/shop-file.md"), "{evidence:?}");
+    assert!(
+        evidence.failed[0].advice.contains("docs/reference/shop-file.md"),
+        "{evidence:?}"
+    );
     assert!(
         evidence
             .not_verified
@@ -131,7 +134,7 @@ async fn incompatible_stock_model_gets_the_advice_to_use_a_shop_file() {
         .unwrap()
         .remove(0)
         .advice;
-    assert!(advice.contains("docs/shop-file.md"), "{advice}");
+    assert!(advice.contains("docs/reference/shop-file.md"), "{advice}");
     assert!(!advice.contains("plain column"), "{advice}");
     world.close().await;
 }

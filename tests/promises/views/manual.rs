@@ -1,11 +1,11 @@
-//! Runs the SQL examples for triggers and migrations in `docs/own-tables.md`.
+//! Runs the SQL examples for triggers and migrations in `docs/reference/own-tables.md`.
 
 use tests::World;
 use tests::manual::{code_blocks, section};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn documented_triggers_return_stock_after_the_documented_migration() {
-    let blocks = |heading| code_blocks(&section("docs/own-tables.md", heading), "sql");
+    let blocks = |heading| code_blocks(&section("docs/reference/own-tables.md", heading), "sql");
     let example = blocks("Example");
     let [shop_tables, overdue_setup, first_order, ..] = example.as_slice() else {
         panic!("the example has fewer than three SQL blocks")

@@ -1,7 +1,7 @@
 //! Runs the periodic loops of a process. A loop implements [`Periodic`]: a [`Schedule`], one round of work, and the
 //! text of its warning. The [`Runner`] repeats the round, and records whether it succeeds in time (`health.rs`).
 //!
-//! To add a loop, add its [`LoopName`] and its row in `docs/loops.md`, implement [`Periodic`], and pass the value to
+//! To add a loop, add its [`LoopName`], implement [`Periodic`], and pass the value to
 //! [`Runner::run`]. Metrics, alert and `overdue doctor` then cover it.
 
 mod health;

@@ -1,6 +1,6 @@
 use strum::{IntoStaticStr, VariantArray};
 
-/// Name of a loop. Metrics and findings contain these names, and `docs/loops.md` lists them.
+/// Name of a loop. Metrics and findings contain these names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum LoopName {

@@ -115,7 +115,7 @@ impl<'a> GatewayName<'a> {
         if self.provider().is_some_and(Provider::issues_trade_numbers) {
             return Err(format!(
                 "{} cannot be the default gateway, because it creates the IDs of its payments: record each ID \
-                 instead (docs/payments.md#record-a-payment)",
+                 instead (docs/reference/payments.md#record-a-payment)",
                 self.0
             ));
         }

@@ -1,4 +1,5 @@
-//! CSV for spreadsheets, which must neither convert nor evaluate its text. `docs/books.md` describes the format.
+//! CSV for spreadsheets, which must neither convert nor evaluate its text. `docs/reference/books.md` describes the
+//! format.
 
 use std::io::{self, Write};
 

@@ -1,5 +1,5 @@
-//! Limits of the rows per order, which `docs/shop-file.md` states. Without them, a join that lacks its condition would
-//! exhaust the memory.
+//! Limits of the rows per order, which `docs/reference/shop-file.md` states. Without them, a join that lacks its
+//! condition would exhaust the memory.
 
 use shop_file::{Query, Row};
 use support::plural::counted;
@@ -19,7 +19,7 @@ const BATCH_ROWS_PER_ORDER: usize = 16;
 pub(crate) const CHANGE_RUNS_MAX: usize = 100_000;
 
 /// Fix for an error with [`Cause::TooManyRows`].
-pub(crate) const ADVICE: &str = "check that each join has its condition; docs/shop-file.md lists the limits";
+pub(crate) const ADVICE: &str = "check that each join has its condition; docs/reference/shop-file.md lists the limits";
 
 /// Limit of the result of one query.
 #[derive(Clone, Copy)]

@@ -28,7 +28,7 @@ pub(crate) async fn examine<F: Future<Output = CallOutcome>>(address: &str, send
             HookResponse::Accepted(status) => {
                 let problem = format!("returns HTTP {status} for a ping with {flaw}, so anyone may be able to call it");
                 let advice = "check that the URL leads to the hook, and make the hook return 401 for a wrong or \
-                              missing signature before it does anything else (docs/hooks.md)";
+                              missing signature before it does anything else (docs/reference/hooks.md)";
                 let finding = Finding::new(Code::HookSignatureIgnored, &hook, problem, advice);
                 evidence.failed.push(finding);
                 break;
@@ -57,7 +57,7 @@ fn signed_ping_failure(hook: &str, outcome: CallOutcome) -> Option<Finding> {
         Some(300..=399 | 404 | 405) => "set `hook` in the shop file to the exact URL of a route that needs no login",
         Some(_) => {
             "see the shop's log: the hook needs the key in OVERDUE_SHOP_HOOK_KEY, and must return 200 for the action \
-             `ping`, which has no order_id (docs/hooks.md)"
+             `ping`, which has no order_id (docs/reference/hooks.md)"
         }
     };
 

@@ -1,4 +1,4 @@
-//! Table of the API's errors. A test compares `docs/http-api.md` with it.
+//! Table of the API's errors. A test compares `docs/reference/http-api.md` with it.
 
 use http::StatusCode;
 

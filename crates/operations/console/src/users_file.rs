@@ -82,7 +82,7 @@ pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, User>, InvalidUsers> 
 
     if entries.is_empty() {
         return Err(InvalidUsers(
-            "the file lists no users; docs/console.md has an example".to_owned(),
+            "the file lists no users; docs/operations/console.md has an example".to_owned(),
         ));
     }
 

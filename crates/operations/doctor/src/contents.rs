@@ -338,7 +338,7 @@ async fn gateway_findings(client: &Client, deployment: &Deployment<'_>) -> Resul
             format!("previous account {name}"),
             "is not registered, so no worker queries it",
             "remove its settings OVERDUE_PREVIOUS_…; if customers still pay there, make it a named account \
-             (docs/accounts.md)",
+             (docs/guides/accounts.md)",
         ));
     }
 

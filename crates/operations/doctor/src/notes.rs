@@ -74,13 +74,13 @@ async fn early_queries(deployment: &Deployment<'_>) -> Option<Finding> {
         None => (
             Code::EarlyQueriesUndecided,
             "are off since an upgrade, so a paid order whose notification is lost stays pending until its deadline",
-            "make sure that your payment callback accepts an order that is paid already (docs/contract.md), then \
-             start the workers with OVERDUE_EARLY_QUERIES=on; `off` removes this note",
+            "make sure that your payment callback accepts an order that is paid already (docs/reference/contract.md), \
+             then start the workers with OVERDUE_EARLY_QUERIES=on; `off` removes this note",
         ),
         Some(schedule) if schedule != EarlySchedule::Off && assumes_trades => (
             Code::EarlyQueriesIncomplete,
             "skip orders that have no row in `payments`, and are only assumed to be paid at the default gateway",
-            "record each attempt with `overdue_begin_payment` (docs/payments.md)",
+            "record each attempt with `overdue_begin_payment` (docs/reference/payments.md)",
         ),
         Some(_) => return None,
     };

@@ -120,7 +120,7 @@ pub(crate) async fn examine_service(
     };
 
     let mut findings = Vec::new();
-    let advice = "implement it as docs/order-service.md describes";
+    let advice = "implement it as docs/reference/order-service.md describes";
     if has_reminders && !description.offers(Feature::Overdue) {
         findings.push(Finding::new(
             Code::OrderListUnsupported,

@@ -41,7 +41,7 @@ fn add_coverage(coverage: StatementCoverage, report: &mut Diagnosis) {
 
     match coverage.status {
         StatementStatus::Off => {
-            let advice = "set OVERDUE_RECONCILE=true for the sweep (docs/daily-reconciliation.md)";
+            let advice = "set OVERDUE_RECONCILE=true for the sweep (docs/operations/daily-reconciliation.md)";
             report.notes.push(finding(Code::ReconciliationOff, advice));
         }
         StatementStatus::Behind => {
@@ -52,7 +52,7 @@ fn add_coverage(coverage: StatementCoverage, report: &mut Diagnosis) {
                 .push(finding(Code::ReconciliationBehind, advice).at(Component::Gateway(coverage.gateway.clone())));
         }
         StatementStatus::On | StatementStatus::DryRun | StatementStatus::Unsupported => {
-            let advice = "see docs/daily-reconciliation.md";
+            let advice = "see docs/operations/daily-reconciliation.md";
             report.add_unverified([Finding::new(Code::CheckSkipped, object, reason, advice)]);
         }
     }

@@ -1,4 +1,4 @@
-//! The export of payments, for `overdue payments list` and the console. `docs/books.md` describes it.
+//! The export of payments, for `overdue payments list` and the console. `docs/reference/books.md` describes it.
 
 use std::io::{self, Write};
 

@@ -36,7 +36,7 @@ pub(super) struct Listing {
     pub(super) has_more: bool,
 }
 
-/// One problem. `docs/commands.md` describes the fields.
+/// One problem. `docs/reference/commands.md` describes the fields.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Row {
     pub(super) kind: AttentionKind,

@@ -13,8 +13,8 @@ use terminal::output::{plain_table, print, print_json};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Args {
-    /// Verify that a service implements the contract `orders/1` (docs/order-service.md); exit 1 if it breaks a rule.
-    /// The test creates, closes and pays orders, so never run it against a production system
+    /// Verify that a service implements the contract `orders/1` (docs/reference/order-service.md); exit 1 if it breaks
+    /// a rule. The test creates, closes and pays orders, so never run it against a production system
     Verify {
         #[command(flatten)]
         shop: Box<ShopSettings>,

@@ -13,7 +13,8 @@ pub struct Args {
     /// Print the steps, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Shop file to install (docs/shop-file.md). A new deployment is then in a dry run until `overdue go-live`
+    /// Shop file to install (docs/reference/shop-file.md). A new deployment is then in a dry run until `overdue
+    /// go-live`
     #[arg(long, env = env::OVERDUE_SHOP_FILE.name, value_name = "FILE")]
     pub(crate) shop_file: Option<PathBuf>,
     /// Address of the console; default: its present one, or 127.0.0.1 with the first free port from 8470 on

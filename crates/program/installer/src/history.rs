@@ -117,7 +117,7 @@ impl History {
         Err(Failure::settings(format!(
             "Overdue is live, and would close orders in {place} at {address} without a dry run. Run \
              `overdue watch start` first. After a trial with a copy of the shop, start with an empty database \
-             (docs/server.md#start-again)"
+             (docs/operations/server.md#start-again)"
         )))
     }
 }

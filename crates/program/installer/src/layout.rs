@@ -1,4 +1,4 @@
-//! Files and folders of an installation. `deploy/systemd` and docs/server.md name them too.
+//! Files and folders of an installation. `deploy/systemd` and docs/operations/server.md name them too.
 
 use std::fs;
 use std::io::{self, ErrorKind};

@@ -90,7 +90,7 @@ pub async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
 
     if !layout::exists(layout::NOTIFY_SCRIPT)? {
         steps.note(format!(
-            "to be notified of problems, create {} (docs/server.md)",
+            "to be notified of problems, create {} (docs/guides/install.md)",
             layout::NOTIFY_SCRIPT
         ));
     }
@@ -109,7 +109,7 @@ pub async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
 fn lock_installation() -> anyhow::Result<File> {
     ensure!(
         std::env::current_exe()? == Path::new(layout::PROGRAM) && layout::exists(layout::UNIT)?,
-        "the services run {0}: install the package or the archive (docs/install.md), and run `{0} setup`",
+        "the services run {0}: install the package or the archive (docs/guides/install.md), and run `{0} setup`",
         layout::PROGRAM
     );
 

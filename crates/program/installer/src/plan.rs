@@ -158,7 +158,10 @@ impl Plan {
         match (&stored, &given) {
             (None, Some(url)) => self.files.push((path.clone(), format!("{url}\n").into())),
             (Some(stored), Some(given)) if stored != given => {
-                let advice = format!("to move the deployment, edit {} (docs/deploy.md)", path.display());
+                let advice = format!(
+                    "to move the deployment, edit {} (docs/operations/recovery.md)",
+                    path.display()
+                );
                 return Err(Failure::settings(format!(
                     "this machine uses another URL for {server}; {advice}"
                 )));

@@ -155,7 +155,7 @@ impl RabbitMq {
         if self.is_shared() || self.has_other_configuration()? {
             steps.note(
                 "RabbitMQ has other users or settings, so its configuration was left alone. Overdue works with the \
-                 defaults; docs/server.md#rabbitmq has the commands for the recommended settings",
+                 defaults; docs/operations/server.md#rabbitmq has the commands for the recommended settings",
             );
             return Ok(());
         }

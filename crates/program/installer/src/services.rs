@@ -35,8 +35,9 @@ pub(crate) struct Units {
 impl Units {
     /// Reads the state. Fails if systemd is too old.
     pub(crate) fn inspect(plan: &Plan) -> Result<Self> {
-        let version = systemctl(&["show", "--value", "--property=Version"])
-            .context("cannot query systemd (docs/install.md has the steps for systems without it)")?;
+        let version = systemctl(&["show", "--value", "--property=Version"]).context(
+            "cannot query systemd (docs/guides/other-installations.md has the steps for systems without it)",
+        )?;
         versions::check_systemd(&version)?;
 
         let mut masked = Vec::new();
@@ -44,7 +45,7 @@ impl Units {
         for unit in units_of(plan) {
             match property(&unit, "LoadState")?.as_str() {
                 "masked" => masked.push(unit),
-                "not-found" => bail!("{unit} is missing: install all units (docs/install.md)"),
+                "not-found" => bail!("{unit} is missing: install all units (docs/guides/other-installations.md)"),
                 _ => are_running &= property(&unit, "UnitFileState")? == "enabled" && is_active(&unit)?,
             }
         }

@@ -30,7 +30,7 @@ pub(crate) fn check_systemd(version: &str) -> Result<()> {
     ensure!(
         major("systemd", version)? >= SYSTEMD_MIN,
         "systemd {version} is too old: the units need {SYSTEMD_MIN} or later. Upgrade the system, or start the \
-         processes yourself (docs/install.md#several-machines)"
+         processes yourself (docs/guides/other-installations.md#several-machines)"
     );
     Ok(())
 }

@@ -166,7 +166,7 @@ pub(crate) async fn register_gateways(
     for account in store::money::gateways::unregistered_previous_accounts(&registered, &entries) {
         tracing::warn!(
             account,
-            "a previous account is not registered, so it is never queried; see docs/accounts.md"
+            "a previous account is not registered, so it is never queried; see docs/guides/accounts.md"
         );
     }
 

@@ -277,7 +277,7 @@ pub fn check_late_payments(
     match (location, treatment) {
         (store::orders::order_location::OrderLocation::ShopTables(_), LatePayments::Accept) => Err(Failure::settings(
             "late payments cannot be accepted for orders of a shop file, because only the shop itself can undo a \
-             close: unset OVERDUE_LATE_PAYMENTS, and see docs/shop-file.md#payments",
+             close: unset OVERDUE_LATE_PAYMENTS, and see docs/reference/shop-file.md#payments",
         )),
         _ => Ok(()),
     }
@@ -291,7 +291,7 @@ pub fn check_amounts(tables: Option<&dyn Connector>, gateways: &Gateways) -> Res
 
     Err(Failure::settings(
         "a payment gateway is configured, but the shop file has no amounts: add `amount_minor`, `currency` and \
-         `trades` under [orders] (docs/shop-file.md#payments)",
+         `trades` under [orders] (docs/reference/shop-file.md#payments)",
     ))
 }
 

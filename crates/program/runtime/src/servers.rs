@@ -80,7 +80,10 @@ pub async fn check_columns(client: &Client) -> Result<(), Failure> {
         return Ok(());
     }
 
-    let error = format!("{}; docs/own-tables.md lists the required columns", unfit.join("; "));
+    let error = format!(
+        "{}; docs/reference/own-tables.md lists the required columns",
+        unfit.join("; ")
+    );
     Err(Failure::new(Kind::Mismatch, error))
 }
 

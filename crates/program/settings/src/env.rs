@@ -121,8 +121,8 @@ variables! {
     /// Kinds of timers that are allowed; default: all. Other timers are rejected, and parked if they are due. Must be
     /// the same for every process.
     OVERDUE_TIMER_KINDS,
-    /// TOML file with the endpoints of webhooks (docs/webhooks.md). Must be the same for every process with the role
-    /// webhooks and for `topology declare`.
+    /// TOML file with the endpoints of webhooks (docs/reference/webhooks.md). Must be the same for every process with
+    /// the role webhooks and for `topology declare`.
     OVERDUE_WEBHOOKS,
 }
 
@@ -150,9 +150,10 @@ variables! {
 
 // Orders in the shop
 variables! {
-    /// File that describes orders in the shop's own database, and how to close them (docs/shop-file.md).
+    /// File that describes orders in the shop's own database, and how to close them (docs/reference/shop-file.md).
     OVERDUE_SHOP_FILE,
-    /// URL of the service that stores all orders and implements the contract `orders/1` (docs/order-service.md).
+    /// URL of the service that stores all orders and implements the contract `orders/1`
+    /// (docs/reference/order-service.md).
     OVERDUE_SHOP_URL,
     /// Name of the secret that the shop's service shares with Overdue.
     OVERDUE_SHOP_KEY_ID,

@@ -29,7 +29,7 @@ fn previous_id(argument: &Arg) -> String {
 /// Returns the `--previous-…` counterpart of an argument.
 fn previous_argument(argument: &Arg) -> Arg {
     let flag = format!("previous-{}", argument.get_long().unwrap_or_default());
-    // Previous accounts are rare, so docs/payment-recipes.md describes these settings, and not the help text.
+    // Previous accounts are rare, so docs/guides/accounts.md describes these settings, and not the help text.
     let renamed = argument.clone().id(previous_id(argument)).long(flag).hide(true);
 
     match argument.get_env() {

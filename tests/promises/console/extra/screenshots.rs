@@ -1,4 +1,4 @@
-//! Takes the screenshots of `docs/console.md` and both READMEs. They replace the committed ones only if
+//! Takes the screenshots of `docs/operations/console.md` and both READMEs. They replace the committed ones only if
 //! `OVERDUE_WRITE_DEFINITIONS` is 1, as in `make test-console`.
 
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ async fn capture(console: &TestConsole, shots: &Value) {
         assert!(picture.starts_with(b"\x89PNG"), "{name}");
 
         if tests::option("OVERDUE_WRITE_DEFINITIONS") == Some(1) {
-            std::fs::write(repository(&format!("docs/console/{name}.png")), picture).unwrap();
+            std::fs::write(repository(&format!("docs/operations/console/{name}.png")), picture).unwrap();
         }
     }
 }

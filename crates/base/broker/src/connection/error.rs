@@ -55,7 +55,7 @@ pub enum BrokerError {
     /// The virtual host has as many queues as the broker allows.
     #[error(
         "the broker accepts no more queues: {0}. Raise the limit, or start OVERDUE_PAYMENT_TIMEOUTS with `few,` \
-         for every process and command; docs/operations.md#small-rabbitmq-plans has the numbers"
+         for every process and command; docs/operations/capacity.md#small-rabbitmq-plans has the numbers"
     )]
     QueueLimit(String),
     /// The broker has accepted a new queue, but could not start it.

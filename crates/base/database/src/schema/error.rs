@@ -80,7 +80,7 @@ pub enum SchemaError {
          are two options. Keep Overdue's tables apart in a schema: run `create schema overdue`, and add the parameter \
          `search_path=overdue` to the database URL of every process. Or let Overdue work on your own orders: create \
          its tables in such a schema first, then replace `orders`, `order_items` and `inventory` by views, as \
-         docs/own-tables.md describes"
+         docs/reference/own-tables.md describes"
     )]
     ForeignOrders,
 

@@ -8,7 +8,7 @@ use sqlx::{Connection as _, PgConnection};
 
 /// Revision of [`FILES`], which must be raised with each change of a function. It shows which of two programs has the
 /// newer functions, so that `migrate` of an older program, after a rollback, does not replace them.
-const REVISION: i64 = 20;
+const REVISION: i64 = 21;
 
 /// Name and SQL of each file.
 const FILES: &[(&str, &str)] = sql_files! { "migrations/functions":
@@ -112,6 +112,7 @@ mod tests {
         "d2fd6bd0ce1e9aad",
         "2dbba82e251e3884",
         "b60b25552b0a51c5",
+        "cc77f6b0f5cafac9",
     ];
 
     #[test]

@@ -103,6 +103,6 @@ pub(super) fn advice(name: &str) -> &'static str {
         "readonly" => "remove it, and restrict the user's privileges instead",
         "servertimezone" => "remove it, and set `time_zone` in the shop file",
         _ if name.contains("ssl") => "write sslmode=verify-full instead, with sslrootcert=FILE for a private CA",
-        _ => "correct or remove it; docs/configuration.md lists the parameters",
+        _ => "correct or remove it; docs/reference/configuration.md lists the parameters",
     }
 }

@@ -31,7 +31,7 @@ pub async fn held_orders_finding(client: &Client) -> Result<Option<Finding>, Sto
     let advice = if is_time_zone_in_doubt(client).await? {
         "do not close them yet: if `time_zone` in the shop file is wrong, their customers may still have time to \
          pay. Place a test order in the shop, from which Overdue checks the zone, then run `overdue doctor` \
-         (docs/safeguards.md#time-zone)"
+         (docs/operations/safeguards.md#time-zone)"
     } else {
         "cancel those that must not be closed, then run `overdue order close-old`"
     };

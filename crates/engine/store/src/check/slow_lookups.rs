@@ -82,7 +82,8 @@ pub async fn list_index_advice(client: &Client) -> Result<String, StoreError> {
 
     Ok(match scan_behind_orders(client).await? {
         Some(scan) => scan.advice(client, &scan.output).await?,
-        None => "create an index on the status, deadline and ID of your orders, as in docs/own-tables.md".to_owned(),
+        None => "create an index on the status, deadline and ID of your orders, as in docs/reference/own-tables.md"
+            .to_owned(),
     })
 }
 

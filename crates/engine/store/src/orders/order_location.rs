@@ -79,7 +79,7 @@ impl OrderLocation {
             Self::ShopService => "OVERDUE_SHOP_URL is not set here: set it, with OVERDUE_SHOP_SECRET",
             Self::ShopTables(_) => {
                 "OVERDUE_SHOP_FILE is not set to a file for this table: correct it, or give each order table its own \
-                 deployment (docs/shop-file.md#limits)"
+                 deployment (docs/reference/shop-file.md#limits)"
             }
         }
     }

@@ -7,7 +7,7 @@ use trace::causes;
 /// Message with which a change is rejected during a dry run. It replaces the message of the SQL function
 /// `overdue_refuse_while_watching`, which must keep its wording because released programs compare it.
 pub const WATCHING: &str = "Overdue is in a dry run, and changes no order, stock, payment or refund until \
-    `overdue go-live` (docs/go-live.md#switch-over)";
+    `overdue go-live` (docs/operations/dry-run.md#switch-over)";
 
 /// SQLSTATE with which the guard trigger of a dry run rejects a change.
 const WATCH_GUARD: &str = "OV007";

@@ -75,7 +75,7 @@ set gateway = $2, trade_no = $3, transaction_id = $4, paid_at = $5, amount_minor
         lateral (
             select case reason
                 when 'missed_by_shop' then
-                    'the shop has missed the payment, and its file has no way to record it (docs/shop-file.md)'
+                    'the shop has missed the payment, and its file has no way to record it (docs/reference/shop-file.md)'
                 when 'unclassified_order' then
                     'it has a payment, but is neither waiting, paid nor cancelled: record it, or correct the shop file'
                 when 'cancelled_by_shop' then

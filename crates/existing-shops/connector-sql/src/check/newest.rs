@@ -106,7 +106,7 @@ impl Check<'_> {
             }
 
             let (problem, fix) = if GatewayName(name).provider().is_some() {
-                let fix = "configure it as for `overdue run` (docs/gateway.md)".to_owned();
+                let fix = "configure it as for `overdue run` (docs/guides/gateway.md)".to_owned();
                 ("which is not configured here", fix)
             } else {
                 let providers = Provider::ALL.map(Provider::as_str).join(", ");

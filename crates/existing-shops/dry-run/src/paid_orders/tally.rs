@@ -16,7 +16,7 @@ const MISSING_RATIO_MAX: f64 = 0.05;
 /// Share of paid orders without any trade that wallets and cash can plausibly explain.
 const WITHOUT_TRADE_RATIO_MAX: f64 = 0.5;
 
-const MANUAL: &str = "docs/safeguards.md#paid-orders-without-a-payment";
+const MANUAL: &str = "docs/operations/safeguards.md#paid-orders-without-a-payment";
 
 /// Result of looking for the payment of one paid order.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -189,8 +189,8 @@ impl PaymentTally {
 
         format!(
             "Overdue may close paid orders if it cannot find their payments. A likely cause is another merchant \
-             account, which needs a name of its own (docs/accounts.md). Look that order up in the gateway's back \
-             office. If it has another number there, correct {numbers}. If no account has it, check {statuses} \
+             account, which needs a name of its own (docs/guides/accounts.md). Look that order up in the gateway's \
+             back office. If it has another number there, correct {numbers}. If no account has it, check {statuses} \
              ({MANUAL})"
         )
     }

@@ -40,8 +40,8 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
     }
 
     if let Some(problem) = &report.period.closing_problem {
-        let advice =
-            "grant the privileges of docs/database-roles.sql, and make the views updatable (docs/own-tables.md)";
+        let advice = "grant the privileges of docs/database-roles.sql, and make the views updatable \
+                      (docs/reference/own-tables.md)";
         blockers.push(Finding::new(
             Code::ClosingImpossible,
             "the database user of the sweep",
@@ -101,7 +101,7 @@ fn group_blockers(comparison: &Comparison) -> Vec<Finding> {
             Code::OrdersWithoutTimeout,
             &comparison.without_timeout,
             "came due without a message, so only the sweep would close such orders, and late",
-            "create a timeout with each order (docs/contract.md)",
+            "create a timeout with each order (docs/reference/contract.md)",
         ),
         group_blocker(
             Code::OrdersWouldPark,

@@ -98,7 +98,7 @@ pub(super) async fn add_payments(
 
     if gateways.is_empty() {
         let problem = "no gateway is queried, so an order whose payment notification is lost would close";
-        let advice = "configure the gateway (docs/gateway.md), then run overdue watch";
+        let advice = "configure the gateway (docs/guides/gateway.md), then run overdue watch";
         report
             .not_verified
             .push(Finding::new(Code::GatewayNotQueried, "payments", problem, advice));

@@ -90,7 +90,7 @@ async fn sample_postgres(client: &Client, has_pending: bool) -> Result<(StockSam
             Code::StockOverReserved,
             "stock",
             problem,
-            "fill order_items, or correct its view (docs/own-tables.md)",
+            "fill order_items, or correct its view (docs/reference/own-tables.md)",
         ));
     }
 
@@ -108,8 +108,8 @@ async fn sample_postgres(client: &Client, has_pending: bool) -> Result<(StockSam
             };
 
             let object = format!("SKU {} of order {}", item.sku, item.order);
-            let advice =
-                "have the shop reserve the items of each pending order, or correct the views (docs/own-tables.md)";
+            let advice = "have the shop reserve the items of each pending order, or correct the views \
+                          (docs/reference/own-tables.md)";
             findings.push(Finding::new(code, object, problem, advice));
         }
     }

@@ -186,7 +186,7 @@ fn refunds(comparison: &Comparison) -> Vec<String> {
         ));
     }
 
-    answers.push("from then on, late and double payments (docs/payments.md)".to_owned());
+    answers.push("from then on, late and double payments (docs/reference/payments.md)".to_owned());
     answers
 }
 

@@ -31,7 +31,7 @@ pub(super) fn examine(sample: &Sample, profile: &Profile) -> Evidence {
 
     if !profile.defines_cancelled {
         let problem = "is missing, so a cancellation is recognized only if it has the status of `close.set`";
-        let advice = "add the condition under [orders] (docs/shop-statuses.md)";
+        let advice = "add the condition under [orders] (docs/reference/shop-statuses.md)";
         evidence.not_verified.push(Finding::new(
             Code::CancelledConditionMissing,
             "`cancelled`",

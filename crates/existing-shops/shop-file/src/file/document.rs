@@ -1,5 +1,5 @@
-//! TOML of a shop file as it is written, with the position of each statement for error messages. `docs/shop-file.md`
-//! describes the keys; `ShopFile::parse` checks the values.
+//! TOML of a shop file as it is written, with the position of each statement for error messages.
+//! `docs/reference/shop-file.md` describes the keys; `ShopFile::parse` checks the values.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! Limits of a shop file's size, which `docs/shop-file.md` states. Planning a close compares each pair of statements.
+//! Limits of a shop file's size, which `docs/reference/shop-file.md` states. Planning a close compares each pair of
+//! statements.
 
 use std::fs::File;
 use std::io::{self, Read as _};

@@ -56,7 +56,8 @@ impl CloseMethod {
         let table = table.into_inner();
 
         if let Some(url) = table.url {
-            let problem = "`close` has no `url`: write `hook` to let the shop's code close orders (docs/hooks.md)";
+            let problem =
+                "`close` has no `url`: write `hook` to let the shop's code close orders (docs/reference/hooks.md)";
             return Err(source.error_at(url.span().start, problem));
         }
 
@@ -165,7 +166,7 @@ fn read_hook(
     }
     if orders.cancelled.is_none() {
         let problem = "`hook` needs `cancelled` under [orders], because only the order's row shows the result of a \
-                       call (docs/shop-statuses.md)";
+                       call (docs/reference/shop-statuses.md)";
         return Err(source.error_at(hook.span().start, problem));
     }
 

@@ -69,8 +69,9 @@ fn gateway_error(code: &str, sub_code: &str, message: &str) -> GatewayError {
         "ACQ.SYSTEM_ERROR" | "SYSTEM_ERROR" | "isp.unknow-error" | "isp.unknown-error" | "UNKNOWN_ERROR" => {
             GatewayError::Transient(detail)
         }
-        "isv.missing-app-cert-sn" => GatewayError::Misconfigured(detail)
-            .with_note("the application is in certificate mode: set its three certificates, see docs/alipay.md"),
+        "isv.missing-app-cert-sn" => GatewayError::Misconfigured(detail).with_note(
+            "the application is in certificate mode: set its three certificates, see docs/reference/alipay.md",
+        ),
         sub if sub.contains("call-limited") => GatewayError::RateLimited(detail),
         sub if is_authentication_error(sub) => GatewayError::Unauthenticated(detail),
         sub if sub.starts_with("isv.") || sub == "ACQ.INVALID_PARAMETER" => GatewayError::Misconfigured(detail),

@@ -73,7 +73,7 @@ fn validate(value: &str, variable: &str, prefixes: &[&str]) -> Result<SecretStri
         _ => "",
     };
     Err(ConfigError::new(format!(
-        "{variable} must begin with {}{hint} (docs/stripe.md)",
+        "{variable} must begin with {}{hint} (docs/reference/stripe.md)",
         prefixes.join(" or ")
     )))
 }

@@ -85,7 +85,7 @@ pub fn build_wechat(
         return Err(ConfigError::new(
             "WeChat Pay needs OVERDUE_WECHAT_API_V2_KEY for API v2. For API v3, it needs \
              OVERDUE_WECHAT_PRIVATE_KEY_FILE, and OVERDUE_WECHAT_PUBLIC_KEY_FILE or OVERDUE_WECHAT_API_V3_KEY \
-             (docs/wechat-pay.md)",
+             (docs/reference/wechat-pay.md)",
         ));
     }
 

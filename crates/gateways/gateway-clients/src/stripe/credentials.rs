@@ -123,7 +123,7 @@ fn record_permission(action: &str, reply: Reply<IgnoredAny>, evidence: &mut Evid
                 Code::CredentialFailed,
                 subject,
                 error.message,
-                "edit the restricted key (docs/stripe.md)",
+                "edit the restricted key (docs/reference/stripe.md)",
             ));
         }
         _ => {
@@ -132,7 +132,7 @@ fn record_permission(action: &str, reply: Reply<IgnoredAny>, evidence: &mut Evid
                 Code::CredentialUnverified,
                 subject,
                 problem,
-                "try it in a sandbox (docs/stripe.md)",
+                "try it in a sandbox (docs/reference/stripe.md)",
             ));
         }
     }

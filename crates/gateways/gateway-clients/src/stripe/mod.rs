@@ -35,7 +35,7 @@ use crate::report::{CloseReport, LastRequest, TradeReport};
 
 const TRADE_NO_PATTERN: &str = "^(?!.*_secret_)(pi|cs)_[A-Za-z0-9_]{1,252}$";
 const TRADE_NO_RULE: &str = "a trade number at Stripe is the ID of a PaymentIntent (pi_…) or Checkout Session (cs_…), \
-                             not its client secret; create it first, then record its ID (docs/stripe.md)";
+                             not its client secret; create it first, then record its ID (docs/reference/stripe.md)";
 
 /// A bank can send a refund back for 30 days (<https://docs.stripe.com/refunds#failed-refunds>).
 const REFUNDS_REVERSIBLE_FOR: Duration = Duration::from_hours(30 * 24);

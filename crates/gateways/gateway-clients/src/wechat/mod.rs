@@ -254,7 +254,7 @@ impl PaymentGateway for WeChatPay {
     async fn check_other_credentials(&self) -> Evidence {
         let mut evidence = Evidence::default();
         let missing = |version: &str| {
-            let advice = "add them if the shop creates trades with that version (docs/wechat-pay.md)";
+            let advice = "add them if the shop creates trades with that version (docs/reference/wechat-pay.md)";
             Finding::new(
                 Code::CredentialMissing,
                 format!("WeChat Pay's API {version}"),

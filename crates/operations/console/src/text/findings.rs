@@ -79,22 +79,22 @@ texts! {
         // Views, triggers and stock of the shop.
         Code::ColumnUnfit => english, ["列缺失或类型不合适", "修改该列或相应的视图。"];
         Code::ColumnReadOnly => english,
-            ["视图的列无法更新，关单或记录付款会失败", "按 `docs/own-tables.md` 修改视图。"];
+            ["视图的列无法更新，关单或记录付款会失败", "按 `docs/reference/own-tables.md` 修改视图。"];
         Code::KeyNotUnique => english,
             ["同一订单或 SKU 有多行，相关订单不会关闭", "修改视图，使每个订单和 SKU 只有一行。"];
         Code::StatusMisspelled => english,
-            ["部分订单的状态拼写不符，不会被关闭", "按 `docs/own-tables.md` 转换状态名称。"];
+            ["部分订单的状态拼写不符，不会被关闭", "按 `docs/reference/own-tables.md` 转换状态名称。"];
         Code::StatusesUnknown => english,
-            ["订单状态均无法识别，不会关闭任何订单", "按 `docs/own-tables.md` 转换状态名称。"];
+            ["订单状态均无法识别，不会关闭任何订单", "按 `docs/reference/own-tables.md` 转换状态名称。"];
         Code::PaymentTimeMissing => english, ["已支付的订单没有支付时间", "在视图中提供支付时间，或改用商城配置文件。"];
         Code::CloseDiscarded => english, ["数据库接受了关单，但订单没有变化", "修正阻止更改的触发器、规则或策略。"];
         Code::StockNotReleased => english,
             ["试关单没有按预期退回库存", "检查库存视图，并确认商城的触发器没有重复退回库存。"];
         Code::StockOverReserved => english,
-            ["预占库存多于待支付订单所需", "按 `docs/own-tables.md` 核对库存和订单商品。"];
+            ["预占库存多于待支付订单所需", "按 `docs/reference/own-tables.md` 核对库存和订单商品。"];
         Code::SkuMissing => english, ["商品没有库存记录，关单不会退回库存", "让商城为订单预占库存，或修正视图。"];
         Code::StockUnderReserved => english, ["预占库存少于待支付订单所需", "让商城为订单预占库存，或修正视图。"];
-        Code::StockModelUnverified => english, ["无法验证库存列的含义", "按 `docs/own-tables.md` 核对库存模型。"];
+        Code::StockModelUnverified => english, ["无法验证库存列的含义", "按 `docs/reference/own-tables.md` 核对库存模型。"];
 
         // Processes and their settings.
         Code::NoProcess => english, ["没有进程在运行，订单不会关闭", "运行 `overdue run`。"];
@@ -109,7 +109,7 @@ texts! {
         Code::SweepMissing => english, ["兜底扫描未运行，消息丢失的订单不会关闭", "启动带 `sweep` 角色的进程。"];
         Code::SweepLockForeign => english, ["其他程序占用了兜底扫描的锁", "结束该数据库会话，并让该程序改用其他锁。"];
         Code::OrderListUnsupported => english,
-            ["无法列出商城的待支付订单", "按 `docs/order-service.md` 实现 `overdue` 功能。"];
+            ["无法列出商城的待支付订单", "按 `docs/reference/order-service.md` 实现 `overdue` 功能。"];
         Code::SettingIgnored => english, ["配置文件中有一行未生效", "按技术详情修改该行，然后重启服务。"];
         Code::OrderLocationConflict => english, ["配置的订单位置与已登记的不一致", "修正配置，否则进程无法启动。"];
         Code::LatePaymentRuleDiffers => english,
@@ -155,7 +155,7 @@ texts! {
             ["有订单在等待支付网关，但没有 worker 配置了它", "为 worker 恢复该支付网关的配置。"];
         Code::GatewayUnknown => english, ["订单使用了未配置的支付网关", "配置该支付网关，或修正订单中的网关名称。"];
         Code::GatewayNotQueried => english,
-            ["关单前不查单，支付通知丢失的订单可能被关闭", "按 `docs/gateway.md` 配置支付网关和交易。"];
+            ["关单前不查单，支付通知丢失的订单可能被关闭", "按 `docs/guides/gateway.zh-CN.md` 配置支付网关和交易。"];
         Code::CredentialFailed => english, ["密钥、证书或权限未通过测试", "与支付网关的商户后台核对。"];
         Code::CredentialMissing => english, ["有密钥或证书未配置", "如需相应功能，按技术详情补充配置。"];
         Code::CredentialUnverified => english, ["有密钥、证书或权限无法自动验证", "按技术详情人工验证。"];
@@ -179,7 +179,7 @@ texts! {
         Code::HookCallsFailing => english, ["商城钩子调用失败，或没有更改订单", "在商城日志中查找该请求，并修复钩子。"];
         Code::ShopMisconfigured => english, ["配置与商城不匹配", "按技术详情修正配置。"];
         Code::ReviveUnsupported => english,
-            ["商城服务不能接受逾期付款，这类付款会被退还", "按 `docs/order-service.md` 实现 `revive` 功能。"];
+            ["商城服务不能接受逾期付款，这类付款会被退还", "按 `docs/reference/order-service.md` 实现 `revive` 功能。"];
         Code::SearchPath => english, ["语句使用的搜索路径可能与商城不同", "如果不同，在连接地址中设置 `search_path`。"];
         Code::GuessesUnconfirmed => english, ["商城配置文件中仍有自动推测的值", "逐项确认，并删除推测标记。"];
         Code::StatementInvalid => english, ["商城配置文件中的语句引发错误或警告", "修正技术详情中指出的语句。"];
@@ -212,7 +212,7 @@ texts! {
 
         // The conditions of a shop file.
         Code::CancelledConditionMissing => english,
-            ["商城配置文件缺少 `cancelled` 条件", "按 `docs/shop-statuses.md` 添加。"];
+            ["商城配置文件缺少 `cancelled` 条件", "按 `docs/reference/shop-statuses.md` 添加。"];
         Code::CancelledConditionUnmet => english,
             ["关闭后的订单不满足 `cancelled`", "把 `close.set` 写入的状态加入该条件。"];
         Code::PaidConditionUnmet => english,
@@ -263,7 +263,7 @@ texts! {
         Code::OrdersPaidAfterwards => english,
             ["有订单在本应关闭之后才支付", "延长支付期限、排除这类订单，或接受这部分损失。"];
         Code::OrdersWithoutTimeout => english,
-            ["有订单到期时没有超时消息，会延迟关闭", "按 `docs/contract.md` 为每个订单创建超时消息。"];
+            ["有订单到期时没有超时消息，会延迟关闭", "按 `docs/reference/contract.md` 为每个订单创建超时消息。"];
         Code::OrdersSpared => english,
             ["有订单被商城任务跳过，而 Overdue 会关闭它们", "如果商城有意保留这类订单，请将它们排除在待支付订单之外。"];
         Code::OrdersWouldPark => english, ["有订单在正式启用后会成为待处理问题", "按 `docs/runbook.md` 排除原因。"];

@@ -191,7 +191,7 @@ async fn evidence_of(client: &Client, trial: Trial) -> Result<Evidence, StoreErr
                 "a trial close of the order {id} did not move its quantity of {sku:?} from `reserved` to `available`"
             );
             let advice = "check that the view stores both columns, and that no trigger of the shop returns the stock \
-                          as well (docs/own-tables.md#stock-triggers)";
+                          as well (docs/reference/own-tables.md#stock-triggers)";
             failed(Finding::new(Code::StockNotReleased, "inventory", problem, advice))
         }
         Trial::Skipped(reason) => not_verified(reason),
@@ -221,7 +221,7 @@ fn rejection(error: &Error) -> Evidence {
     ];
     let advice = if error.code().is_some_and(|code| unknown_names.contains(code)) {
         "if a trigger of the shop omits the schema, set the search_path of its function \
-         (docs/own-tables.md#your-own-triggers)"
+         (docs/reference/own-tables.md#your-own-triggers)"
     } else {
         "correct the view, trigger, constraint, rule or policy of orders or stock that causes this"
     };

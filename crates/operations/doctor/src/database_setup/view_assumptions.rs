@@ -50,7 +50,7 @@ pub async fn view_assumptions(client: &Client) -> Result<Evidence, StoreError> {
             "is null for the paid order {id:?}, so Overdue cannot tell whether an order was paid before the shop \
              cancelled it"
         );
-        let advice = "show the time of payment, or use a shop file (docs/own-tables.md#missing-columns)";
+        let advice = "show the time of payment, or use a shop file (docs/reference/own-tables.md#missing-columns)";
         evidence.not_verified.push(Finding::new(
             Code::PaymentTimeMissing,
             "orders.paid_at",

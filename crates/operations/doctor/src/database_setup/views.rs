@@ -12,8 +12,8 @@ const BEGIN: &str = "begin read only; set local statement_timeout = '2s'";
 
 /// Advice on the way of counting stock that the view `inventory` requires.
 pub(super) const STOCK_MODEL: &str = "views need a shop whose checkout moves items from `available` to `reserved`, \
-    and whose payment removes them from `reserved` (docs/own-tables.md#stock-model). If yours stores stock on hand, \
-    allocates until shipping or has a single count, use a shop file (docs/shop-file.md)";
+    and whose payment removes them from `reserved` (docs/reference/own-tables.md#stock-model). If yours stores stock \
+    on hand, allocates until shipping or has a single count, use a shop file (docs/reference/shop-file.md)";
 
 /// Columns that closing or paying an order updates.
 const WRITTEN_COLUMNS: [(&str, &str); 6] = [
@@ -55,7 +55,7 @@ pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> 
             let advice = match view {
                 "inventory" => format!("{STOCK_MODEL}. Otherwise give the view an `instead of update` trigger"),
                 _ => "show a plain column of one table, or give the view an `instead of update` trigger, as in \
-                      docs/own-tables.md#other-names-of-statuses"
+                      docs/reference/own-tables.md#other-names-of-statuses"
                     .to_owned(),
             };
             let problem = "cannot be updated through the view, so closing or paying an order fails";
@@ -72,8 +72,8 @@ pub async fn view_findings(client: &Client) -> Result<Vec<Finding>, StoreError> 
         if let Some(id) = query_strings(client, DUPLICATE_ORDER).await?.first() {
             let problem = format!("is not unique: there is more than one order {id:?}, and none of them is closed");
             let advice = "make the view return a unique ID, such as `store || '-' || number`, the same in \
-                          order_items and in what you publish, with an index on that expression; docs/own-tables.md \
-                          has an example";
+                          order_items and in what you publish, with an index on that expression; \
+                          docs/reference/own-tables.md has an example";
             findings.push(Finding::new(Code::KeyNotUnique, "orders.id", problem, advice));
         }
         findings.extend(status_finding(&query_strings(client, STATUSES).await?));
@@ -95,7 +95,7 @@ fn status_finding(statuses: &[String]) -> Option<Finding> {
     let is_misspelled =
         |status: &&String| status.parse::<OrderStatus>().is_err() && OrderStatus::like(status).is_some();
     let advice = "write pending, paid, cancelled and closed exactly like this, or translate them as in \
-                  docs/own-tables.md#other-names-of-statuses";
+                  docs/reference/own-tables.md#other-names-of-statuses";
 
     if let Some(status) = statuses.iter().find(is_misspelled) {
         let problem = format!("is {status:?} for some orders: they are never closed");

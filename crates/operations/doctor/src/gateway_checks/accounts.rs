@@ -54,7 +54,8 @@ impl Accounts {
                     evidence.failed.push(finding(Code::GatewayUnreachable, advice));
                 }
                 _ => {
-                    let advice = "compare keys and IDs with the gateway's back office (docs/gateway.md)";
+                    let advice =
+                        "compare keys and IDs with the gateway's back office (docs/reference/payments.md#credentials)";
                     evidence.failed.push(finding(Code::CredentialFailed, advice));
                 }
             }

@@ -116,7 +116,7 @@ fn unqueried_payments_finding(profile: &Profile, accounts: &Accounts, command: &
         Code::GatewayNotQueried,
         "payments and amounts",
         problem,
-        format!("{fix} (docs/gateway.md), then run {command}"),
+        format!("{fix} (docs/guides/gateway.md), then run {command}"),
     ))
 }
 
@@ -204,7 +204,7 @@ impl Sample<'_> {
             "paid orders",
             format!("{count} at an account that no worker would query, such as {example}"),
             "make `trades` in the shop file name the account of each trade. A previous account gets no new trades: if \
-             customers still pay there, make it a named account (docs/accounts.md)",
+             customers still pay there, make it a named account (docs/guides/accounts.md)",
         ))
     }
 

@@ -124,8 +124,7 @@ fn stopped_loop(process: &ProcessRow, stopped: &DelayedLoop) -> Finding {
     };
 
     let object = format!("loop {} of {}", stopped.name, name(process));
-    let advice = format!("{fix}; docs/loops.md describes its work");
-    Finding::new(Code::LoopStopped, object, problem, advice).at(loop_component(&stopped.name))
+    Finding::new(Code::LoopStopped, object, problem, fix).at(loop_component(&stopped.name))
 }
 
 /// Returns the part whose outage stops a loop. Most loops read orders.

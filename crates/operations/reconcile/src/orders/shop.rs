@@ -20,8 +20,8 @@ use crate::inputs::{CreationRange, ListedOrder, OrderPage, OrderSource};
 
 const WITHOUT_TRADES: Bilingual = Bilingual::new(
     "the shop file has no `trades`, so payments cannot be matched with its orders: add that key under [orders] \
-     (docs/shop-file.md)",
-    "配置文件中没有 `trades`，无法将付款与订单匹配：请在 [orders] 下添加该项（docs/shop-file.md）",
+     (docs/reference/shop-file.md)",
+    "配置文件中没有 `trades`，无法将付款与订单匹配：请在 [orders] 下添加该项（docs/reference/shop-file.md）",
 );
 
 const PRUNED: Bilingual = Bilingual::new("the overwritten trade numbers", "被覆盖的交易号");

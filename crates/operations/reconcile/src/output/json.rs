@@ -1,4 +1,5 @@
-//! Writes a report as one JSON object, whose items are streamed. `docs/reconcile.md` describes the fields.
+//! Writes a report as one JSON object, whose items are streamed. `docs/reference/reconciliation.md` describes the
+//! fields.
 
 use std::io::{self, Write};
 

@@ -13,7 +13,7 @@ pub(super) async fn run(settings: &GatewaySettings, paid_trades: &[String]) -> R
     let gateways = gateways(settings)?;
     if gateways.names().is_empty() {
         return Err(Failure::settings(
-            "no gateway is configured; see docs/gateway.md#credentials",
+            "no gateway is configured; see docs/reference/payments.md#credentials",
         ));
     }
 
@@ -51,7 +51,7 @@ async fn check_payments(accounts: &Accounts, trade_numbers: &[String]) -> Eviden
             Err(problem) => {
                 let advice = "use the trade number of a paid order, and configure the account, application ID and \
                               API version with which the shop created it; a further account needs a name of its own \
-                              (docs/accounts.md)";
+                              (docs/guides/accounts.md)";
                 evidence.failed.push(Finding::new(
                     Code::PaymentNotFound,
                     format!("trade {trade_no}"),

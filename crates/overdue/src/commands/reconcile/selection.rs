@@ -41,7 +41,7 @@ impl Selection {
         match (&self.files[..], self.since.as_deref(), self.until.as_deref()) {
             ([], Some(since), until) => download(since, until, schedules, now),
             ([], None, _) => Err(Failure::settings(
-                "name a statement file, or a period to download such as `--since 30days`; see docs/reconcile.md",
+                "name a statement file, or a period to download such as `--since 30days`; see docs/guides/reconcile.md",
             )),
             (files, None, None) => {
                 files.iter().try_for_each(|file| check_file(file))?;
@@ -68,8 +68,8 @@ fn download(
 ) -> Result<Statements, Failure> {
     if schedules.is_empty() {
         return Err(Failure::settings(
-            "--since needs the credentials of WeChat Pay, Alipay or Stripe (docs/gateway.md#credentials); without \
-             them, name a statement file from the merchant portal instead",
+            "--since needs the credentials of WeChat Pay, Alipay or Stripe (docs/reference/payments.md#credentials); \
+             without them, name a statement file from the merchant portal instead",
         ));
     }
 

@@ -91,8 +91,8 @@ impl Sources {
     fn of_shop_file(shop: &ShopSettings, settings: &GatewaySettings) -> Result<Self, Failure> {
         let Some(tables) = shop.read_only_tables()? else {
             return Err(Failure::settings(
-                "this command needs --shop-file (see docs/reconcile.md), or the --database-url (OVERDUE_DATABASE_URL) \
-                 of a deployment; to use the installed settings, run it with sudo",
+                "this command needs --shop-file (see docs/guides/reconcile.md), or the --database-url \
+                 (OVERDUE_DATABASE_URL) of a deployment; to use the installed settings, run it with sudo",
             ));
         };
         check_trades(&*tables)?;
@@ -161,6 +161,6 @@ fn check_trades(tables: &dyn Connector) -> Result<(), Failure> {
 
     Err(Failure::settings(
         "the shop file has no `trades` under [orders], so payments cannot be matched with orders: add the query that \
-         returns their trade numbers (docs/shop-file.md#payments)",
+         returns their trade numbers (docs/reference/shop-file.md#payments)",
     ))
 }

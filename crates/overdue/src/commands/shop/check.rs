@@ -164,7 +164,7 @@ fn print_notes(report: &Report, profile: &Profile) {
     if !profile.records_payments && profile.payment_service.is_none() && profile.payment_hook.is_none() {
         print("- note: the file has no [payment], so payments that the shop misses will need attention");
         print(match profile.close_hook {
-            Some(_) => "  -> let the hook record them too, and add the section with its URL (docs/hooks.md)",
+            Some(_) => "  -> let the hook record them too, and add the section with its URL (docs/reference/hooks.md)",
             None => "  -> add the section; `overdue shop compare --payment FILE` shows how the shop records a payment",
         });
     }

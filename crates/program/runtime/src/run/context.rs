@@ -198,8 +198,8 @@ fn endpoints(settings: &RoleSettings) -> Result<Vec<Endpoint>, Failure> {
     let endpoints = settings.webhooks.endpoints()?;
     if endpoints.is_empty() {
         return Err(Failure::settings(
-            "the role webhooks needs --webhooks FILE (OVERDUE_WEBHOOKS) with an endpoint in it; docs/webhooks.md \
-             describes it",
+            "the role webhooks needs --webhooks FILE (OVERDUE_WEBHOOKS) with an endpoint in it; \
+             docs/reference/webhooks.md describes it",
         ));
     }
 

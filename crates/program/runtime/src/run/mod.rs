@@ -77,7 +77,7 @@ pub async fn run(args: &Args, invocation: &Invocation) -> Result<(), Failure> {
     for variable in env::ignored() {
         tracing::warn!(
             variable,
-            "this variable has no effect; docs/configuration.md lists the supported ones"
+            "this variable has no effect; docs/reference/configuration.md lists the supported ones"
         );
     }
 

@@ -90,7 +90,7 @@ impl EnvFile {
             if name.starts_with(env::PREFIX) || known.iter().any(|other| watch_typos::is_similar(name, other)) {
                 lines.push(IgnoredLine {
                     place: self.place(*number),
-                    advice: format!("{name} is not a setting; check its spelling in docs/configuration.md"),
+                    advice: format!("{name} is not a setting; check its spelling in docs/reference/configuration.md"),
                     asks_for_watch: false,
                 });
             }

@@ -51,8 +51,9 @@ pub(super) async fn load(
     }
 
     for id in duplicates {
-        let problem =
-            format!("orders has more than one row for {id}; docs/own-tables.md explains how to write the view");
+        let problem = format!(
+            "orders has more than one row for {id}; docs/reference/own-tables.md explains how to write the view"
+        );
         items.insert(id, ItemReply::Rejected(problem));
     }
 

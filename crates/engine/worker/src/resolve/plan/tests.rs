@@ -127,7 +127,7 @@ fn later(at: OffsetDateTime, why: RetryReason) -> Verdict {
     Verdict::Later { at, why }
 }
 
-// The rows of the table in `docs/payments.md`.
+// The rows of the table in `docs/design/closing.md`.
 
 #[test]
 fn a_payment_of_the_right_amount_is_recorded() {

@@ -31,7 +31,7 @@ pub struct MySqlUrl {
 }
 
 impl MySqlUrl {
-    /// Reads a URL; `docs/mysql.md` lists its forms and parameters. The error does not contain the password.
+    /// Reads a URL; `docs/reference/mysql.md` lists its forms and parameters. The error does not contain the password.
     pub fn parse(url: &SecretString) -> Result<Self, String> {
         let text = url.expose_secret().trim();
         let without_jdbc = match text.split_once(':') {

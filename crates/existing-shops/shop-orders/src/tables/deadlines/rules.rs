@@ -1,5 +1,5 @@
 //! Decides when an order's time to pay starts: at the time that its row claims, or when Overdue first saw it. The
-//! result is never earlier than the claim. `docs/safeguards.md` has the same rules as a table.
+//! result is never earlier than the claim.
 //!
 //! A [`Sighting`] brackets the real creation time: the row was not yet there at `absent_at`, and was there at
 //! `seen_at`. A claim before that window is *backdated*, which usually means a wrong time zone. An *inherited* sighting

@@ -22,8 +22,8 @@ const GATEWAY: &str = "stripe";
 
 const SESSIONS_FORBIDDEN: Bilingual = Bilingual::new(
     "payments are not matched by their session, because the key cannot read Checkout Sessions: add that permission \
-     (docs/stripe.md)",
-    "密钥无权读取 Checkout Sessions，因此无法按会话匹配付款：请添加该权限（docs/stripe.md）",
+     (docs/reference/stripe.md)",
+    "密钥无权读取 Checkout Sessions，因此无法按会话匹配付款：请添加该权限（docs/reference/stripe.md）",
 );
 
 /// Sends the rows of the charges and refunds that were created in the period.

@@ -267,7 +267,7 @@ impl HookCalls {
 
     /// Returns a finding per action whose calls fail.
     pub async fn findings(&self) -> Result<Vec<Finding>, StoreError> {
-        let advice = "look up that request in the shop's log, and correct the hook: see docs/hooks.md";
+        let advice = "look up that request in the shop's log, and correct the hook: see docs/reference/hooks.md";
 
         let mut findings = Vec::new();
         for row in self.client.query(include_str!("failures.sql"), &[]).await? {
