@@ -1,3 +1,5 @@
+# With these defaults, PostgreSQL needs a `max_connections` of 120, plus the connections of your services.
+
 # Name of a Secret in this namespace. Create it before you install the chart. Its keys become files in /run/secrets/overdue:
 #   database-url    required: postgres://user:password@host/database?sslmode=verify-full&sslrootcert=system
 #   amqp-url        required: amqps://user:password@host/vhost

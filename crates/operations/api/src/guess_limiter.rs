@@ -88,7 +88,8 @@ impl GuessLimiter {
 }
 
 /// Returns the address under which a request is counted. A peer in a private network may be a proxy, which appends
-/// the client's address to `X-Forwarded-For`. An IPv6 client counts by its /64 network, which it usually owns.
+/// the client's address to `X-Forwarded-For`; a machine in that network can forge it. An IPv6 client counts by its /64
+/// network, which it usually owns.
 pub(crate) fn client_address(peer: IpAddr, headers: &HeaderMap) -> IpAddr {
     let client = match last_forwarded_address(headers) {
         Some(forwarded) if is_private(peer) => forwarded,

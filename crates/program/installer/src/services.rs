@@ -35,9 +35,8 @@ pub(crate) struct Units {
 impl Units {
     /// Reads the state. Fails if systemd is too old.
     pub(crate) fn inspect(plan: &Plan) -> Result<Self> {
-        let version = systemctl(&["show", "--value", "--property=Version"]).context(
-            "cannot query systemd (docs/guides/other-installations.md has the steps for systems without it)",
-        )?;
+        let version = systemctl(&["show", "--value", "--property=Version"])
+            .context("cannot query systemd; without it, see docs/guides/other-installations.md#several-machines")?;
         versions::check_systemd(&version)?;
 
         let mut masked = Vec::new();

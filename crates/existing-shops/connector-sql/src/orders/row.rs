@@ -128,6 +128,7 @@ impl OrderRow {
         };
 
         // The values of `close.set` prove nothing, because a payment may write them too, such as `is_open = false`.
+        // A hook that overwrites the only trace of the other status between two reads stays undetected.
         let looks_cancelled = overlap(row, file).is_some() || row.at(column::CLOSED_BY_HOOK).is_true();
 
         Ok(Self {

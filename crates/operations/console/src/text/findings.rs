@@ -266,7 +266,7 @@ texts! {
             ["有订单到期时没有超时消息，会延迟关闭", "按 `docs/reference/contract.md` 为每个订单创建超时消息。"];
         Code::OrdersSpared => english,
             ["有订单被商城任务跳过，而 Overdue 会关闭它们", "如果商城有意保留这类订单，请将它们排除在待支付订单之外。"];
-        Code::OrdersWouldPark => english, ["有订单在正式启用后会成为待处理问题", "按 `docs/runbook.md` 排除原因。"];
+        Code::OrdersWouldPark => english, ["有订单在正式启用后会成为待处理问题", "请排除原因，其含义见 `docs/runbook.md`。"];
         Code::OrdersUnanswered => english,
             ["有订单没有得到支付网关的有效响应", "核对支付网关的配置，并确认本机能访问。"];
         Code::OrdersUndecided => english,

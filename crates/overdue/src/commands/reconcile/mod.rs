@@ -20,7 +20,7 @@ use self::progress::ProgressLine;
 use self::selection::Selection;
 use self::sources::Sources;
 
-const EXAMPLES: &str = "Examples (see docs/guides/reconcile.md):
+const EXAMPLES: &str = "Examples (see docs/reference/reconciliation.md):
   overdue reconcile --shop-file shop.toml bill.csv
   overdue reconcile --shop-file shop.toml --since 30days --language zh";
 

@@ -41,7 +41,8 @@ impl Selection {
         match (&self.files[..], self.since.as_deref(), self.until.as_deref()) {
             ([], Some(since), until) => download(since, until, schedules, now),
             ([], None, _) => Err(Failure::settings(
-                "name a statement file, or a period to download such as `--since 30days`; see docs/guides/reconcile.md",
+                "name a statement file, or a period to download such as `--since 30days`; see \
+                 docs/reference/reconciliation.md",
             )),
             (files, None, None) => {
                 files.iter().try_for_each(|file| check_file(file))?;
