@@ -125,6 +125,8 @@ async fn mistakes_are_reported_with_their_line() {
         ("'EXPIRED'", "'GONE'", "line 14: `set`: invalid input value for enum"),
         ("stock - -:quantity", "stock +", "line 18: `must_change`: syntax error"),
         ("stock - -:quantity", "stok", "look up the column's name"),
+        (r#"'"placedAt"'"#, "'placedAt'", "capitals needs double quotes"),
+        ("stock - -:quantity", "stock + :qty", ":order_id, :quantity, "),
         ("Shop.Order", "Order", "search_path"),
     ] {
         shop.write_file(include_str!("shop.toml"));

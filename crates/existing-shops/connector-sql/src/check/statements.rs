@@ -1,5 +1,7 @@
 //! Validates the statements of a shop file before any of them runs: their columns, tables and privileges.
 
+use std::collections::BTreeSet;
+
 use shop_file::{Change, ORDER_ID, PAYMENT_PARAMETERS, Parameters, Row, Settlement, Statement, Step, Value};
 use support::finding::Code;
 use time::OffsetDateTime;
@@ -177,7 +179,9 @@ impl Check<'_> {
         let is_missing = |name: &&str| samples.get(&name.to_lowercase()).is_none();
         if let Some(name) = change.statement.parameters().find(is_missing) {
             let problem = format!("`{key}` uses `:{name}`, but `rows` returns no column of that name");
-            let advice = format!("add it to `rows`: select … as {name}");
+            let known: BTreeSet<_> = samples.0.iter().map(|(name, _)| format!(":{name}")).collect();
+            let known = Vec::from_iter(known).join(", ");
+            let advice = format!("use one of {known}, or add it to `rows`: select … as {name}");
             self.report
                 .error(Code::ColumnMissing, Some(change.statement.line), problem, advice);
         }
@@ -240,7 +244,10 @@ impl Check<'_> {
                     .error(Code::RowsHidden, None, error, format!("alter role {user} bypassrls;"));
                 return Ok(None);
             }
-            Cause::UnknownColumn => "look up the column's name in the shop's database, and correct it in the shop file",
+            Cause::UnknownColumn => {
+                "look up the column's name in the shop's database, and correct it in the shop file. In PostgreSQL, a \
+                 name with capitals needs double quotes, as in id = '\"orderId\"'"
+            }
             _ => "the shop's database rejects this SQL: correct it in the shop file",
         };
 

@@ -117,7 +117,7 @@ fn coverage(report: &Report) -> Vec<String> {
                 counted(number(pending.seen), "pending order")
             ));
             answers.push(format!(
-                "{} of them {} had a row in the outbox or a message",
+                "{} of them {} had a timeout scheduled",
                 number(pending.with_timeout),
                 plural(pending.with_timeout, "has", "have")
             ));

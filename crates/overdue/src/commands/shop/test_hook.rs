@@ -15,7 +15,7 @@ const LINE_CHARS_MAX: usize = 200;
 #[derive(Debug, clap::Args)]
 pub(crate) struct Options {
     /// For a close hook: two pending orders with the same customer and items, and a paid one. For a payment hook: a
-    /// pending order and a cancelled one. For both: three pending orders, of which the last is paid by the test
+    /// pending order and a cancelled one. For both: three such pending orders. Start a payment for each
     #[arg(value_name = "ORDER", required = true)]
     pub(super) ids: Vec<OrderId>,
     /// If the hook finishes in a job: maximum wait for an order's new status, and the wait for late jobs at the end
