@@ -34,7 +34,7 @@ fn the_chinese_guides_have_the_same_commands_files_output_and_links() {
 
 /// Returns the page's code blocks without their comments, which are translated.
 fn untranslated_code(page: &str) -> Vec<String> {
-    let comment = Regex::new("  +# .*").unwrap();
+    let comment = Regex::new("  +(#|//) .*").unwrap();
 
     code_blocks(page, "")
         .iter()

@@ -7,15 +7,20 @@ use tests::{follow_guide, read};
 /// Events of a dry run: Overdue has decided about the order, and has then seen the shop close it.
 const DRY_RUN_EVENTS: [&str; 2] = [
     "overdue watch | grep '^  1 order, p50'",
-    "overdue watch | grep 'your own job closed 1 of them'",
+    "overdue watch > report && grep 'your own job closed 1 of them' report",
 ];
 
 fn guide(name: &str) -> String {
     read(&format!("docs/guides/{name}.md"))
 }
 
-/// Returns a command that succeeds once a worker, and not the sweep, has closed the order.
-fn is_closed(order: &str) -> String {
+/// Returns a command that succeeds once the order has this status.
+fn has_status(order: &str, status: &str) -> String {
+    format!("overdue order show {order} | grep '^status *{status}'")
+}
+
+/// Returns a command that succeeds once a message, and not the sweep, has closed the order.
+fn is_closed_by_worker(order: &str) -> String {
     format!("overdue order show {order} | grep 'closed.*by worker'")
 }
 
@@ -28,35 +33,30 @@ fn publishing_parts() -> [String; 2] {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_published_order_closes_in_overdues_tables() {
-    let _permit = tests::heavy_load_permit().await;
     let [part, _] = publishing_parts();
     assert!(read("README.md").contains(&code_blocks(&part, "sh")[0]));
 
-    follow_guide(&part, &[&is_closed("A-1")]).await;
+    follow_guide(&part, &[&is_closed_by_worker("A-1")]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_published_order_closes_in_the_readers_tables() {
-    let _permit = tests::heavy_load_permit().await;
     let [_, part] = publishing_parts();
 
-    follow_guide(&part, &[&is_closed("1")]).await;
+    follow_guide(&part, &[&is_closed_by_worker("1")]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shop_is_connected_with_sql() {
-    let _permit = tests::heavy_load_permit().await;
     let comparison_waits = "grep 'waiting for the shop' output";
     let [is_decided, is_seen] = DRY_RUN_EVENTS;
 
-    let events = [comparison_waits, is_decided, is_seen, &is_closed("3")];
+    let events = [comparison_waits, is_decided, is_seen, &has_status("3", "closed")];
     follow_guide(&guide("connect-with-sql"), &events).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shop_is_connected_with_a_hook() {
-    let _permit = tests::heavy_load_permit().await;
-
     follow_guide(&guide("connect-with-a-hook"), &DRY_RUN_EVENTS).await;
 }
 
@@ -84,16 +84,14 @@ hook = "http://127.0.0.1:8000/"
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_gateway_recovers_a_payment_and_closes_a_trade() {
-    let _permit = tests::heavy_load_permit().await;
-    let both_have_ended = format!("overdue order show 3 | grep '^status *paid' && {}", is_closed("4"));
+    let both_have_ended = format!("{} && {}", has_status("3", "paid"), has_status("4", "closed"));
 
     follow_guide(&guide("gateway"), &[&both_have_ended]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sharded_orders_close_unless_their_ids_collide() {
-    let _permit = tests::heavy_load_permit().await;
-    let both_are_closed = format!("{} && {}", is_closed("1"), is_closed("2"));
+    let both_are_closed = format!("{} && {}", has_status("1", "closed"), has_status("2", "closed"));
     let is_parked = "overdue attention | grep unreadable_order";
 
     follow_guide(&guide("sharded-tables"), &[&both_are_closed, is_parked]).await;
@@ -101,9 +99,7 @@ async fn sharded_orders_close_unless_their_ids_collide() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_service_pays_one_order_and_lets_another_expire() {
-    let _permit = tests::heavy_load_permit().await;
-
-    follow_guide(&guide("new-service"), &[&is_closed("A-2")]).await;
+    follow_guide(&guide("new-service"), &[&is_closed_by_worker("A-2")]).await;
 }
 
 #[test]
