@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::Command;
 
+use data_encoding::HEXLOWER;
+use ring::digest::{SHA256, digest};
 use tests::manual::anchors;
-use tests::{repository, run_script};
+use tests::{read, repository, run_script};
 
 use super::{captures, pages, text_files};
 
@@ -61,6 +63,18 @@ const RUNBOOK_ANCHORS: &[&str] = &[
     "timers-were-restored-or-lost-their-messages",
     "a-session-holds-rows-locked",
 ];
+
+/// Settings file of the Debian package. It cannot change, so its comment still names a page of an earlier manual.
+const SETTINGS_FILE: &str = "deploy/systemd/overdue.env";
+
+/// Users and `overdue setup` edit the file, so an unattended upgrade would fail at dpkg's question about it.
+#[test]
+fn the_settings_file_of_the_package_is_the_released_one() {
+    assert_eq!(
+        HEXLOWER.encode(digest(&SHA256, read(SETTINGS_FILE).as_bytes()).as_ref()),
+        "35b25865d3802d31b8f7b58f5b06543a0907a92f78afb95456e19b89ce15f12a"
+    );
+}
 
 #[test]
 fn the_runbook_keeps_its_anchors() {
@@ -151,7 +165,11 @@ fn has_heading(page: &Path, anchor: &str) -> bool {
 /// Returns the paths in `docs` and `rabbitmq` that the text files in this folder mention, with their anchors.
 fn referenced_docs(folder: &Path) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for (_, text) in text_files(folder) {
+    for (path, text) in text_files(folder) {
+        if path.ends_with(SETTINGS_FILE) {
+            continue;
+        }
+
         // Paths such as /etc/rabbitmq/rabbitmq.conf are not files of the repository.
         for start in [r"\b(docs", r"[ `\x22(](rabbitmq"] {
             let file = r"/[A-Za-z./-]+\.(?:md|sql|json|conf|config)\b(?:#[a-z0-9-]+)?)";
