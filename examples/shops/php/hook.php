@@ -1,6 +1,7 @@
 <?php
 
-// Overdue's hook in plain PHP; see docs/reference/hooks.md. Adapt the query for the order, and the functions in shop.php.
+// Overdue's hook in plain PHP; see docs/reference/hooks.md.
+// Adapt the query for the order, and the functions in shop.php.
 
 declare(strict_types=1);
 
