@@ -21,7 +21,7 @@ pub(super) fn find(report: &Report) -> Vec<Finding> {
     } = &report.comparison;
     if would_close.count == 0 {
         let advice = "continue the dry run. If the shop's own job always comes first, make that later than the \
-                      deadline. Backdated test orders get their full time to pay";
+                      deadline. A shop file without `backdated` gives backdated orders their full time to pay";
         blockers.push(Finding::new(
             Code::DryRunWithoutCloses,
             "the dry run",

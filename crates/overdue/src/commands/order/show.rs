@@ -185,7 +185,6 @@ fn trade_lines(order: &OrderView, state: &OrderState) -> impl Iterator<Item = Li
             let refund = match trade.refund.as_deref() {
                 Some("needs_person") => ", needs attention".to_owned(),
                 Some(state) => format!(", refund {state}"),
-                None if unpaid.is_some() && trade.state == "closed" => ", closed".to_owned(),
                 None => String::new(),
             };
 

@@ -10,6 +10,7 @@ use shop_types::ShopStatus::{Paid, Pending};
 use strum::VariantArray;
 
 use self::builder::{Location, minute};
+use super::facts::OrderTrade;
 use super::payment::Fate;
 use super::situation::{Delay, Phase};
 use super::state::OrderState;
@@ -146,5 +147,23 @@ fn every_event_and_fate_has_a_chinese_label() {
     }
     for fate in Fate::VARIANTS {
         assert_chinese(fate.label(Language::Chinese));
+    }
+}
+
+/// Overdue also closes the rows of an account that it cannot query, whose trades may still take money.
+#[test]
+fn a_trade_is_called_closed_only_if_its_result_is_verified() {
+    for (is_open, is_verified_unpaid, label) in [
+        (false, true, "unpaid, closed"),
+        (true, true, "unpaid"),
+        (false, false, "no final result recorded"),
+    ] {
+        let trade = OrderTrade {
+            is_open,
+            is_verified_unpaid,
+            ..OrderTrade::default()
+        };
+
+        assert_eq!(trade.label(Language::English), label);
     }
 }

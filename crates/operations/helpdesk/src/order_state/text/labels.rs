@@ -23,8 +23,10 @@ impl OrderTrade {
 
         if self.is_under_way {
             texts.under_way()
-        } else if self.is_verified_unpaid {
+        } else if self.is_verified_unpaid && self.is_open {
             texts.unpaid()
+        } else if self.is_verified_unpaid {
+            texts.unpaid_and_closed()
         } else {
             texts.no_result()
         }
@@ -48,6 +50,7 @@ impl StoryLine {
 texts! {
     under_way: "authorized or under way", "已授权或处理中";
     unpaid: "unpaid", "未付款";
+    unpaid_and_closed: "unpaid, closed", "未付款，已关闭";
     no_result: "no final result recorded", "未记录最终结果";
 
     fate(fate: Fate) -> &'static str {
