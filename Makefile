@@ -90,7 +90,7 @@ test-schedules: build ## run ten thousand orders through random payments and cra
 	OVERDUE_TEST_SEED=$${OVERDUE_TEST_SEED:-$$(date +%s)} OVERDUE_TEST_SCHEDULES=2500 \
 	  $(LOCAL) $(CARGO) test --test postgres_shops -- schedules:: --nocapture
 
-test-console: build ## test the console with a million orders and sixty tabs; renew the pictures in docs/operations/console/
+test-console: build ## test the console with a million orders and sixty tabs; renew the manual's pictures
 	OVERDUE_WRITE_DEFINITIONS=1 scripts/test all console
 
 test-deploy: package build ## build, check and run image, chart, units and packages (over an hour; needs root)

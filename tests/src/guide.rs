@@ -17,14 +17,14 @@ trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT
 wait_until() { until eval "$1" >/dev/null 2>&1; do sleep 0.2; done; }
 "#;
 
-/// Runs the `sh` blocks of a guide in one shell, and compares the output with its `text` blocks.
+/// Runs the `sh` blocks of a guide in one shell, and compares the output with its `text` blocks. Returns the output.
 ///
 /// Each `sleep` at the start of a line is replaced by the next of `events`: a shell command that is repeated until it
 /// succeeds. It finds the output so far in the file `output`.
 ///
 /// # Panics
 /// If a command fails, an event does not occur within minutes, or the output is not the documented one.
-pub async fn follow_guide(guide: &str, events: &[&str]) {
+pub async fn follow_guide(guide: &str, events: &[&str]) -> String {
     let shop = World::without_broker().await;
     shop.execute("drop schema public cascade; create schema public").await;
     let folder = DevFolder::create();
@@ -43,6 +43,7 @@ pub async fn follow_guide(guide: &str, events: &[&str]) {
     assert_documented_output(&guide, &output);
 
     shop.close().await;
+    output
 }
 
 /// Replaces the commands that build, install, or use the servers of the clone.

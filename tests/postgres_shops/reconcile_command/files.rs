@@ -4,6 +4,7 @@ use std::process::Stdio;
 
 use serde_json::json;
 use tempfile::{NamedTempFile, tempdir};
+use tests::manual::code_blocks;
 use tests::{follow_guide, read, repository};
 use time::macros::datetime;
 
@@ -25,7 +26,12 @@ async fn the_guide_prints_the_documented_report() {
     let command = "overdue reconcile --shop-file shop.toml examples/shops/sample-bill.csv";
     let guide = read("docs/guides/reconcile.md").replace(command, &format!("{command} && exit || test $? = 1"));
 
-    follow_guide(&guide, &[]).await;
+    let output = follow_guide(&guide, &[]).await;
+
+    // No background job writes here, so the lines between two omissions must also be adjacent.
+    for part in code_blocks(&guide, "text")[1].split("…\n") {
+        assert!(output.contains(part), "{part} is not in:\n{output}");
+    }
 }
 
 #[tokio::test]

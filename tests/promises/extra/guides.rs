@@ -67,7 +67,7 @@ async fn the_samples_hook_also_records_payments() {
     let (until_the_test, _) = text.split_once("\n## 5. ").unwrap();
     let keys = r#"amount_minor = "total * 100"
 currency = "CNY"
-trades = "select id as order_id, 'wechat' as gateway, concat('TEA-', 1000 + id) as trade_no from orders where id in (:orders)"
+trades = "select id as order_id, 'wechat' as gateway, 'TEA-00' || id as trade_no from orders where id in (:orders)"
 unqueried_gateways = ["wechat"]
 
 [payment]
