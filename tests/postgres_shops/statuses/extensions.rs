@@ -138,6 +138,40 @@ async fn a_close_queries_the_gateway_and_does_not_apply_to_the_reopened_order() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_request_settles_an_order_although_the_database_is_too_slow_for_a_batch() {
+    let stage = open(World::without_broker().await).await;
+    for id in 1..=4 {
+        stage.checkout(id, "UNPAID").await;
+    }
+    for trade_no in ["pi_1", "pi_2"] {
+        stage.ledger().pay(trade_no);
+        stage
+            .ledger()
+            .set_paid_at(trade_no, Some(OffsetDateTime::now_utc() - Duration::seconds(31)));
+    }
+
+    // A worker gives up after half a second, and retries. No worker runs here.
+    let slow =
+        "create function slow() returns trigger language plpgsql as 'begin perform pg_sleep(0.6); return new; end';
+                create trigger slow before update on orders for each row
+                when (old.status = 'pending' and new.status <> 'pending') execute function slow()";
+    stage.world.execute(slow).await;
+
+    assert_command(&stage, "order close 1", false, "is already paid").await;
+    assert_command(&stage, "order check 2", true, "status paid").await;
+    assert_command(&stage, "order close 3", true, "is closed").await;
+
+    let api = stage.run_roles("api");
+    post(&api, 4, "close").await;
+    for (id, status) in [(1, "paid"), (2, "paid"), (3, "closed"), (4, "closed")] {
+        stage.wait_for_copy(id, status).await;
+    }
+
+    api.stop().await;
+    stage.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_rejected_request_changes_no_deadline() {
     let stage = open(World::without_broker().await).await;
     let process = stage.run_roles("api");

@@ -5,6 +5,7 @@
 //! three.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use connector::{Connector, Hooks};
 use database::Client;
@@ -25,6 +26,10 @@ use tokio_util::sync::CancellationToken;
 use worker::{Gateways, OrderChecker, PassiveClose, SharedStore};
 
 use crate::servers;
+
+/// Time limit for a change that a command or a client requests. It gets one attempt, whereas a worker retries a slow
+/// batch in parts.
+const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Location of the orders.
 #[derive(Clone)]
@@ -64,10 +69,12 @@ impl OrderLocation {
 
     /// Returns the order store, which uses these connections.
     pub fn store(&self, client: &Client) -> Arc<dyn OrderStore> {
-        match self.remote(client) {
-            None => Arc::new(PostgresStore::new(client.clone())),
-            Some(shop) => Arc::new(RemoteStore::new(shop, RemoteOrderTable::new(client.clone()))),
-        }
+        self.store_with(client, PostgresStore::new(client.clone()))
+    }
+
+    /// As [`Self::store`], for requests about single orders.
+    pub fn store_for_requests(&self, client: &Client) -> Arc<dyn OrderStore> {
+        self.store_with(client, PostgresStore::with_time_limit(client.clone(), REQUEST_TIME_MAX))
     }
 
     /// Returns read-only access to the orders.
@@ -77,7 +84,7 @@ impl OrderLocation {
 
     /// Returns a checker with an order store of its own. `stop` ends the closes that continue in the background.
     pub fn checker(&self, client: &Client, gateways: &Gateways, stop: CancellationToken) -> OrderChecker {
-        let store = SharedStore::new(self.store(client));
+        let store = SharedStore::new(self.store_for_requests(client));
         let passive = PassiveClose::new(&store, gateways, stop);
         let preview = Arc::new(self.reader(client));
 
@@ -104,6 +111,13 @@ impl OrderLocation {
         Helpdesk {
             client: client.clone(),
             shop,
+        }
+    }
+
+    fn store_with(&self, client: &Client, tables: PostgresStore) -> Arc<dyn OrderStore> {
+        match self.remote(client) {
+            None => Arc::new(tables),
+            Some(shop) => Arc::new(RemoteStore::new(shop, RemoteOrderTable::in_store(tables))),
         }
     }
 

@@ -114,7 +114,7 @@ impl DecideArgs {
         location.verify(client).await?;
 
         let gateways = registered_gateways(&self.gateways, client).await?;
-        let store = SharedStore::new(location.store(client));
+        let store = SharedStore::new(location.store_for_requests(client));
         Ok(MoneyGate::new(Refunds::new(client.clone()), store, gateways))
     }
 

@@ -59,7 +59,10 @@ impl Stores {
         // requests it (`PassiveClose`).
         let client = client(context, REQUEST_CONNECTIONS, "passive")?;
 
-        let orders = context.store(&client, WatchingStore::new);
+        let orders = match context.mode() {
+            Mode::Watching => context.store(&client, WatchingStore::new),
+            Mode::Closing => context.orders.store_for_requests(&client),
+        };
         let timers = Timers::new(client.clone());
         let (orders, timers) = match worker {
             Some(worker) => (worker.orders.with_store(orders), worker.timers.with_timers(timers)),

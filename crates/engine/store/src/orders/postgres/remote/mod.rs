@@ -82,9 +82,13 @@ impl RemoteOrderTable {
     /// Returns the table of this database.
     #[must_use]
     pub fn new(client: Client) -> Self {
-        Self {
-            store: PostgresStore::new(client),
-        }
+        Self::in_store(PostgresStore::new(client))
+    }
+
+    /// Returns the table of this store, with its time limit.
+    #[must_use]
+    pub fn in_store(store: PostgresStore) -> Self {
+        Self { store }
     }
 
     /// Returns the rows as an order store, which records everything about payments.
