@@ -46,21 +46,27 @@ async fn a_check_in_the_console_ends_the_entry_of_an_order_that_staff_have_marke
         .await
         .unwrap();
 
+    // Without a worker, Overdue's copy still shows the order as pending.
+    process.stop().await;
     let postpone = "update payments set ask_at = now() + interval '1 hour';
-                    update refunds set next_attempt_at = now() + interval '1 hour'";
+                    update refunds set next_attempt_at = now() + interval '1 hour';
+                    update group_reviews set due_at = now() + interval '1 hour'";
     stage.world.execute(postpone).await;
     stage.execute(r#"update "Order" set "orderStatus" = 'PAID'"#).await;
 
-    let url = format!("{}/console/refunds/confirm", process.http_base().await);
+    let console = stage.run_roles("console");
+    let url = format!("{}/console/refunds/confirm", console.http_base().await);
     let refund = tests::http::client()
         .post(url)
         .body(format!("action=payment-return&note=stale&refund_no={number}"));
     let page = refund.send().await.unwrap().text().await.unwrap();
     assert!(
-        !page.contains("id=\"confirm\""),
+        !page.contains("id=\"confirm\"") && page.contains("order is paid"),
         "a paid order's refund is offered: {page}"
     );
+    console.stop().await;
 
+    let process = stage.run().await;
     let url = format!("{}/console/act/payment-check", process.http_base().await);
     let request = tests::http::client().post(url).body(format!("refund_no={number}"));
     request.send().await.unwrap().error_for_status().unwrap();
