@@ -62,6 +62,32 @@ async fn a_draft_shows_candidates_and_the_check_lists_its_blanks() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_draft_offers_the_time_of_checkout_and_takes_no_order_line_for_stock() {
+    let world = World::without_broker().await;
+    let shop = Shop::open(&world, "mall").await;
+    shop.execute(
+        "drop database mall; create database mall; use mall;
+         create table orders (id int primary key, state text, total int, created_at int, completed_at int);
+         create table line_items (id int primary key, order_id int, variant_id int, quantity int);
+         create table stock_items (id int primary key, variant_id int, count_on_hand int)",
+    )
+    .await;
+    let draft = async || String::from_utf8(world.run_cli(&["shop", "init", &shop.url()]).await.stdout).unwrap();
+
+    let expected = [
+        "orders.completed_at:",
+        "created = \"created_at\"",
+        "Columns of stock_items",
+    ];
+    assert_contains_all(&draft().await, &expected);
+
+    shop.execute("alter table mall.orders add checkout_completed_at int")
+        .await;
+    assert_contains_all(&draft().await, &["created = \"checkout_completed_at\""]);
+    world.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_drafted_payment_is_off_until_it_is_enabled_and_completed() {
     let world = World::without_broker().await;
     let shop = Shop::open(&world, "mall").await;

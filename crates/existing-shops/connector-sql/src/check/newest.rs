@@ -139,7 +139,7 @@ impl Check<'_> {
             self.report.not_verified.push(Finding::new(
                 Code::TimeZoneUnverified,
                 "`time_zone`",
-                "there is no order of the last day",
+                "according to `created`, there is no order of the last day",
                 VERIFY,
             ));
             return Ok(());

@@ -27,8 +27,10 @@ const CANDIDATES_MAX: usize = 8;
 pub(super) const STATUS: &str = "order_status status state order_state orderstatus";
 pub(super) const DELETED: &str = "deleted is_deleted is_del delete_flag delete_status is_delete is_delete_time";
 pub(super) const CREATED: &str = "\
-    order_placed_at date_placed create_time created_at add_time checkout_completed_at createtime created created_time \
+    order_placed_at date_placed checkout_completed_at create_time created_at add_time createtime created created_time \
     gmt_create date_add placed_at ordered_at order_time order_date date_added inserted_at";
+/// Time of the checkout in some shops, and of a later step in others. It is listed, but never chosen.
+pub(super) const COMPLETED: &str = "completed_at submitted_at";
 pub(super) const DEADLINE: &str = "\
     payment_deadline pay_deadline payment_expires_at payment_expire_time pay_expire_time pay_expire_at payment_due_at \
     pay_end_time expire_time expires_at expire_at expiry_time expiration_time expiretime deadline";
@@ -98,7 +100,7 @@ fn lines_score(table: &Table<'_>) -> usize {
 }
 
 fn stock_score(table: &Table<'_>) -> usize {
-    if !table.has(STOCK) || table.is_named(&["order", "cart", "_log"]) {
+    if !table.has(STOCK) || table.has(ORDER_ID) || table.is_named(&["order", "cart", "_log"]) {
         return 0;
     }
 

@@ -5,8 +5,8 @@
 use shop_file::{BLANK, GUESS, Syntax, TableName};
 
 use super::guess::{
-    CREATED, DEADLINE, DELETED, Guess, IS_PAID, ORDER_ID, ORDER_NUMBER, PAID_AT, QUANTITY, SKU, STATUS, STOCK,
-    TRANSACTION_ID, Table,
+    COMPLETED, CREATED, DEADLINE, DELETED, Guess, IS_PAID, ORDER_ID, ORDER_NUMBER, PAID_AT, QUANTITY, SKU, STATUS,
+    STOCK, TRANSACTION_ID, Table,
 };
 use super::samples::{comment, frequencies, values};
 use super::tables::{Column, Tables};
@@ -39,6 +39,7 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
     // Each key is preceded by comments with sample values of its candidate columns.
     let state_columns = [orders.containing("status state"), orders.all(IS_PAID)].concat();
     let paid_columns = [orders.all(PAID_AT), orders.all(IS_PAID), orders.all("pay_status")].concat();
+    let start_columns = [orders.all(CREATED), orders.all(COMPLETED)].concat();
     let amount_columns = orders.containing("amount price total money fee cents");
     let trade_columns =
         orders.containing("order_no order_sn order_number order_id trade pay_no pay_sn pay_type pay_way");
@@ -46,7 +47,7 @@ pub(super) async fn draft(connection: &mut Connection, tables: &Tables) -> Resul
 
     let states = frequencies(connection, orders, &state_columns).await?;
     let paid = values(connection, orders, &paid_columns).await?;
-    let created = values(connection, orders, &orders.all(CREATED)).await?;
+    let created = values(connection, orders, &start_columns).await?;
     let due = due_entry(connection, orders).await?;
     let amounts = values(connection, orders, &amount_columns).await?;
     let numbers = values(connection, orders, &trade_columns).await?;
