@@ -70,6 +70,7 @@ pub(crate) async fn hooks_settle_each_order_once_despite_crashes_timeouts_and_co
     assert!(!late_payment.await);
 
     fail_blocked_call(retried_lock, &proxy, &retried).await;
+    review_failed_call(world, &retried).await;
     skip_hold(world, &retried).await;
 
     let closed = [&killed_close, &closed_first, &retried].map(String::clone);
@@ -126,6 +127,16 @@ async fn fail_blocked_call(mut lock: PgConnection, proxy: &HookProxy, id: &str) 
 async fn wait_for_timeout(world: &World, id: &str) {
     let held = format!("select count(*) from hook_calls where order_id = '{id}' and state = 'unfinished'");
     eventually("the timeout is recorded", async || world.query_i64(&held).await == 1).await;
+}
+
+/// Brings the review of a failed call forward. After the retry, it would find the order closed and report the call.
+async fn review_failed_call(world: &World, id: &str) {
+    let calls = format!("select count(*) from unconfirmed_calls where order_id = '{id}'");
+    eventually("the failure is recorded", async || world.query_i64(&calls).await == 1).await;
+
+    let due = format!("update unconfirmed_calls set report_at = now() where order_id = '{id}'");
+    world.execute(&due).await;
+    eventually("the call is reviewed", async || world.query_i64(&calls).await == 0).await;
 }
 
 /// Ends the wait that follows a call with an unknown result.
