@@ -153,8 +153,8 @@ async fn a_request_settles_an_order_although_the_database_is_too_slow_for_a_batc
     // A worker gives up after half a second, and retries. No worker runs here.
     let slow =
         "create function slow() returns trigger language plpgsql as 'begin perform pg_sleep(0.6); return new; end';
-                create trigger slow before update on orders for each row
-                when (old.status = 'pending' and new.status <> 'pending') execute function slow()";
+         create trigger slow before update on orders for each row
+         when (old.status = 'pending' and new.status <> 'pending') execute function slow()";
     stage.world.execute(slow).await;
 
     assert_command(&stage, "order close 1", false, "is already paid").await;

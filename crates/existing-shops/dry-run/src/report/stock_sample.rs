@@ -16,7 +16,7 @@ use crate::stock_changes::{SampledItem, StockProblem};
 pub enum StockSample {
     /// The changes, by order. The list is empty if the orders have no items.
     Changes(Vec<SampledChange>),
-    /// There is no order to try.
+    /// There is no order to try, or the tried ones would stay open.
     NoOrders,
     /// The shop's service changes the stock, so Overdue cannot see it.
     InService,

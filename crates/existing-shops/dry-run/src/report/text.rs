@@ -283,7 +283,7 @@ fn stock(sample: &StockSample) -> String {
                 plain_table(&["order", "row", "column", "change"], rows)
             )
         }
-        StockSample::NoOrders => "no close could be tried, which takes a pending order".to_owned(),
+        StockSample::NoOrders => "no sampled order would close; only pending orders are sampled".to_owned(),
         StockSample::InService => "your service changes the stock: test it with `overdue shop verify`".to_owned(),
         StockSample::InHook => "your hook changes the stock: test it with `overdue shop test-hook`".to_owned(),
         StockSample::Failed => "no close could be tried; the findings below give the reason".to_owned(),
