@@ -10,7 +10,7 @@ use crate::orders::postgres::settle::close;
 /// Inserts and updates rows as the shop reports the orders.
 pub(super) const UPSERT: &str = include_str!("upsert_orders.sql");
 
-/// Maximum number of orders per call of `UPSERT`, whose time grows with orders times payments.
+/// Maximum number of orders per call of `UPSERT`. An order whose deadline moves back is compared with all others.
 pub(super) const ORDERS_MAX: usize = 256;
 
 /// Parameters of [`UPSERT`], in their order. The fields before `payment_ids` have an element per order, and the others
@@ -29,6 +29,9 @@ pub(super) struct UpsertColumns<'a> {
     trade_nos: Vec<&'a str>,
     prepays: Vec<&'static str>,
     begun_at: Vec<Option<OffsetDateTime>>,
+    order_statuses: Vec<&'static str>,
+    order_deadlines: Vec<OffsetDateTime>,
+    order_created_at: Vec<Option<OffsetDateTime>>,
 }
 
 impl<'a> UpsertColumns<'a> {
@@ -51,6 +54,9 @@ impl<'a> UpsertColumns<'a> {
                 columns.trade_nos.push(attempt.trade.trade_no.as_str());
                 columns.prepays.push(close::prepay_name(attempt.prepay));
                 columns.begun_at.push(attempt.begun_at);
+                columns.order_statuses.push(order.status.order_status().as_str());
+                columns.order_deadlines.push(order.deadline.instant());
+                columns.order_created_at.push(order.created_at);
             }
         }
 
@@ -61,7 +67,7 @@ impl<'a> UpsertColumns<'a> {
         &self.ids
     }
 
-    pub(super) fn parameters(&self) -> [&(dyn ToSql + Sync); 12] {
+    pub(super) fn parameters(&self) -> [&(dyn ToSql + Sync); 15] {
         [
             &self.ids,
             &self.statuses,
@@ -75,6 +81,9 @@ impl<'a> UpsertColumns<'a> {
             &self.trade_nos,
             &self.prepays,
             &self.begun_at,
+            &self.order_statuses,
+            &self.order_deadlines,
+            &self.order_created_at,
         ]
     }
 }

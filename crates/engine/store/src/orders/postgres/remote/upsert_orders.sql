@@ -19,6 +19,8 @@
 -- $10: trade number of each payment.
 -- $11: prepay of each payment, which is the shop's progress in creating the trade: none, attempted or created.
 -- $12: start of each payment, or null.
+-- $13, $14, $15: status, deadline and time of creation of each payment's order. A join with the orders would compare
+--      every payment with every order, because the session allows only nested loops.
 
 -- This setting makes the triggers on `payments` store the rows unchecked. Otherwise they would reject payments of ended
 -- orders, as they do for a checkout.
@@ -62,9 +64,9 @@ stored as (
 -- - the order is pending and has other rows, or
 -- - the ID is not a valid trade number, and so cannot have been paid. That row gets the gateway `none`.
 default_payment as (
-    select report.id, case when report.id ~ coalesce(g.trade_nos, '') then g.name else 'none' end as gateway
+    select report.*, case when report.id ~ coalesce(g.trade_nos, '') then g.name else 'none' end as gateway
     from report join gateways g on g.is_default
-    where report.id <> all ($8)
+    where report.id not in (select unnest($8::text[]))
       and (report.id !~ coalesce(g.trade_nos, '')
            or (report.status = 'pending' and exists (select from payments p where p.order_id = report.id offset 0)))
 ),
@@ -84,21 +86,22 @@ mistaken as (
 
 -- One row per payment: those that the shop has reported, and the assumed ones at the default gateway.
 reported as (
-    select id, gateway, trade_no as number, prepay, begun_at
-    from unnest($8::text[], $9::text[], $10::text[], $11::text[], $12::timestamptz[])
-        as paid (id, gateway, trade_no, prepay, begun_at)
+    select id, gateway, trade_no as number, prepay, begun_at,
+           status, greatest(least(deadline, '9000-01-01Z'), '2000-01-01Z') as due_at, created_at
+    from unnest($8::text[], $9::text[], $10::text[], $11::text[], $12::timestamptz[],
+                $13::text[], $14::timestamptz[], $15::timestamptz[])
+        as paid (id, gateway, trade_no, prepay, begun_at, status, deadline, created_at)
     union all
-    select id, gateway, id, 'attempted', null from default_payment
+    select id, gateway, id, 'attempted', null, status, due_at, created_at from default_payment
 ),
 
 -- A payment that may have started before the merchant account of its gateway was replaced gets a second row, so that
 -- the old account (named `gateway@account`) is queried, too.
 at_replaced_account as (
-    select r.id, g.name, r.number, 'attempted', r.begun_at
+    select r.id, g.name, r.number, 'attempted', r.begun_at, r.status, r.due_at, r.created_at
     from reported r
-    join report on report.id = r.id
     join gateways g on starts_with(g.name, r.gateway || '@')
-        and g.replaced_at > coalesce(r.begun_at, report.created_at, '-infinity')
+        and g.replaced_at > coalesce(r.begun_at, r.created_at, '-infinity')
     where r.prepay <> 'none'
 ),
 
@@ -109,20 +112,18 @@ at_replaced_account as (
 -- - closed ones that may have been restarted, because they have a later start or the order has another deadline. They
 --   are reopened, so that their gateways are queried.
 attempts as (
-    select distinct on (report.id, paid.gateway, paid.number)
-           report.*, paid.gateway, paid.number, paid.prepay, paid.begun_at
+    select distinct on (paid.id, paid.gateway, paid.number) paid.*
     -- `step` ranks the values of `prepay`. If a payment is listed twice, the most advanced one wins.
     from (select *, array_position(array['none', 'attempted', 'created'], prepay) as step
           from (select * from reported union all select * from at_replaced_account) p) paid
-    join report on report.id = paid.id
     -- `o` and `p` are the stored order and payment, as they were before this statement.
-    left join orders o on o.id = report.id
-    left join payments p on p.order_id = report.id and p.gateway = paid.gateway and p.trade_no = paid.number
+    left join orders o on o.id = paid.id
+    left join payments p on p.order_id = paid.id and p.gateway = paid.gateway and p.trade_no = paid.number
     where p.order_id is null
        or paid.step > array_position(array['none', 'attempted', 'created'], p.prepay)
        or (p.state = 'closed' and p.gateway <> 'none'
-           and (paid.begun_at > p.created_at or o.payment_deadline <> report.due_at))
-    order by report.id, paid.gateway, paid.number, paid.step desc
+           and (paid.begun_at > p.created_at or o.payment_deadline <> paid.due_at))
+    order by paid.id, paid.gateway, paid.number, paid.step desc
 ),
 
 -- A later start of an open trade is a new attempt, for which the trigger restarts the early queries.
