@@ -59,6 +59,7 @@ impl Closer {
         guard: Option<&dyn CloseGuard>,
     ) -> Result<(OffsetDateTime, HashMap<OrderId, CloseResult>), SqlError> {
         let mut batch = Batch::new(orders);
+        let _turn = self.turns.lock_call(batch.queue.len()).await;
 
         while let Some(part) = batch.queue.pop_front() {
             match self.transact(&part, guard).await {

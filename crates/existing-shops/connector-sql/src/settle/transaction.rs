@@ -31,7 +31,7 @@ pub(crate) struct Closer {
     database: Arc<Database>,
     plans: PlanCache,
     pub(super) locked_rows: LockedRows,
-    turns: Turns,
+    pub(super) turns: Turns,
 }
 
 /// Orders that close together or not at all, with the revision at which they were loaded.

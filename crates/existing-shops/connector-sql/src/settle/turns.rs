@@ -14,6 +14,8 @@ use crate::driver::Connection;
 pub(crate) struct Turns {
     /// Held by the close that changes rows.
     close: Mutex<()>,
+    /// Held by a call with many transactions.
+    long_call: Mutex<()>,
     /// Last time that a close found a row locked by another transaction.
     last_conflict: parking_lot::Mutex<Option<Instant>>,
 }
@@ -21,10 +23,24 @@ pub(crate) struct Turns {
 /// Maximum time that a close waits for another close of this process, which may be stuck at a customer's row.
 const TURN_MAX: Duration = Duration::from_millis(200);
 
+/// Number of transactions from which a call is long, and the maximum time that it waits for another long one.
+const LONG_CALL_TRANSACTIONS: usize = 16;
+const LONG_CALL_WAIT_MAX: Duration = Duration::from_secs(1);
+
 /// Time after a conflict during which closes take the server's lock, because another process may have caused it.
 const CONFLICT_AGE_MAX: Duration = Duration::from_secs(10);
 
 impl Turns {
+    /// Makes long calls run one after another. If their transactions alternated, they would all end at the same time,
+    /// and the shop's database would be idle while each pipeline prepares its next batch.
+    pub(super) async fn lock_call(&self, transactions: usize) -> Option<MutexGuard<'_, ()>> {
+        if transactions < LONG_CALL_TRANSACTIONS {
+            return None;
+        }
+
+        timeout(LONG_CALL_WAIT_MAX, self.long_call.lock()).await.ok()
+    }
+
     /// Waits until no other close of this process keeps the server busy.
     pub(super) async fn lock_process(&self) -> Option<MutexGuard<'_, ()>> {
         timeout(TURN_MAX, self.close.lock()).await.ok()
@@ -55,6 +71,10 @@ impl Turns {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+
+    use futures_util::FutureExt as _;
+
     use super::*;
 
     #[tokio::test]
@@ -68,5 +88,20 @@ mod tests {
 
         let (next, ()) = tokio::join!(turns.lock_process(), async { drop(first) });
         assert!(next.is_some());
+    }
+
+    #[tokio::test]
+    async fn a_long_call_waits_for_another_one_but_a_short_call_does_not() {
+        let turns = Turns::default();
+        let first = turns.lock_call(LONG_CALL_TRANSACTIONS).await;
+
+        assert!(turns.lock_call(LONG_CALL_TRANSACTIONS - 1).now_or_never().is_some());
+        assert!(turns.lock_process().now_or_never().flatten().is_some());
+
+        let mut second = pin!(turns.lock_call(LONG_CALL_TRANSACTIONS));
+        assert!(second.as_mut().now_or_never().is_none());
+
+        drop(first);
+        assert!(second.await.is_some());
     }
 }
