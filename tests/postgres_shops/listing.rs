@@ -105,6 +105,30 @@ async fn pages_contain_each_order_once_for_any_type_of_id() {
 }
 
 #[tokio::test]
+async fn an_id_with_several_rows_is_unreadable_wherever_a_query_ends() {
+    let shop = open("(id, state, number) select n, 'paid', 'T' || n from generate_series(1, 2100) n").await;
+    shop.execute("alter table sales drop constraint sales_pkey; create index on sales (number)")
+        .await;
+
+    // A query returns 2048 rows. The first repetition is just beyond them, and the others fill a whole query.
+    for repetitions in [1, 2048] {
+        shop.execute(&format!(
+            "insert into sales (id, state) select 2048, 'void' from generate_series(1, {repetitions})"
+        ))
+        .await;
+        let select =
+            "select case id when 2048 then '2048 unreadable' else format('%s Paid wechat:T%1$s with T%1$s', id) end
+                      from sales where number is not null";
+        let mut expected = shop.query_strings(select).await;
+        expected.sort();
+
+        let lines = listed(&ShopOrders::new(reader(&shop)), recent_and_older()[0]).await;
+        assert!(lines == expected, "{repetitions} repetitions: {} lines", lines.len());
+    }
+    shop.finish().await;
+}
+
+#[tokio::test]
 async fn a_file_that_is_loaded_for_reading_needs_no_close_and_never_closes() {
     let shop = open("values (1, 'new'), (2, 'void')").await;
     let orders = ORDERS.replace("cancelled =", "# cancelled =");

@@ -28,3 +28,12 @@ pub struct Listing {
     /// Position of the next part, unless this is the last.
     pub next: Option<String>,
 }
+
+impl Listing {
+    /// Adds the orders of another part. The position of the next part does not change.
+    pub fn append(&mut self, other: Self) {
+        self.orders.extend(other.orders);
+        self.paid_with.extend(other.paid_with);
+        self.unreadable.extend(other.unreadable);
+    }
+}

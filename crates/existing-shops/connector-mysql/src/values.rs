@@ -1,5 +1,7 @@
 //! Converts values from and to the server's types, so that a parameter behaves like the column that it came from.
 
+use std::sync::Arc;
+
 use connector_sql::ColumnKind;
 use data_encoding::HEXLOWER;
 use shop_file::{Row, Value};
@@ -8,15 +10,26 @@ use sqlx::mysql::types::MySqlTime;
 use sqlx::mysql::{MySqlArguments, MySqlRow, MySqlTypeInfo, MySqlValueRef};
 use sqlx::{Arguments as _, Column as _, Decode, MySql, Row as _, Type, TypeInfo as _, ValueRef as _};
 
-pub(crate) fn read_row(row: &MySqlRow) -> Result<Row, sqlx::Error> {
-    let mut values = Row::default();
-    for column in row.columns() {
-        let raw = row.try_get_raw(column.ordinal())?;
-        let value = read_value(raw).map_err(sqlx::Error::Decode)?;
-        values.push(column.name().to_lowercase(), value);
+/// Converts the rows of one statement.
+pub(crate) fn read_rows(rows: &[MySqlRow]) -> Result<Vec<Row>, sqlx::Error> {
+    let columns = rows.first().map(MySqlRow::columns).unwrap_or_default();
+    let names: Vec<Arc<str>> = columns
+        .iter()
+        .map(|column| column.name().to_lowercase().into())
+        .collect();
+    let mut decoded = Vec::with_capacity(rows.len());
+
+    for row in rows {
+        let mut values = Row(Vec::with_capacity(names.len()));
+        for (position, name) in names.iter().enumerate() {
+            let value = read_value(row.try_get_raw(position)?).map_err(sqlx::Error::Decode)?;
+            values.push(Arc::clone(name), value);
+        }
+
+        decoded.push(values);
     }
 
-    Ok(values)
+    Ok(decoded)
 }
 
 fn read_value(value: MySqlValueRef<'_>) -> Result<Value, BoxDynError> {

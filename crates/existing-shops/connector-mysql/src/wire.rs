@@ -8,7 +8,7 @@ use sqlx::mysql::{MySqlArguments, MySqlConnection};
 use support::plural::counted;
 
 use crate::error::sql_error;
-use crate::values::{bind, literal, read_row};
+use crate::values::{bind, literal, read_rows};
 
 /// Size from which a packet takes no further statement. Servers reject packets of some megabytes.
 const PACKET_BYTES: usize = 256 * 1024;
@@ -30,7 +30,7 @@ pub(crate) async fn fetch(query: &Query, connection: &mut MySqlConnection) -> Re
         }
     }
 
-    rows.iter().map(|row| read_row(row).map_err(sql_error)).collect()
+    read_rows(&rows).map_err(sql_error)
 }
 
 /// Runs a statement without preparing it. Proxies prepare only queries and changes of rows.
@@ -40,12 +40,7 @@ pub(crate) async fn run_text(sql: &str, connection: &mut MySqlConnection) -> Res
 
 /// Like [`run_text`], but returns the driver's error.
 pub(crate) async fn raw_text(sql: &str, connection: &mut MySqlConnection) -> Result<Vec<Row>, sqlx::Error> {
-    sqlx::raw_sql(AssertSqlSafe(sql))
-        .fetch_all(connection)
-        .await?
-        .iter()
-        .map(read_row)
-        .collect()
+    read_rows(&sqlx::raw_sql(AssertSqlSafe(sql)).fetch_all(connection).await?)
 }
 
 /// Runs statements, each with `prefix` before it. Returns their results up to the first error.

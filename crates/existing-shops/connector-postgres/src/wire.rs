@@ -4,6 +4,7 @@
 //! trace, are therefore wrapped in a savepoint. Callers choose this with a [`Scope`].
 
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::time::Instant;
 
 use connector::ErrorKind;
@@ -262,10 +263,10 @@ impl Wire {
         let mut decoded = Vec::with_capacity(rows.len());
 
         for row in rows {
-            let mut values = Row::default();
+            let mut values = Row(Vec::with_capacity(columns.len()));
             for (position, (name, column_type)) in columns.iter().enumerate() {
                 let value = text(row, position)?.map_or(Value::Null, |text| column_type.read(text));
-                values.push(name.clone(), value);
+                values.push(Arc::clone(name), value);
             }
 
             decoded.push(values);
@@ -281,7 +282,7 @@ impl Wire {
             .await?
             .into_iter()
             .map(|(name, column_type)| ResultColumn {
-                name,
+                name: name.to_string(),
                 type_name: column_type.name.to_string(),
                 kind: column_type.kind(),
                 null: column_type.attach_to(Value::Null),
@@ -291,7 +292,7 @@ impl Wire {
     }
 
     /// Returns the names in lower case, and the types. Each type is looked up once.
-    async fn columns(&mut self, rows: &[PgRow]) -> Result<Vec<(String, &Type)>, SqlError> {
+    async fn columns(&mut self, rows: &[PgRow]) -> Result<Vec<(Arc<str>, &Type)>, SqlError> {
         let columns = rows.first().map(PgRow::columns).unwrap_or_default();
         let type_id = |column: &PgColumn| column.type_info().oid().unwrap_or_default().0;
 
@@ -304,7 +305,7 @@ impl Wire {
 
         Ok(columns
             .iter()
-            .map(|column| (column.name().to_lowercase(), &self.types[&type_id(column)]))
+            .map(|column| (column.name().to_lowercase().into(), &self.types[&type_id(column)]))
             .collect())
     }
 

@@ -37,14 +37,17 @@ pub enum Value {
     Typed(Box<Value>, Arc<str>),
 }
 
-/// Row of a result, with the names of its columns in lower case.
+/// Row of a result, with the names of its columns in lower case. The rows of a result share these names.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Row(pub Vec<(String, Value)>);
+pub struct Row(pub Vec<(Arc<str>, Value)>);
 
 impl Row {
     /// Returns the value of a column, whose name is given in lower case.
     pub fn get(&self, name: &str) -> Option<&Value> {
-        self.0.iter().find(|(column, _)| column == name).map(|(_, value)| value)
+        self.0
+            .iter()
+            .find(|(column, _)| **column == *name)
+            .map(|(_, value)| value)
     }
 
     /// Returns a column as a string, or `None` if it is null or missing.
@@ -73,7 +76,7 @@ impl Row {
     }
 
     /// Appends a column.
-    pub fn push(&mut self, name: String, value: Value) {
+    pub fn push(&mut self, name: Arc<str>, value: Value) {
         self.0.push((name, value));
     }
 

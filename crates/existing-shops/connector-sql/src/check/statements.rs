@@ -109,7 +109,7 @@ impl Check<'_> {
             .is_ok_and(Columns::has_numeric_ids);
         let id = if is_numeric { Value::Int(1) } else { Value::Null };
 
-        Row(vec![(ORDER_ID.to_owned(), id)])
+        Row(vec![(ORDER_ID.into(), id)])
     }
 
     /// Returns parameters that have the types of a payment's.
@@ -122,7 +122,7 @@ impl Check<'_> {
             _ => Value::Null,
         };
 
-        let parameters = PAYMENT_PARAMETERS.map(|name| (name.to_owned(), sample(name)));
+        let parameters = PAYMENT_PARAMETERS.map(|name| (name.into(), sample(name)));
         Ok(Row(parameters.to_vec()))
     }
 
@@ -205,7 +205,7 @@ impl Check<'_> {
         // A parameter without a sample is null. `Row::get` returns the first match, so the samples take precedence.
         let mut values = samples.cloned().unwrap_or_default();
         for name in statement.parameters() {
-            values.push(name.to_lowercase(), Value::Null);
+            values.push(name.to_lowercase().into(), Value::Null);
         }
 
         let parameters = Parameters {
@@ -216,7 +216,7 @@ impl Check<'_> {
 
         let error = match self.connection.describe(&query).await {
             Ok(columns) => {
-                let nulls = columns.into_iter().map(|column| (column.name, column.null));
+                let nulls = columns.into_iter().map(|column| (column.name.into(), column.null));
                 return Ok(Some(Row(nulls.collect())));
             }
             Err(error) => error,

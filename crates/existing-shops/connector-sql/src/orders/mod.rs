@@ -15,7 +15,7 @@ mod traits;
 
 pub(crate) use self::columns::{Columns, Schema, key_value, padded};
 pub(crate) use self::exclusions::{excluded, excluded_with_siblings};
-pub(crate) use self::listing::{add_to_listing, without_trades};
+pub(crate) use self::listing::{list_orders, list_rows, parse_ids, without_trades};
 pub(crate) use self::load::{Snapshot, ids_meeting, lock_orders, newest_ids, read};
 pub(crate) use self::revision::GroupState;
 pub(crate) use self::row::{OrderRow, creation_time, meets_waiting, select_order_ids, select_orders};

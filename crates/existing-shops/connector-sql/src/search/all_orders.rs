@@ -1,9 +1,13 @@
 //! Lists orders of any status. The table is read by ID, so that each statement is short even if `created` has no index.
+//!
+//! Normally the rows are read by ranges of IDs. If a row fails such a query, or if `trades` lacks an index, only the IDs
+//! are, and their orders are then read by lists of IDs, whose size can be chosen.
 
 use std::collections::BTreeSet;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use order::OrderId;
-use shop_file::Query;
+use shop_file::{Query, Row};
 use shop_types::{CreationRange, Listing};
 use time::{Duration, OffsetDateTime};
 
@@ -12,9 +16,15 @@ use super::table::{IDS_MAX, Part};
 use crate::database::Database;
 use crate::driver::{Fetch as _, SqlError};
 use crate::full_reads::{LARGE_TABLE_ROWS, describe, missing_index};
-use crate::orders::{Schema, add_to_listing};
+use crate::orders::{Schema, list_orders, list_rows, parse_ids, select_orders};
 
-/// Maximum number of orders per page.
+/// Maximum number of rows that a query by range returns.
+const RANGE_ROWS: usize = 4 * IDS_MAX;
+
+/// Connections that a listing uses at the same time. With two, the server works while a result is being converted.
+const CONNECTIONS: usize = 2;
+
+/// Maximum number of orders per page that is read by lists of IDs.
 const PAGE_ORDERS: usize = 8 * IDS_MAX;
 
 /// Replaces [`PAGE_ORDERS`] if each run of the query `trades` reads a large table.
@@ -26,35 +36,74 @@ const UNDATED_FROM: OffsetDateTime = OffsetDateTime::UNIX_EPOCH.saturating_add(D
 impl Database {
     /// Returns a page of the orders in this range whose IDs follow `after`.
     pub(crate) async fn list(&self, range: CreationRange, after: Option<&str>) -> Result<Listing, SqlError> {
-        let mut page = self.page_ids(Some(range), after).await;
-        if is_row_error(&page) {
-            page = self.page_ids(None, after).await;
-        }
-        let (keys, next) = page?;
-
-        let mut listing = Listing {
-            next,
-            ..Listing::default()
-        };
-        let mut ids = Vec::with_capacity(keys.len());
-        for key in keys {
-            match OrderId::new(&key) {
-                Ok(id) => ids.push(id),
-                Err(error) => listing.unreadable.push((key, error.to_string())),
+        if !self.trades_are_slow().await? {
+            let page = self.list_by_range(range, after).await;
+            if !is_row_error(&page) {
+                return page;
             }
         }
 
-        // For a single order without trades, MySQL would show an empty plan.
-        if let Some(sample) = ids.last_chunk::<2>()
-            && self.has_slow_trades.get().is_none()
-        {
-            // Some proxies do not explain statements, and the listing reports any other error.
-            let is_slow = self.warn_of_full_reads(sample).await.unwrap_or(false);
-            self.has_slow_trades.get_or_init(|| is_slow);
+        let mut page = self.page_ids(Some(range), after, self.page_orders()).await;
+        if is_row_error(&page) {
+            page = self.page_ids(None, after, self.page_orders()).await;
         }
+        let (ids, mut listing) = page?;
 
         self.list_page(&ids, &mut listing).await?;
         Ok(listing)
+    }
+
+    /// Lists the orders of the next part of the table.
+    async fn list_by_range(&self, range: CreationRange, after: Option<&str>) -> Result<Listing, SqlError> {
+        let find_part = self.read_orders(async |connection, schema| Part::after(connection, schema, after).await);
+        let part = find_part.await?;
+        let mut listing = Listing {
+            next: part.last_id(),
+            ..Listing::default()
+        };
+
+        let batches = stream::try_unfold(Some(part), |part| self.first_rows(range, part)).boxed();
+        let mut listings = batches
+            .map_ok(|rows| self.with_trades(rows))
+            .try_buffered(CONNECTIONS)
+            .boxed();
+        while let Some(batch) = listings.try_next().await? {
+            listing.append(batch);
+        }
+        Ok(listing)
+    }
+
+    /// Returns the first rows of a part, and its rest unless these are all. The rows of one ID are never divided.
+    async fn first_rows(
+        &self,
+        range: CreationRange,
+        part: Option<Part>,
+    ) -> Result<Option<(Vec<Row>, Option<Part>)>, SqlError> {
+        let Some(part) = part else { return Ok(None) };
+
+        let select = self.read_orders(async |connection, schema| {
+            let mut query = select_orders(schema);
+            restrict(schema, &part, Some(range), RANGE_ROWS, &mut query);
+            query.rows(connection).await
+        });
+        let mut rows = select.await?;
+        let Some(last_id) = rows.get(RANGE_ROWS - 1).map(|row| row.at(0).clone()) else {
+            return Ok(Some((rows, None)).filter(|(rows, _)| !rows.is_empty()));
+        };
+
+        // The limit may have cut off further rows with the last ID.
+        rows.retain(|row| *row.at(0) != last_id);
+        let Some(end) = rows.last() else {
+            return Err(SqlError::rejected(format!("too many rows have the ID {last_id}")));
+        };
+
+        let rest = part.rest_after(end.at(0).clone());
+        Ok(Some((rows, Some(rest))))
+    }
+
+    async fn with_trades(&self, rows: Vec<Row>) -> Result<Listing, SqlError> {
+        self.read_at_primary(async |connection, schema| list_rows(connection, schema, &rows).await)
+            .await
     }
 
     /// Returns these orders, and those that are linked to them by shared trades.
@@ -79,34 +128,50 @@ impl Database {
         }
     }
 
-    /// Returns the IDs of a page, and the ID after which the next page starts.
+    /// Returns up to `limit` IDs, and a listing with the invalid ones and the position of the next page.
     async fn page_ids(
         &self,
         range: Option<CreationRange>,
         after: Option<&str>,
-    ) -> Result<(Vec<String>, Option<String>), SqlError> {
+        limit: usize,
+    ) -> Result<(Vec<OrderId>, Listing), SqlError> {
         let id = &self.file.orders.id.text;
         let table = &self.file.orders.table.text;
-        let limit = self.page_orders();
 
         self.read_orders(async |connection, schema| {
             let part = Part::after(connection, schema, after).await?;
 
-            let mut query = Query::new(&format!("select {id}\n from {table}\n where {id}\n is not null"));
-            part.restrict(schema, &mut query);
-            if let Some(range) = range {
-                restrict_to_range(schema, range, &mut query);
-            }
-            query.text(&format!(" order by {id}\n limit {limit}"));
-
+            let mut query = Query::new(&format!("select {id}\n from {table}\n"));
+            restrict(schema, &part, range, limit, &mut query);
             let rows = query.rows(connection).await?;
-            let mut ids: Vec<String> = rows.iter().map(|row| row.at(0).to_string()).collect();
-            let next = ids.get(limit - 1).cloned().or_else(|| part.last_id());
 
-            ids.dedup();
-            Ok((ids, next))
+            let (ids, unreadable) = parse_ids(&rows);
+            let last_id = rows.get(limit - 1).map(|row| row.at(0).to_string());
+            let listing = Listing {
+                unreadable,
+                next: last_id.or_else(|| part.last_id()),
+                ..Listing::default()
+            };
+            Ok((ids, listing))
         })
         .await
+    }
+
+    /// Returns true if the query `trades` reads a large table in full. Its plan is checked once.
+    async fn trades_are_slow(&self) -> Result<bool, SqlError> {
+        if let Some(is_slow) = self.has_slow_trades.get() {
+            return Ok(*is_slow);
+        }
+
+        // For a single order without trades, MySQL would show an empty plan.
+        let (ids, _) = self.page_ids(None, None, IDS_MAX).await?;
+        let Some(sample) = ids.last_chunk::<2>() else {
+            return Ok(false);
+        };
+
+        // Some proxies do not explain statements, and the listing reports any other error.
+        let is_slow = self.warn_of_full_reads(sample).await.unwrap_or(false);
+        Ok(*self.has_slow_trades.get_or_init(|| is_slow))
     }
 
     /// Logs the indexes that the query `trades` lacks, and returns true if it reads a large table in full.
@@ -142,9 +207,7 @@ impl Database {
         if self.has_slow_trades.get() == Some(&true)
             && let Ok((page, others)) = self.list_at_once(ids).await
         {
-            listing.orders.extend(page.orders);
-            listing.unreadable.extend(page.unreadable);
-            listing.paid_with.extend(page.paid_with);
+            listing.append(page);
             return Ok(others);
         }
 
@@ -158,11 +221,8 @@ impl Database {
     /// Returns these orders and other orders of their trades, with a single run of the query `trades`.
     async fn list_at_once(&self, ids: &[OrderId]) -> Result<(Listing, Vec<OrderId>), SqlError> {
         self.read_at_primary(async |connection, schema| {
-            let mut listing = Listing::default();
             let prefix = connection.dialect().hash_join_prefix();
-
-            let others = add_to_listing(connection, schema, ids, prefix, &mut listing).await?;
-            Ok((listing, others))
+            list_orders(connection, schema, ids, prefix).await
         })
         .await
     }
@@ -176,9 +236,11 @@ impl Database {
             let mut failures = 0;
 
             while let Some(batch) = batches.pop() {
-                let result = add_to_listing(connection, schema, batch, "", listing).await;
+                let result = list_orders(connection, schema, batch, "").await;
                 if !is_row_error(&result) {
-                    others.extend(result?);
+                    let (found, linked) = result?;
+                    listing.append(found);
+                    others.extend(linked);
                     continue;
                 }
 
@@ -200,6 +262,18 @@ impl Database {
         })
         .await
     }
+}
+
+/// Appends the clauses that select the first `limit` rows of a part by ID.
+fn restrict(schema: Schema<'_>, part: &Part, range: Option<CreationRange>, limit: usize, query: &mut Query) {
+    let id = &schema.file.orders.id.text;
+
+    query.text(&format!(" where {id}\n is not null"));
+    part.restrict(schema, query);
+    if let Some(range) = range {
+        restrict_to_range(schema, range, query);
+    }
+    query.text(&format!(" order by {id}\n limit {limit}"));
 }
 
 fn restrict_to_range(Schema { file, columns }: Schema<'_>, range: CreationRange, query: &mut Query) {

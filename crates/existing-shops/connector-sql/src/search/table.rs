@@ -55,6 +55,14 @@ impl Part {
         }
     }
 
+    /// Returns the rest of the part after this ID.
+    pub(super) fn rest_after(self, id: Value) -> Self {
+        Self {
+            start: Some(id),
+            ..self
+        }
+    }
+
     /// Returns the ID after which the next part starts, if there is one.
     pub(super) fn last_id(&self) -> Option<String> {
         self.end.as_ref().map(Value::to_string)

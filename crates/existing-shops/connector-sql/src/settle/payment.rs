@@ -124,7 +124,7 @@ pub(crate) async fn payment_parameters(
         ("amount_minor", Value::Int(payment.amount_minor)),
     ];
 
-    Ok(Row(values.map(|(name, value)| (name.to_owned(), value)).to_vec()))
+    Ok(Row(values.map(|(name, value)| (name.into(), value)).to_vec()))
 }
 
 /// Returns a time as a parameter in the session's zone.

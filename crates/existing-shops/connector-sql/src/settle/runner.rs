@@ -79,7 +79,7 @@ impl<'a> Order<'a> {
         let key = job.schema.columns.id(id)?;
         let rows = job.settlement.steps.iter().map(|step| match step.rows {
             Some(_) => Vec::new(),
-            None => vec![Row(vec![(ORDER_ID.to_owned(), key.clone())])],
+            None => vec![Row(vec![(ORDER_ID.into(), key.clone())])],
         });
 
         Some(Self {

@@ -42,7 +42,7 @@ fn parameters_are_found_outside_of_strings_and_comments() {
 #[test]
 fn the_text_is_kept_and_a_trailing_comment_is_ended() {
     let statement = parse("UPDATE  s SET note = '茶:sku' where id = :Sku -- :sku");
-    let row = Row(vec![("sku".to_owned(), Value::Text("' or 1".to_owned()))]);
+    let row = Row(vec![("sku".into(), Value::Text("' or 1".to_owned()))]);
 
     let query = statement.query(Parameters::of(&row)).unwrap();
     assert_eq!(

@@ -26,7 +26,7 @@ pub trait OrderSource: Send + Sync {
     async fn omissions(&self, period: Period) -> Result<Vec<Bilingual>, ReconcileError>;
 }
 
-/// Part of a list of orders, with up to a few thousand.
+/// Part of a list of orders, with up to some twenty thousand.
 #[derive(Debug, Clone, Default)]
 pub struct OrderPage {
     /// Orders. A page may be empty without being the last.
