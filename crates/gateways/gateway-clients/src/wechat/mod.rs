@@ -120,6 +120,10 @@ impl WeChatPay {
     /// Returns the number under which a statement lists a trade, which omits that of a combined payment.
     #[must_use]
     pub fn listed_trade_no(trade_no: &str) -> &str {
+        if !trade_no.contains(':') {
+            return trade_no;
+        }
+
         TradeNumber::parse(trade_no).map_or(trade_no, |number| number.own)
     }
 

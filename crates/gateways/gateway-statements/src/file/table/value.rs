@@ -54,6 +54,11 @@ impl Decimal {
 
     /// Parses a number such as `-1234.5`, `¥1,234.50` or `1234,5`.
     pub(crate) fn parse(text: &str) -> Option<Self> {
+        // Most of the amounts in a row are unused, and each is parsed several times.
+        if text == "0.00" {
+            return Some(Self::ZERO);
+        }
+
         let (sign, text) = text.strip_prefix('-').map_or((1, text), |rest| (-1, rest));
         let text = text.trim_start_matches(['¥', '￥']);
         let (whole, fraction) = text

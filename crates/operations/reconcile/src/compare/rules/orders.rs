@@ -143,6 +143,10 @@ fn omitted_payments(group: &Group, coverage: &Coverage) -> Vec<Item> {
         "查询到了这笔付款，但账单中没有",
     );
 
+    if group.payments.iter().all(|payment| payment.source != Source::Query) {
+        return Vec::new();
+    }
+
     let mut links = group.links();
     links.retain(|link| {
         let row = &link.payment.row;

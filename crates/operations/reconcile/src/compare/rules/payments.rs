@@ -43,6 +43,11 @@ pub(super) fn judge(group: &Group, coverage: &Coverage) -> Vec<Item> {
 }
 
 fn handling(group: &Group, link: &Link<'_>) -> Option<Handling> {
+    // Most groups have none, and need not copy their numbers into a subject.
+    if group.handling.is_empty() {
+        return None;
+    }
+
     group.handling.get(&link.subject()).copied()
 }
 
