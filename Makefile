@@ -19,7 +19,7 @@ DEBIAN ?= forky
 SAMPLE ?= $(if $(FILES),all,20)
 
 .DEFAULT_GOAL := help
-.PHONY: help up down status clean env program build release package demo test test-ci test-all examples faults fuzz guards test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-quick check fmt definitions
+.PHONY: help up down status clean env program build release package demo test test-ci test-all examples faults fuzz guards test-schedules test-console test-deploy test-failover test-upgrade test-broker-upgrade test-servers test-rabbitmq-4 bench bench-more bench-alternatives bench-release bench-quick check fmt definitions
 
 help: ## print this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -123,6 +123,9 @@ bench-more: ## measure the rest, such as hot SKUs, partitions and webhooks (hour
 
 bench-alternatives: ## measure only the comparison with other ways to close orders
 	@$(BENCH) --only alternatives --out bench/results/alternatives
+
+bench-release: ## run the last release and this build in turns, and print the ratios (half an hour after the builds)
+	@$(BENCH) --against-release
 
 bench-quick: ## as `make bench`, with fewer orders and one run of each
 	@$(BENCH) --quick

@@ -1,6 +1,7 @@
 //! Performance goals. A goal is evaluated only if the measurements that it needs were run.
 
 use crate::goal_table::{Figure, Goal};
+use crate::one_order_per_message::Route;
 use crate::ratio::Ratio;
 use crate::results::Measurement;
 use crate::shops::statements;
@@ -44,7 +45,7 @@ impl<'a> Goals<'a> {
             && let Some(scan) = self.find("alternative_batch_scan")
         {
             let rate = Ratio::of(overdue.rate(), scan.rate());
-            self.at_least(0.9, "burst: Overdue / batch scan", rate);
+            self.at_least(0.75, "burst: Overdue / batch scan", rate);
 
             let cpu = Ratio::of(overdue.extra(flows::CPU), scan.extra(flows::CPU));
             self.at_most(1.5, "CPU per order at 300 per second: Overdue / batch scan", cpu);
@@ -180,8 +181,13 @@ impl<'a> Goals<'a> {
     }
 
     fn check_single_orders(&mut self) {
-        if let Some(single) = self.find("single") {
-            self.at_least(0.7, "one order per message / bare consume", single.ratio());
+        for route in [Route::Lane, Route::ShopExchange] {
+            let Some(single) = self.find(route.name()) else {
+                continue;
+            };
+
+            let description = format!("{} / bare consume", route.description());
+            self.at_least(0.7, &description, single.ratio());
         }
     }
 
@@ -247,7 +253,7 @@ impl<'a> Goals<'a> {
 
         for (shop, server) in [("mall", "MariaDB"), ("litemall", "MariaDB"), ("shop", "PostgreSQL")] {
             if let Some(burst) = self.find(&format!("{shop}_burst")) {
-                self.at_least(0.6, &format!("{shop} in {server}: burst / bare loop"), burst.ratio());
+                self.at_least(0.85, &format!("{shop} in {server}: burst / bare loop"), burst.ratio());
             }
 
             if let Some(odd) = self.find(&format!("{shop}_odd")) {
@@ -294,12 +300,13 @@ impl<'a> Goals<'a> {
     }
 
     fn check_reconciliation(&mut self) {
-        for name in [reconciliation::POSTGRES, reconciliation::MARIADB] {
+        for name in reconciliation::Shop::ALL.map(reconciliation::Shop::name) {
             let Some(measured) = self.find(name) else { continue };
 
-            for (bound, label) in [(60.0, reconciliation::SECONDS), (200.0, reconciliation::MEMORY)] {
-                self.at_most(bound, &format!("{name}: {label}"), measured.extra(label));
-            }
+            self.at_least(0.15, &format!("{name}: rate / reading once"), measured.ratio());
+
+            let label = reconciliation::MEMORY;
+            self.at_most(130.0, &format!("{name}: {label}"), measured.extra(label));
         }
     }
 

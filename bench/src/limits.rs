@@ -166,9 +166,23 @@ pub(crate) async fn publish(
     expiry: Expiry,
     connections: usize,
 ) -> Result<f64> {
+    let shards = stage.world.lanes.shards();
+    let key = |id: &str| format!("{lane}.payment{}", shards.of(id));
+
+    publish_to(stage, orders, "overdue.delay", key, expiry, connections).await
+}
+
+/// Like [`publish`], to any exchange. `key` returns the routing key for an ID.
+pub(crate) async fn publish_to(
+    stage: &Stage,
+    orders: Orders<'_>,
+    exchange: &str,
+    key: impl Fn(&str) -> String,
+    expiry: Expiry,
+    connections: usize,
+) -> Result<f64> {
     let next = AtomicU32::new(1);
     let started = Instant::now();
-    let shards = stage.world.lanes.shards();
 
     let connection = async || {
         let (connection, channel) = channel(&stage.world.amqp_url).await?;
@@ -194,19 +208,12 @@ pub(crate) async fn publish(
             }
 
             let body = orders.id(number);
-            let key = format!("{lane}.payment{}", shards.of(&body));
             let options = BasicPublishOptions {
                 mandatory: true,
                 ..BasicPublishOptions::default()
             };
             let confirm = channel
-                .basic_publish(
-                    "overdue.delay".into(),
-                    key.as_str().into(),
-                    options,
-                    body.as_bytes(),
-                    properties,
-                )
+                .basic_publish(exchange.into(), key(&body).into(), options, body.as_bytes(), properties)
                 .await?;
             confirms.push_back(confirm);
         }

@@ -1,7 +1,8 @@
 //! Benchmarks Overdue on this machine, and compares it with the limits of its database and broker. The results are
 //! written as a Markdown table, JSON and a chart. A run whose final audit fails has no result, and fails the benchmark.
 //!
-//! `parts` lists what can be measured, `stage` sets up each run, and `goals` evaluates the results.
+//! `parts` lists what can be measured, `stage` sets up each run, and `goals` evaluates the results. `release` compares
+//! this build with an earlier one.
 
 mod alternatives;
 mod amqp;
@@ -30,6 +31,7 @@ mod ratio;
 mod reads;
 mod reconciliation;
 mod recovery;
+mod release;
 mod results;
 mod servers;
 mod shops;
@@ -68,6 +70,9 @@ struct Settings {
     /// Run the parts marked "(more)", which `make bench` leaves out
     #[arg(long, conflicts_with = "only")]
     more: bool,
+    /// Instead of the parts, run the last release and this build in turns, and print the ratios
+    #[arg(long, conflicts_with_all = ["only", "more"])]
+    against_release: bool,
     /// Directory for the results
     #[arg(long, default_value = "bench/results", value_name = "DIRECTORY")]
     out: PathBuf,
@@ -103,8 +108,12 @@ async fn main() -> Result<()> {
     let started = Instant::now();
     let servers = Servers::local()?;
     let sizes = if settings.quick { QUICK } else { FULL };
-    let calibration = Calibration::new();
     let machine = describe(&servers).await?;
+    if settings.against_release {
+        return release::compare(&servers, &sizes, &machine, &settings.out).await;
+    }
+
+    let calibration = Calibration::new();
     let mut measurements = Vec::new();
     let mut failed_parts = Vec::new();
 

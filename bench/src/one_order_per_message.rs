@@ -5,49 +5,96 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use anyhow::Result;
 use broker::foreign_due_queue;
-use order::{Shards, TimeoutKind};
+use broker::topology::TIMEOUTS_EXCHANGE;
+use lapin::ExchangeKind;
+use lapin::options::{ExchangeBindOptions, ExchangeDeclareOptions, QueueDeclareOptions};
+use lapin::types::{AMQPValue, FieldTable};
+use order::{Shard, TimeoutKind};
 use time::OffsetDateTime;
 
+use crate::amqp::{REPLY_SUCCESS, channel};
 use crate::calibration::Calibration;
 use crate::lead::{Lead, until_in_time};
-use crate::limits::{self, Expiry};
+use crate::limits::{self, CONNECTIONS, Expiry};
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::stage::{Orders, Stage};
+
+/// A lane whose TTL exceeds the lead time.
+const LANE: &str = "30s";
+
+const SHOP_QUEUE: &str = "shop.wait";
+const SHOP_EXCHANGE: &str = "shop.expired";
+
+/// Where the messages wait for their deadline.
+#[derive(Clone, Copy)]
+pub(crate) enum Route {
+    /// In a lane of Overdue's.
+    Lane,
+    /// In a classic queue of the shop, whose dead-letter exchange is bound to Overdue's.
+    ShopExchange,
+}
+
+impl Route {
+    /// Returns the name of the measurement.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Lane => "single",
+            Self::ShopExchange => "single_shop_exchange",
+        }
+    }
+
+    pub(crate) fn description(self) -> &'static str {
+        match self {
+            Self::Lane => "one order per message",
+            Self::ShopExchange => "one order per message, through a shop's dead-letter exchange",
+        }
+    }
+
+    /// Publishes a message per order, which expires at the deadline.
+    async fn publish(self, stage: &Stage, orders: Orders<'_>) -> Result<()> {
+        let expiry = Expiry::OrderDeadline;
+        match self {
+            Self::Lane => limits::publish(stage, orders, LANE, expiry, CONNECTIONS).await?,
+            Self::ShopExchange => {
+                declare_shop_queue(stage).await?;
+                limits::publish_to(stage, orders, "", |_| SHOP_QUEUE.to_owned(), expiry, CONNECTIONS).await?
+            }
+        };
+        Ok(())
+    }
+}
 
 /// Measures a burst with one message per order. The limit is a consumer that discards the same messages.
 pub(crate) async fn measure(
     servers: &Servers,
     calibration: &Calibration,
+    route: Route,
     orders: u32,
     runs: usize,
-    shards: u16,
 ) -> Result<Measurement> {
-    let lead = Lead::new(lead_s(orders) + 6.0);
+    let lead = lead_with_orders(orders);
     let bare_lead = Lead::new(lead_s(orders));
     let run = async || {
-        let mut run = until_in_time(async || run_overdue(servers, orders, shards, &lead).await).await?;
-        let limit = until_in_time(async || bare_consume_rate(servers, orders, shards, &bare_lead).await).await?;
+        let mut run = run(servers, route, orders, &lead).await?;
+        let limit = until_in_time(async || bare_consume_rate(servers, route, orders, &bare_lead).await).await?;
         run.limit = Some(limit);
         Ok(run)
     };
     let runs = calibration.repeat(runs, run).await?;
 
-    let name = if shards == 1 {
-        "single".to_owned()
-    } else {
-        format!("single_{shards}_shards")
-    };
-    let description = format!("one order per message: {orders} orders due at one instant, shards: {shards}");
-    Ok(Measurement::new(name, description, runs).compared_with("a consumer that discards the same messages"))
+    let description = format!("{}: {orders} orders due at one instant", route.description());
+    Ok(Measurement::new(route.name(), description, runs).compared_with("a consumer that discards the same messages"))
 }
 
-/// Returns the due queues for messages of foreign publishers, one per shard.
-fn queues(shards: Shards) -> Vec<String> {
-    shards
-        .iter()
-        .map(|shard| foreign_due_queue(TimeoutKind::Payment, shard))
-        .collect()
+/// Runs the burst once, without its limit.
+pub(crate) async fn run(servers: &Servers, route: Route, orders: u32, lead: &Lead) -> Result<Run> {
+    until_in_time(async || run_after(servers, route, orders, lead).await).await
+}
+
+/// Returns the lead for [`run`].
+pub(crate) fn lead_with_orders(orders: u32) -> Lead {
+    Lead::new(lead_s(orders) + 6.0)
 }
 
 /// Returns a generous estimate of the seconds needed to publish this many messages.
@@ -55,17 +102,14 @@ fn lead_s(orders: u32) -> f64 {
     3.0 + f64::from(orders) / 9_000.0
 }
 
-/// A lane whose TTL exceeds the lead time.
-const LANE: &str = "30s";
-
 /// Returns `None` if the setup has missed the deadline.
-async fn run_overdue(servers: &Servers, orders: u32, shards: u16, lead: &Lead) -> Result<Option<Run>> {
-    let stage = Stage::sharded(servers, shards).await;
+async fn run_after(servers: &Servers, route: Route, orders: u32, lead: &Lead) -> Result<Option<Run>> {
+    let stage = Stage::new(servers).await;
     let deadline = stage.seconds_from_now(lead.seconds()).await?;
     let due = Orders::due_at(deadline, orders).unarmed();
     stage.seed(due).await?;
     stage.vacuum_and_checkpoint().await?;
-    limits::publish(&stage, due, LANE, Expiry::OrderDeadline, limits::CONNECTIONS).await?;
+    route.publish(&stage, due).await?;
 
     let mut running = stage.start(&["--only", "worker"], 1, "consuming").await?;
     stage.warm_up(&mut running).await?;
@@ -89,11 +133,10 @@ async fn run_overdue(servers: &Servers, orders: u32, shards: u16, lead: &Lead) -
 }
 
 /// Returns `None` if the setup has missed the deadline.
-async fn bare_consume_rate(servers: &Servers, orders: u32, shards: u16, lead: &Lead) -> Result<Option<f64>> {
-    let stage = Stage::sharded(servers, shards).await;
+async fn bare_consume_rate(servers: &Servers, route: Route, orders: u32, lead: &Lead) -> Result<Option<f64>> {
+    let stage = Stage::new(servers).await;
     let deadline = stage.seconds_from_now(lead.seconds()).await?;
-    let due = Orders::due_at(deadline, orders).unarmed();
-    limits::publish(&stage, due, LANE, Expiry::OrderDeadline, limits::CONNECTIONS).await?;
+    route.publish(&stage, Orders::due_at(deadline, orders)).await?;
     if !lead.end_setup(&stage, deadline).await? {
         stage.world.close().await;
         return Ok(None);
@@ -102,7 +145,8 @@ async fn bare_consume_rate(servers: &Servers, orders: u32, shards: u16, lead: &L
     let last_arrival_us = Arc::new(AtomicI64::new(0));
     let arrival_us = Arc::clone(&last_arrival_us);
     let now_us = || (OffsetDateTime::now_utc().unix_timestamp_nanos() / 1000) as i64;
-    limits::consume(&stage, &queues(stage.world.lanes.shards()), orders, move |_| {
+    let queue = foreign_due_queue(TimeoutKind::Payment, Shard::FIRST);
+    limits::consume(&stage, &[queue], orders, move |_| {
         arrival_us.fetch_max(now_us(), Ordering::Relaxed);
     })
     .await?;
@@ -110,4 +154,32 @@ async fn bare_consume_rate(servers: &Servers, orders: u32, shards: u16, lead: &L
     let elapsed_us = last_arrival_us.load(Ordering::Relaxed) - (deadline.unix_timestamp_nanos() / 1000) as i64;
     stage.world.close().await;
     Ok(Some(f64::from(orders) / (elapsed_us as f64 / 1e6)))
+}
+
+/// Declares the shop's queue and dead-letter exchange, and binds that as the manual describes.
+async fn declare_shop_queue(stage: &Stage) -> Result<()> {
+    let (connection, channel) = channel(&stage.world.amqp_url).await?;
+    let none = FieldTable::default;
+
+    let options = ExchangeDeclareOptions {
+        durable: true,
+        ..ExchangeDeclareOptions::default()
+    };
+    channel
+        .exchange_declare(SHOP_EXCHANGE.into(), ExchangeKind::Direct, options, none())
+        .await?;
+
+    let (to, from, key) = (TIMEOUTS_EXCHANGE.into(), SHOP_EXCHANGE.into(), SHOP_QUEUE.into());
+    channel
+        .exchange_bind(to, from, key, ExchangeBindOptions::default(), none())
+        .await?;
+
+    let mut arguments = none();
+    let dead_letters = AMQPValue::LongString(SHOP_EXCHANGE.into());
+    arguments.insert("x-dead-letter-exchange".into(), dead_letters);
+    channel
+        .queue_declare(SHOP_QUEUE.into(), QueueDeclareOptions::durable(), arguments)
+        .await?;
+
+    Ok(connection.close(REPLY_SUCCESS, "".into()).await?)
 }

@@ -6,6 +6,7 @@ use clap::ValueEnum;
 use crate::bursts::{Burst, Limit};
 use crate::calibration::Calibration;
 use crate::flows::Flow;
+use crate::one_order_per_message::Route;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
 use crate::sizes::{CATCH_UP_PER_SECOND, ODD_PER_SECOND, STEADY_PER_SECOND, Sizes, WEBHOOKS_PER_SECOND};
@@ -24,7 +25,7 @@ pub(crate) enum Part {
     LargeBurst,
     /// A burst that is already overdue when the worker starts (more)
     Cold,
-    /// One order per message
+    /// One order per message, through a lane and through a shop's dead-letter exchange
     Single,
     /// One transaction per order, without Overdue (more)
     OneByOne,
@@ -149,10 +150,9 @@ pub(crate) async fn measure(
         Part::Pruning => pruning::measure(servers, calibration, &Burst::new(sizes.orders, runs), steady_s).await?,
         Part::Single => {
             let mut measured = Vec::new();
-            for &shards in sizes.single_shards {
-                measured.push(
-                    one_order_per_message::measure(servers, calibration, sizes.single, burst_runs, shards).await?,
-                );
+            for route in [Route::Lane, Route::ShopExchange] {
+                let measure = one_order_per_message::measure(servers, calibration, route, sizes.single, burst_runs);
+                measured.push(measure.await?);
             }
             measured
         }

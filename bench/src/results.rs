@@ -127,33 +127,15 @@ impl Measurement {
 
     /// Returns the median over the runs that have the value, or NaN if none has it.
     pub(crate) fn median(&self, value_of: impl Fn(&Run) -> Option<f64>) -> f64 {
-        let sorted = self.sorted(value_of);
-        if sorted.is_empty() {
-            return f64::NAN;
-        }
-
-        f64::midpoint(sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2])
+        median(&mut self.values(value_of))
     }
 
-    fn sorted(&self, value_of: impl Fn(&Run) -> Option<f64>) -> Vec<f64> {
-        let mut values: Vec<f64> = self.runs.iter().filter_map(value_of).collect();
-        values.sort_unstable_by(f64::total_cmp);
-        values
+    fn values(&self, value_of: impl Fn(&Run) -> Option<f64>) -> Vec<f64> {
+        self.runs.iter().filter_map(value_of).collect()
     }
 
-    /// Formats the median, followed by the range if there are several runs.
     fn spread(&self, value_of: impl Fn(&Run) -> Option<f64>) -> String {
-        let sorted = self.sorted(&value_of);
-        match sorted[..] {
-            [] => String::new(),
-            [one] => format_number(one),
-            [low, .., high] => format!(
-                "{} ({} to {})",
-                format_number(self.median(value_of)),
-                format_number(low),
-                format_number(high)
-            ),
-        }
+        spread(self.values(value_of))
     }
 
     fn lateness_text(&self) -> String {
@@ -194,6 +176,27 @@ impl Measurement {
             .chain(ratios)
             .collect::<Vec<_>>()
             .join("; ")
+    }
+}
+
+/// Sorts the values, and returns their median, or NaN if there are none.
+fn median(values: &mut [f64]) -> f64 {
+    if values.is_empty() {
+        return f64::NAN;
+    }
+
+    values.sort_unstable_by(f64::total_cmp);
+    f64::midpoint(values[(values.len() - 1) / 2], values[values.len() / 2])
+}
+
+/// Formats the median, followed by the range if there are several values.
+pub(crate) fn spread(mut values: Vec<f64>) -> String {
+    let median = format_number(median(&mut values));
+
+    match values[..] {
+        [] => String::new(),
+        [_] => median,
+        [low, .., high] => format!("{median} ({} to {})", format_number(low), format_number(high)),
     }
 }
 

@@ -15,6 +15,8 @@ use tests::management;
 #[derive(Clone)]
 pub(crate) struct Servers {
     directory: PathBuf,
+    /// Version of Overdue that installs and runs each stage. Without it, stages are copies of a template, which is faster.
+    pub(crate) program: Option<PathBuf>,
 }
 
 /// Memory of the broker, in bytes.
@@ -55,7 +57,16 @@ impl Servers {
         let directory = std::env::var("OVERDUE_LOCAL_SERVERS").context("run the bench with `make bench`")?;
         Ok(Self {
             directory: directory.into(),
+            program: None,
         })
+    }
+
+    /// Returns the same servers for stages with this program.
+    pub(crate) fn running(&self, program: &Path) -> Self {
+        Self {
+            program: Some(program.to_owned()),
+            ..self.clone()
+        }
     }
 
     /// Returns the IDs of the servers' processes.

@@ -15,8 +15,6 @@ pub(crate) struct Sizes {
     pub(crate) burst_runs: usize,
     /// Orders in the burst with one order per message.
     pub(crate) single: u32,
-    /// Shard counts with which that burst is measured.
-    pub(crate) single_shards: &'static [u16],
     /// Orders in the burst at each backlog size.
     pub(crate) backlog_orders: u32,
     /// Orders that are closed with one transaction each.
@@ -58,7 +56,6 @@ pub(crate) const FULL: Sizes = Sizes {
     runs: 3,
     burst_runs: 5,
     single: 20_000,
-    single_shards: &[1],
     backlog_orders: 100_000,
     one_by_one: 6_000,
     steady_s: 20,

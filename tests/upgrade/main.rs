@@ -33,18 +33,7 @@ impl Version {
 
     /// Returns a command that runs this version with the world's settings.
     fn command(&self, world: &World, arguments: &[&str]) -> Command {
-        let prepared = world.command(arguments);
-        let mut command = Command::new(&self.program);
-        command.args(arguments).kill_on_drop(true);
-
-        for (name, value) in prepared.as_std().get_envs() {
-            match value {
-                Some(value) => command.env(name, value),
-                None => command.env_remove(name),
-            };
-        }
-
-        command
+        world.command_of(&self.program, arguments)
     }
 
     async fn run(&self, world: &World, arguments: &[&str]) {

@@ -15,7 +15,7 @@ use futures_util::TryStreamExt as _;
 use serde_json::Value;
 use sqlx::{AssertSqlSafe, Executor};
 use tempfile::NamedTempFile;
-use tests::{MySqlKind, MySqlServer, World, repository};
+use tests::{MySqlKind, MySqlServer, World, binary, repository};
 use tokio::process::Command;
 
 use self::inputs::{DIFFERENCES, shop_sql, write_bill};
@@ -23,62 +23,112 @@ use crate::calibration::Calibration;
 use crate::results::{Measurement, Run};
 use crate::servers::peak_memory_mb;
 
-/// Names of the measurements.
-pub(crate) const POSTGRES: &str = "reconcile_postgres";
-pub(crate) const MARIADB: &str = "reconcile_mariadb";
-
-/// Labels of their further values.
+/// Keys in [`Run::extra`].
 pub(crate) const SECONDS: &str = "whole command, s";
 pub(crate) const MEMORY: &str = "peak memory, MB";
 
-/// Measures a shop in PostgreSQL, and the same shop in MariaDB.
-pub(crate) async fn measure(calibration: &Calibration, orders: u32, runs: usize) -> Result<Vec<Measurement>> {
-    let world = World::without_broker().await;
-    let bill = NamedTempFile::with_suffix(".csv")?;
-    write_bill(bill.path(), orders)?;
-    let trial = Trial {
-        world: &world,
-        bill: bill.path(),
-        orders,
-    };
-
-    let fill = shop_sql(&format!("generate_series(1, {orders}) seq"), "timestamp");
-    world.execute(&fill).await;
-    world.execute("vacuum analyze sales").await;
-    let run = async || trial.run(&world.database_url, &world.pool).await;
-    let postgres = trial.measurement(POSTGRES, "PostgreSQL", calibration.repeat(runs, run).await?);
-
-    let server = MySqlServer::start(&world, MySqlKind::MariaDb, &["--innodb-buffer-pool-size=1G"]).await;
-    let fill = format!(
-        "create database shop; use shop; create user overdue; grant select on shop.* to overdue; {};
-         analyze table sales",
-        shop_sql(&format!("seq_1_to_{orders}"), "datetime")
-    );
-    sqlx::raw_sql(AssertSqlSafe(fill))
-        .execute(&mut server.connect("mysql").await)
-        .await?;
-
-    let url = format!("mysql://overdue@127.0.0.1:{}/shop", server.port);
-    let run = async || trial.run(&url, &mut server.connect("shop").await).await;
-    let mariadb = trial.measurement(MARIADB, "MariaDB", calibration.repeat(runs, run).await?);
-
-    world.close().await;
-    Ok(vec![postgres, mariadb])
+/// Server of the shop's orders.
+#[derive(Clone, Copy)]
+pub(crate) enum Shop {
+    Postgres,
+    MariaDb,
 }
 
-/// Inputs that all runs share.
-struct Trial<'a> {
-    world: &'a World,
-    bill: &'a Path,
+impl Shop {
+    pub(crate) const ALL: [Self; 2] = [Self::Postgres, Self::MariaDb];
+
+    /// Returns the name of the measurement.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Postgres => "reconcile_postgres",
+            Self::MariaDb => "reconcile_mariadb",
+        }
+    }
+
+    pub(crate) fn server(self) -> &'static str {
+        match self {
+            Self::Postgres => "PostgreSQL",
+            Self::MariaDb => "MariaDB",
+        }
+    }
+}
+
+/// Measures a shop in PostgreSQL, and the same shop in MariaDB.
+pub(crate) async fn measure(calibration: &Calibration, orders: u32, runs: usize) -> Result<Vec<Measurement>> {
+    let trial = Trial::open(orders).await?;
+    let mut measured = Vec::new();
+
+    for shop in Shop::ALL {
+        let run = async || {
+            let mut run = trial.run(&binary(), shop).await?;
+            let baseline_s = match shop {
+                Shop::Postgres => trial.baseline_s(&trial.world.pool).await?,
+                Shop::MariaDb => trial.baseline_s(&mut trial.mariadb.connect("shop").await).await?,
+            };
+
+            run.limit = Some(f64::from(orders) / baseline_s);
+            Ok(run)
+        };
+
+        let description = format!("reconcile {orders} payments with as many orders in {}", shop.server());
+        let measurement = Measurement::new(shop.name(), description, calibration.repeat(runs, run).await?);
+        measured.push(measurement.compared_with("reading file and table once, without comparing"));
+    }
+
+    trial.close().await;
+    Ok(measured)
+}
+
+/// Inputs that all runs share: the bill, and its orders on both servers.
+pub(crate) struct Trial {
+    world: World,
+    mariadb: MySqlServer,
+    bill: NamedTempFile,
     orders: u32,
 }
 
-impl Trial<'_> {
-    async fn run(&self, url: &str, shop: impl Executor<'_>) -> Result<Run> {
-        let mut command = self.world.command(&["reconcile", "--json", "--shop-file"]);
+impl Trial {
+    pub(crate) async fn open(orders: u32) -> Result<Self> {
+        let bill = NamedTempFile::with_suffix(".csv")?;
+        write_bill(bill.path(), orders)?;
+
+        let world = World::without_broker().await;
+        let fill = shop_sql(&format!("generate_series(1, {orders}) seq"), "timestamp");
+        world.execute(&fill).await;
+        world.execute("vacuum analyze sales").await;
+
+        let mariadb = MySqlServer::start(&world, MySqlKind::MariaDb, &["--innodb-buffer-pool-size=1G"]).await;
+        let fill = format!(
+            "create database shop; use shop; create user overdue; grant select on shop.* to overdue; {};
+             analyze table sales",
+            shop_sql(&format!("seq_1_to_{orders}"), "datetime")
+        );
+        sqlx::raw_sql(AssertSqlSafe(fill))
+            .execute(&mut mariadb.connect("mysql").await)
+            .await?;
+
+        Ok(Self {
+            world,
+            mariadb,
+            bill,
+            orders,
+        })
+    }
+
+    pub(crate) async fn close(self) {
+        self.world.close().await;
+    }
+
+    /// Runs a version of Overdue once, without the limit.
+    pub(crate) async fn run(&self, program: &Path, shop: Shop) -> Result<Run> {
+        let url = match shop {
+            Shop::Postgres => self.world.database_url.clone(),
+            Shop::MariaDb => format!("mysql://overdue@127.0.0.1:{}/shop", self.mariadb.port),
+        };
+        let mut command = self.world.command_of(program, &["reconcile", "--json", "--shop-file"]);
         command
             .arg(repository("bench/src/reconciliation/shop.toml"))
-            .arg(self.bill)
+            .arg(self.bill.path())
             .env_remove("OVERDUE_DATABASE_URL")
             .env("OVERDUE_SHOP_DATABASE_URL", url);
 
@@ -89,7 +139,6 @@ impl Trial<'_> {
 
         Ok(Run {
             rate: Some(f64::from(self.orders) / seconds),
-            limit: Some(f64::from(self.orders) / self.baseline_s(shop).await?),
             extra: [(SECONDS, seconds), (MEMORY, memory_mb)].into(),
             ..Run::default()
         })
@@ -124,7 +173,7 @@ impl Trial<'_> {
     async fn baseline_s(&self, shop: impl Executor<'_>) -> Result<f64> {
         let started = Instant::now();
 
-        for line in BufReader::new(File::open(self.bill)?).lines() {
+        for line in BufReader::new(File::open(self.bill.path())?).lines() {
             black_box(line?.split(',').count());
         }
 
@@ -132,11 +181,6 @@ impl Trial<'_> {
         while rows.try_next().await?.is_some() {}
 
         Ok(started.elapsed().as_secs_f64())
-    }
-
-    fn measurement(&self, name: &str, database: &str, runs: Vec<Run>) -> Measurement {
-        let description = format!("reconcile {} payments with as many orders in {database}", self.orders);
-        Measurement::new(name, description, runs).compared_with("reading file and table once, without comparing")
     }
 }
 

@@ -8,7 +8,7 @@ use time::OffsetDateTime;
 use super::shop_sql::ShopSql;
 
 /// A shop's tables in a dedicated MariaDB server. All runs of a measurement share them.
-pub(super) struct BenchShop {
+pub(crate) struct BenchShop {
     pub(super) sql: &'static ShopSql,
     server: MySqlServer,
     /// The shop file, changed so that no gateway is queried.

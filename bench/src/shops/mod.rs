@@ -56,6 +56,11 @@ const UNBATCHED_MALL: Subject = Subject {
     variant: Variant::Unbatched,
 };
 
+/// Returns the shop of [`mall_burst`].
+pub(crate) async fn open_mall() -> Result<BenchShop> {
+    BenchShop::open(INDEXED_MALL.sql, INDEXED_MALL.variant).await
+}
+
 /// Measures a burst in mall, set up as `overdue shop check` advises.
 pub(crate) async fn mall_burst(servers: &Servers, calibration: &Calibration, runs: usize) -> Result<Measurement> {
     Ok(bursts_in(&[INDEXED_MALL], servers, calibration, runs).await?.remove(0))
@@ -152,8 +157,15 @@ async fn each_shop(
 }
 
 async fn burst(servers: &Servers, shop: &BenchShop) -> Result<Run> {
+    let mut run = burst_without_limit(servers, shop).await?;
+    run.limit = Some(limit(shop).await?);
+    Ok(run)
+}
+
+/// Runs a burst once.
+pub(crate) async fn burst_without_limit(servers: &Servers, shop: &BenchShop) -> Result<Run> {
     let lead = Lead::new(LEAD_S);
-    let mut run = until_in_time(async || {
+    let run = until_in_time(async || {
         let stage = Stage::new(servers).await;
         let deadline = deadline(&stage, lead.seconds()).await?;
         shop.reset_orders(&sql_time(deadline)).await?;
@@ -161,9 +173,8 @@ async fn burst(servers: &Servers, shop: &BenchShop) -> Result<Run> {
         close_burst(stage, &shop.environment(), &lead, deadline).await
     })
     .await?;
-    shop.check_closed().await?;
 
-    run.limit = Some(limit(shop).await?);
+    shop.check_closed().await?;
     Ok(run)
 }
 

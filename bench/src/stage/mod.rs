@@ -8,9 +8,7 @@ mod seed;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use database::Purpose;
 use sqlx::AssertSqlSafe;
-use store::orders::order_location::{OrderLocation, register_order_location};
 use tests::{World, wait_for_zero};
 use time::OffsetDateTime;
 
@@ -27,26 +25,21 @@ pub(crate) struct Stage {
 
 impl Stage {
     pub(crate) async fn new(servers: &Servers) -> Self {
+        let world = match &servers.program {
+            Some(program) => World::installed_by(program, &[]).await,
+            None => World::new().await,
+        };
+
         Self {
-            world: World::new().await,
+            world,
             servers: servers.clone(),
         }
     }
 
-    /// Creates a stage whose lanes have `shards` queues each.
-    pub(crate) async fn sharded(servers: &Servers, shards: u16) -> Self {
-        let mut stage = Self::new(servers).await;
-        stage.world.reshard(shards).await;
-        stage
-    }
-
     /// Makes the database that of a running deployment. A first start would examine every pending order.
     pub(crate) async fn register_first_start(&self) -> Result<()> {
-        let client = self.world.client(1, Purpose::Settle);
-        let conflict = register_order_location(&client, OrderLocation::Database).await?;
-
-        ensure!(conflict.is_none(), "the stage is not empty: {conflict:?}");
-        Ok(())
+        let running = self.start_quietly(&["--only", "worker"], "consuming").await?;
+        self.stop(running).await
     }
 
     /// Returns the current time by the database's clock.

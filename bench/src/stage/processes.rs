@@ -216,8 +216,13 @@ impl Stage {
             self.stop(running).await?;
         }
 
-        let audit = self.world.audit_report().await;
-        ensure!(audit.clean, "the audit failed: {audit:#?}");
+        let audit = self.world.run_cli(&["audit", "--grace", "1h"]).await;
+        let report = [audit.stdout, audit.stderr].concat();
+        ensure!(
+            audit.status.success(),
+            "the audit failed: {}",
+            String::from_utf8_lossy(&report)
+        );
 
         self.world.close().await;
         Ok(())

@@ -15,7 +15,13 @@ impl World {
     /// Returns an `overdue` command that is configured for this world.
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = self.other_command(binary(), arguments);
+        self.command_of(self.program.clone().unwrap_or_else(binary), arguments)
+    }
+
+    /// Like [`Self::command`], for another version of `overdue`.
+    #[must_use]
+    pub fn command_of(&self, program: impl AsRef<OsStr>, arguments: &[&str]) -> Command {
+        let mut command = self.other_command(program, arguments);
 
         // Loading the system's CA certificates would take longer than most commands. No test server uses this CA.
         command

@@ -1,5 +1,6 @@
 //! Creates and deletes worlds.
 
+use std::path::Path;
 use std::str::FromStr;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
@@ -69,6 +70,21 @@ impl World {
         Self::with_name(new_vhost().await, timeouts).await
     }
 
+    /// Creates a world whose schema and topology are those of this program, which its commands also run.
+    pub async fn installed_by(program: &Path, timeouts: &[&str]) -> Self {
+        let world = Self {
+            program: Some(program.to_owned()),
+            ..Self::without_topology(timeouts).await
+        };
+
+        world.execute("drop schema public cascade; create schema public").await;
+        for arguments in [&["migrate"][..], &["topology", "declare"]] {
+            let output = world.run_cli(arguments).await;
+            assert!(output.status.success(), "{arguments:?}: {output:?}");
+        }
+        world
+    }
+
     /// Creates a world that has only a database, for tests of SQL statements and functions.
     pub async fn without_broker() -> Self {
         prepare_servers().await;
@@ -99,6 +115,7 @@ impl World {
             database_url,
             amqp_url,
             lanes,
+            program: None,
             timeouts,
             reusable_topology: None,
             has_vhost: true,

@@ -8,6 +8,7 @@ mod orders;
 mod postgres;
 mod roles;
 
+use std::path::PathBuf;
 use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
@@ -30,6 +31,8 @@ pub struct World {
     pub amqp_url: String,
     /// The lanes that are declared.
     pub lanes: Lanes,
+    /// Program that commands run, if it is not the one that was built with the tests.
+    program: Option<PathBuf>,
     /// Value of `OVERDUE_PAYMENT_TIMEOUTS` for commands.
     timeouts: String,
     /// The topology with which later tests can reuse the virtual host; `None` if it was created empty.

@@ -18,7 +18,7 @@ use self::postgres::PostgresShop;
 use super::setup::wait_for_first_search;
 use crate::results::{Measurement, Run};
 use crate::servers::Servers;
-use crate::stage::Stage;
+use crate::stage::{Running, Stage};
 
 // Names of the measurements.
 pub(crate) const POSTGRES: &str = "statements_postgres";
@@ -47,22 +47,52 @@ pub(crate) async fn measure(servers: &Servers, runs: usize) -> Result<Vec<Measur
     ])
 }
 
-/// Counts in consecutive windows of one process, first without orders and then with them.
-async fn count(mut shop: impl CountedShop, servers: &Servers, runs: usize) -> Result<Vec<Run>> {
-    let stage = Stage::new(servers).await;
+/// Returns the statements per minute at an idle shop in PostgreSQL, and at one in MariaDB.
+pub(crate) async fn idle(servers: &Servers) -> Result<[f64; 2]> {
+    let (postgres, mariadb) = tokio::try_join!(PostgresShop::open(), MariaDbShop::open())?;
+    let counts = tokio::try_join!(count_idle(postgres, servers), count_idle(mariadb, servers))?;
+
+    Ok(counts.into())
+}
+
+async fn count_idle(mut shop: impl CountedShop, servers: &Servers) -> Result<f64> {
     let gateway = simulator().await;
-    let mut environment = alipay_environment(&gateway);
+    let (stage, running) = start_idle(&shop, servers, &gateway).await?;
+    let statements = idle_window(&mut shop).await?;
+
+    stage.close(Some(running)).await?;
+    Ok(statements)
+}
+
+/// Starts Overdue, and waits until it treats the shop as idle.
+async fn start_idle(shop: &impl CountedShop, servers: &Servers, gateway: &Simulator) -> Result<(Stage, Running)> {
+    let stage = Stage::new(servers).await;
+    let mut environment = alipay_environment(gateway);
     environment.extend(shop.environment());
 
     let running = stage.start_with(&[], 1, "consuming", &environment).await?;
     wait_for_first_search(&stage).await;
-    let mut runs = vec![Run::default(); runs];
-
     sleep(Duration::from_secs(WARM_UP_S.into())).await;
+
+    Ok((stage, running))
+}
+
+/// Returns the statements per minute in a window without orders.
+async fn idle_window(shop: &mut impl CountedShop) -> Result<f64> {
+    let before = shop.statements().await?;
+    sleep(Duration::from_secs(WINDOW_S.into())).await;
+
+    Ok(per_minute(shop.statements().await? - before))
+}
+
+/// Counts in consecutive windows of one process, first without orders and then with them.
+async fn count(mut shop: impl CountedShop, servers: &Servers, runs: usize) -> Result<Vec<Run>> {
+    let gateway = simulator().await;
+    let (stage, running) = start_idle(&shop, servers, &gateway).await?;
+
+    let mut runs = vec![Run::default(); runs];
     for run in &mut runs {
-        let before = shop.statements().await?;
-        sleep(Duration::from_secs(WINDOW_S.into())).await;
-        run.extra.insert(IDLE, per_minute(shop.statements().await? - before));
+        run.extra.insert(IDLE, idle_window(&mut shop).await?);
     }
 
     place_orders(&mut shop, &stage, &gateway, WARM_UP_S).await?;
