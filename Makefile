@@ -124,7 +124,7 @@ bench-more: ## measure the rest, such as hot SKUs, partitions and webhooks (hour
 bench-alternatives: ## measure only the comparison with other ways to close orders
 	@$(BENCH) --only alternatives --out bench/results/alternatives
 
-bench-release: ## run the last release and this build in turns, and print the ratios (half an hour after the builds)
+bench-release: ## run the last release and this build in turns, and print the ratios (25 minutes after the builds)
 	@$(BENCH) --against-release
 
 bench-quick: ## as `make bench`, with fewer orders and one run of each

@@ -58,10 +58,13 @@ pub(crate) async fn idle(servers: &Servers) -> Result<[f64; 2]> {
 async fn count_idle(mut shop: impl CountedShop, servers: &Servers) -> Result<f64> {
     let gateway = simulator().await;
     let (stage, running) = start_idle(&shop, servers, &gateway).await?;
-    let statements = idle_window(&mut shop).await?;
+
+    // In a single window, one more round of a loop would add a tenth.
+    let first = idle_window(&mut shop).await?;
+    let second = idle_window(&mut shop).await?;
 
     stage.close(Some(running)).await?;
-    Ok(statements)
+    Ok(first.midpoint(second))
 }
 
 /// Starts Overdue, and waits until it treats the shop as idle.
