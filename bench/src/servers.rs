@@ -15,7 +15,7 @@ use tests::management;
 #[derive(Clone)]
 pub(crate) struct Servers {
     directory: PathBuf,
-    /// Version of Overdue that installs and runs each stage. Without it, stages are copies of a template, which is faster.
+    /// Version of Overdue that installs and runs each stage. Without it, stages are copied from a template.
     pub(crate) program: Option<PathBuf>,
 }
 

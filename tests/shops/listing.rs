@@ -94,7 +94,8 @@ trades = "select id as order_id, 'wechat' as gateway, concat('T', id) as trade_n
     for id_type in ["bigint", "varchar(10)"] {
         shop.execute(&format!(
             "drop table if exists sales;
-             create table sales (id {id_type} primary key, state char(4) default 'paid', at datetime default '2026-01-05');
+             create table sales (id {id_type} primary key, state char(4) default 'paid',
+                 at datetime default '2026-01-05');
              insert into sales (id) values {}",
             values.join(", ")
         ))

@@ -49,7 +49,7 @@ pub(crate) async fn list_rows(
     Ok(listing)
 }
 
-/// Returns the valid IDs in the first column of sorted rows, and the invalid ones with their problems. Each occurs once.
+/// Returns the distinct IDs in the first column of sorted rows: the valid ones, and the others with their problems.
 pub(crate) fn parse_ids(rows: &[Row]) -> (Vec<OrderId>, Vec<(String, String)>) {
     let mut ids = Vec::with_capacity(rows.len());
     let mut invalid = Vec::new();

@@ -1,7 +1,7 @@
 //! Lists orders of any status. The table is read by ID, so that each statement is short even if `created` has no index.
 //!
-//! Normally the rows are read by ranges of IDs. If a row fails such a query, or if `trades` lacks an index, only the IDs
-//! are, and their orders are then read by lists of IDs, whose size can be chosen.
+//! Normally one query returns the rows of a range of IDs. If a row fails it, or if `trades` lacks an index, the orders
+//! are read by lists of IDs instead: short ones isolate the row, and long ones save runs of `trades`.
 
 use std::collections::BTreeSet;
 
