@@ -110,15 +110,25 @@ impl Deployment {
 
     /// Returns the texts to search for, each with a text that the resulting page must have.
     fn searches(&self) -> Vec<(String, String)> {
-        let mut prefixes = vec!["", "trade-", "transaction-", "refund-"];
+        const ORDER_PAGE: &str = "class=\"headline";
+
+        let mut prefixes = vec!["trade-", "transaction-", "refund-"];
         prefixes.extend(self.has_shop.then_some("number-"));
 
         let mut searches = Vec::new();
         for id in (1..=SEARCHED_ORDERS).map(|index| index * self.orders / SEARCHED_ORDERS) {
+            // The shop's customers know only its order numbers, so an ID leads to a list instead of the order.
+            let page_for_id = if self.has_shop {
+                format!("href=\"orders/{id}\"")
+            } else {
+                ORDER_PAGE.to_owned()
+            };
+
+            searches.push((id.to_string(), page_for_id));
             searches.extend(
                 prefixes
                     .iter()
-                    .map(|prefix| (format!("{prefix}{id}"), "class=\"headline".to_owned())),
+                    .map(|prefix| (format!("{prefix}{id}"), ORDER_PAGE.to_owned())),
             );
             searches.push((format!("missing-{id}"), format!("missing-{id}")));
         }
