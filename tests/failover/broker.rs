@@ -80,6 +80,38 @@ pub(crate) async fn quorum_lost() -> ScenarioOutcome {
     fixture.finish(customers, roles, recovery_time, remarks).await
 }
 
+/// The relay first uses the due queue while that has no leader. RabbitMQ 3.10 then rejects all messages for it on the
+/// same channel, also after the election.
+pub(crate) async fn late_election() -> ScenarioOutcome {
+    let fixture = Fixture::start().await;
+    let Fixture { cluster, world, shop } = &fixture;
+    let roles = fixture.start_roles("relay,worker");
+    roles.wait_for_log("consuming").await;
+
+    let leader = cluster.leader(world).await;
+    cluster.call_on_followers(world, leader, "sys:suspend").await;
+    cluster.kill(leader).await;
+
+    // A timeout that is due already skips the lanes.
+    world.overdue_order("tea").await;
+    world
+        .execute("insert into outbox (order_id, due_at) select id, payment_deadline from orders")
+        .await;
+    roles.wait_for_log("a message was not accepted").await;
+
+    cluster.call_on_followers(world, leader, "sys:resume").await;
+    let resumed_at = Instant::now();
+    let closed = "select count(*) from orders where status = 'closed'";
+    eventually("the order closes", async || shop.query_i64(closed).await == 1).await;
+    let recovery_time = resumed_at.elapsed();
+
+    let customers = Customers::start(shop, "c");
+    cluster.restart(leader).await;
+    fixture
+        .finish(customers, roles, recovery_time, "nothing was lost".to_owned())
+        .await
+}
+
 impl Fixture {
     async fn start() -> Self {
         let cluster = Cluster::start("1").await;

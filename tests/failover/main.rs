@@ -31,7 +31,7 @@ struct Scenario {
     run: fn() -> Pin<Box<dyn Future<Output = ScenarioOutcome>>>,
 }
 
-const SCENARIOS: [Scenario; 6] = [
+const SCENARIOS: [Scenario; 7] = [
     Scenario {
         name: "PostgreSQL: primary killed, synchronous standby promoted",
         run: || Box::pin(standby::synchronous()),
@@ -55,6 +55,10 @@ const SCENARIOS: [Scenario; 6] = [
     Scenario {
         name: "RabbitMQ: two nodes of three killed, then started",
         run: || Box::pin(broker::quorum_lost()),
+    },
+    Scenario {
+        name: "RabbitMQ: leader killed, its successor elected late",
+        run: || Box::pin(broker::late_election()),
     },
 ];
 

@@ -6,6 +6,8 @@ use tokio::time::sleep;
 
 use crate::{World, management, run_script, use_servers};
 
+const DUE_QUEUE: &str = "overdue.v1.due.payment";
+
 /// A local RabbitMQ cluster with the nodes `"1"` to `"3"`. While it runs, new worlds use it as their broker.
 pub struct Cluster {
     /// Node names and URLs, as printed by `scripts/cluster env`.
@@ -13,8 +15,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Starts the cluster. Worlds connect to the node `leader`, which therefore leads the queues that they declare.
-    pub async fn start(leader: &str) -> Self {
+    /// Starts the cluster. Worlds connect to this node, and the leaders of their queues are spread over all.
+    pub async fn start(node: &str) -> Self {
         run_script("cluster", &["up"]).await;
 
         let output = run_script("cluster", &["env"]).await;
@@ -26,7 +28,7 @@ impl Cluster {
         let cluster = Self { settings };
 
         use_servers(Some(HashMap::from([
-            ("OVERDUE_AMQP_URL".to_owned(), cluster.amqp_url(leader).to_owned()),
+            ("OVERDUE_AMQP_URL".to_owned(), cluster.amqp_url(node).to_owned()),
             (
                 "OVERDUE_MANAGEMENT_URL".to_owned(),
                 cluster.settings["management_url1"].clone(),
@@ -44,7 +46,7 @@ impl Cluster {
     /// Returns the node that leads the due queue.
     pub async fn leader(&self, world: &World) -> &'static str {
         self.wait_for_node(async || {
-            let queue = management(Method::GET, &["queues", &world.vhost, "overdue.v1.due.payment"], None).await;
+            let queue = management(Method::GET, &["queues", &world.vhost, DUE_QUEUE], None).await;
             queue["leader"].as_str().map(str::to_owned)
         })
         .await
@@ -57,7 +59,7 @@ impl Cluster {
             let consumer = consumers
                 .as_array()?
                 .iter()
-                .find(|consumer| consumer["queue"]["name"] == "overdue.v1.due.payment")?;
+                .find(|consumer| consumer["queue"]["name"] == DUE_QUEUE)?;
 
             consumer["channel_details"]["node"].as_str().map(str::to_owned)
         })
@@ -85,6 +87,15 @@ impl Cluster {
     /// Starts a node that was killed.
     pub async fn restart(&self, node: &str) {
         run_script("cluster", &["start", node]).await;
+    }
+
+    /// Calls an Erlang function, such as `sys:suspend`, with the due queue's process on each node except `leader`.
+    pub async fn call_on_followers(&self, world: &World, leader: &str, function: &str) {
+        let expression = format!("{function}('{}_{DUE_QUEUE}').", world.vhost);
+
+        for node in ["1", "2", "3"].into_iter().filter(|node| *node != leader) {
+            run_script("cluster", &["eval", node, &expression]).await;
+        }
     }
 
     /// Stops and deletes all nodes. New worlds use the default broker again.

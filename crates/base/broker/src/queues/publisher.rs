@@ -20,6 +20,9 @@ pub struct Publisher {
     confirm_timeout: Duration,
     /// The open channel. `None` before the first call, and after a failure.
     open: Option<SharedChannel>,
+    /// True if the broker has rejected a message on that channel, which is then replaced. In RabbitMQ 3.10, a channel
+    /// that first uses a queue while its leader is down keeps rejecting its messages after the election.
+    has_rejection: bool,
 }
 
 /// Time that a call waits for a broker that blocks publishers before it fails.
@@ -41,6 +44,7 @@ impl Publisher {
             purpose,
             confirm_timeout,
             open: None,
+            has_rejection: false,
         }
     }
 
@@ -99,7 +103,11 @@ impl Publisher {
             }
         }
 
-        batch.into_results(messages)
+        let results = batch.into_results(messages);
+        self.has_rejection = results
+            .iter()
+            .any(|result| matches!(result, Err(PublishError::Rejected)));
+        results
     }
 
     /// Publishes all messages, and fails if any of them was not published. The error is that of the first such message;
@@ -159,10 +167,16 @@ impl Publisher {
 
     async fn channel(&mut self) -> Result<&SharedChannel, BrokerError> {
         let open = match self.open.take().filter(|open| open.channel.status().connected()) {
-            Some(open) => open,
-            None => {
+            Some(open) if !self.has_rejection => open,
+            previous => {
                 let open = self.broker.publisher_channel(self.purpose).await?;
                 enable_confirms(&self.broker, &open.channel).await?;
+                self.has_rejection = false;
+
+                // The previous channel closes last, so that the connection stays open.
+                if let Some(previous) = previous {
+                    tokio::spawn(previous.close());
+                }
                 open
             }
         };
