@@ -14,9 +14,11 @@ use secrecy::SecretString;
 use serde_json::{Value, json};
 use shop_orders::{RemoteStore, ShopServiceSettings};
 use signed_http::{Environment, RandomNonce, SystemClock};
-use store::orders::remote::RemoteOrderTable;
 use store::orders::{CloseRequest, ItemReply, OrderStore};
-use tests::{AmqpClient, Fault, Receiver, Roles, SHOP_KEY, ShopExchange, ShopService, Stock, World, eventually, read};
+use tests::{
+    AmqpClient, Fault, Receiver, Roles, SHOP_KEY, ShopExchange, ShopService, Stock, World, eventually, read,
+    remote_table,
+};
 use tokio::process::Command;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -58,7 +60,7 @@ pub(crate) fn new_remote_store(world: &World, shop: &ShopService) -> Arc<RemoteS
 /// Creates a store for the shop's orders that uses this database client.
 pub(crate) fn remote_store_with_client(client: Client, shop: &ShopService) -> Arc<RemoteStore> {
     let service = shop_orders::ShopService::new(&settings(), environment(shop)).unwrap();
-    Arc::new(RemoteStore::new(Arc::new(service), RemoteOrderTable::new(client)))
+    Arc::new(RemoteStore::new(Arc::new(service), remote_table(client)))
 }
 
 /// A fake shop service, and a running worker that settles its orders.

@@ -10,9 +10,8 @@ use secrecy::SecretString;
 use serde_json::Value;
 use shop_orders::{RemoteStore, ShopServiceSettings, TableBackend};
 use signed_http::{Environment, RandomNonce, SystemClock};
-use store::orders::remote::RemoteOrderTable;
 use store::orders::{ItemReply, Orders as _, Payment, PaymentOutcome};
-use tests::{SHOP_KEY, World, eventually, eventually_within, simulator};
+use tests::{SHOP_KEY, World, eventually, eventually_within, remote_table, simulator};
 
 use crate::shop::{NOW, Shop};
 use crate::support::litemall::{self, PAID, UNPAID, start_with_wechat};
@@ -138,7 +137,7 @@ fn store_with_service(world: &World, shop: &Shop, service: &tests::ShopService) 
 
     let client = world.client(4, Purpose::Settle);
     let tables = TableBackend::new(shop.connector(), client.clone()).with_payment_service(Some(service_client));
-    RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client))
+    RemoteStore::new(Arc::new(tables), remote_table(client))
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -12,8 +12,10 @@ use shop_orders::{RemoteStore, TableBackend};
 use sqlx::mysql::MySqlRow;
 use sqlx::{AssertSqlSafe, Column as _, MySqlConnection, Row as _};
 use store::orders::OrderStore;
-use store::orders::remote::RemoteOrderTable;
-use tests::{MySqlKind, MySqlServer, Process, World, eventually, read, shop_file_text, shop_tables, split_off_payment};
+use tests::{
+    MySqlKind, MySqlServer, Process, World, eventually, read, remote_table, shop_file_text, shop_tables,
+    split_off_payment,
+};
 use tokio::process::Command;
 
 /// SQL for the current time as the shops store it, in the time zone of Shanghai.
@@ -259,7 +261,7 @@ impl Shop {
     pub(crate) fn store_with_file(&self, world: &World, file: ShopFile) -> Arc<dyn OrderStore> {
         let client = world.client(4, Purpose::Settle);
         let tables = TableBackend::new(mysql_connector(file, &self.url()), client.clone());
-        Arc::new(RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client)))
+        Arc::new(RemoteStore::new(Arc::new(tables), remote_table(client)))
     }
 }
 

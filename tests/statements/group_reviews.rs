@@ -9,8 +9,8 @@ use shop::PaymentDecision;
 use shop_types::ShopRecord::{Unknown, Unsupported};
 use store::money::group::GroupChange;
 use store::money::{RefundProgress, Refunds};
-use store::orders::remote::{RemoteOrderTable, RemoteTrade};
-use tests::World;
+use store::orders::remote::RemoteTrade;
+use tests::{World, remote_table};
 
 use crate::payment_helpers::{insert_aged_order, joint_payment, payment, record_local, record_remote, return_payment};
 use crate::rows::{arrange, assert_rows, assert_table, id, insert_orders};
@@ -289,7 +289,7 @@ async fn an_order_is_listed_if_its_trade_is_found_after_the_entry_was_resolved()
         gateway: "wechat".to_owned(),
         trade_no: trade_no.to_owned(),
     });
-    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let table = remote_table(world.client(1, Purpose::Settle));
     table.remember_trades(&trades).await.unwrap();
     assert_rows(&world, "select order_id from group_reviews", &["a-3"]).await;
 

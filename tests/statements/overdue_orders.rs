@@ -2,9 +2,8 @@
 
 use database::Purpose;
 use store::orders::PageRequest;
-use store::orders::remote::RemoteOrderTable;
 use store::sql::REPORTING_GRACE;
-use tests::{World, read};
+use tests::{World, read, remote_table};
 
 use crate::rows::{arrange, assert_table, id, insert_orders};
 
@@ -114,7 +113,7 @@ async fn orders_that_a_service_lists_are_not_swept_during_their_returned_time() 
     )
     .await;
 
-    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let table = remote_table(world.client(1, Purpose::Settle));
     let listed = ["returned", "shortened", "used-up", "uncopied"].map(id);
     let swept = table.without_waiting(listed.to_vec(), REPORTING_GRACE).await.unwrap();
 

@@ -8,9 +8,8 @@ use order::OrderStatus::{Cancelled, Paid, Pending};
 use shop_types::ShopRecord::{self, Accepted, Failed, Other, This, Unknown, Unsupported};
 use shop_types::ShopView;
 use store::money::{RefundProgress, Refunds};
-use store::orders::remote::RemoteOrderTable;
 use store::orders::{Actor, ItemReply, Payment, PaymentOutcome};
-use tests::{World, eventually};
+use tests::{World, eventually, remote_table};
 
 use crate::payment_helpers::{
     insert_aged_order, joint_payment, payment, reasons, record_local, record_remote, return_payment,
@@ -21,7 +20,7 @@ const ACCEPT_ALL: &str = "update refunds set state = 'succeeded', succeeded_at =
 
 /// Records payments in one statement, retrying on errors, and asserts the outcome of the first.
 async fn record_together(world: &World, payments: &[(&Payment, ShopView)], expected: PaymentOutcome) {
-    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let table = remote_table(world.client(1, Purpose::Settle));
     let actor = Actor::on_timeout("worker");
     let (first, _) = &payments[0];
 

@@ -5,9 +5,8 @@ use order::{OrderStatus, Receipt};
 use shop::{OrderError, PaymentDecision};
 use shop_types::{ShopRecord, ShopView};
 use store::StoreError;
-use store::orders::remote::RemoteOrderTable;
 use store::orders::{Actor, ItemReply, Orders as _, Payment};
-use tests::{World, eventually};
+use tests::{World, eventually, remote_table};
 use time::{Duration, OffsetDateTime};
 
 use crate::rows::{arrange, cny, id, insert_orders};
@@ -64,7 +63,7 @@ pub(crate) async fn record_remote(world: &World, payment: &Payment, status: Orde
 
 /// Records a payment twice, so that every test also checks that a repeated report changes nothing.
 async fn record_twice(world: &World, payment: &Payment, shop_view: Option<ShopView>) {
-    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let table = remote_table(world.client(1, Purpose::Settle));
     let actor = Actor::on_timeout("worker");
 
     let attempt = async || {

@@ -5,8 +5,7 @@
 use database::Purpose;
 use order::{Deadline, Money, Prepay};
 use shop_types::{PaymentAttempt, ShopOrder, ShopStatus, Trade};
-use store::orders::remote::RemoteOrderTable;
-use tests::World;
+use tests::{World, remote_table};
 use time::OffsetDateTime;
 
 use crate::rows::{HOUR, arrange, assert_rows, assert_table, cny, deadline_of, id, insert_orders, query_strings};
@@ -47,7 +46,7 @@ fn with_later_deadline(order: ShopOrder) -> ShopOrder {
 }
 
 async fn upsert(world: &World, reports: &[ShopOrder]) {
-    RemoteOrderTable::new(world.client(1, Purpose::Settle))
+    remote_table(world.client(1, Purpose::Settle))
         .upsert(reports)
         .await
         .unwrap();

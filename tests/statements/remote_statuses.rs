@@ -6,7 +6,7 @@ use shop_types::ShopStatus::{self, Cancelled, Closed, Paid, Pending};
 use shop_types::{ShopRecord, ShopView};
 use store::orders::remote::{RemoteOrderTable, StatusChange};
 use store::orders::{Actor, ItemReply, Payment};
-use tests::{World, eventually};
+use tests::{World, eventually, remote_table};
 
 use crate::rows::{arrange, assert_rows, assert_table, cny, id, insert_orders};
 
@@ -15,7 +15,7 @@ const TIMEOUTS: &str = "
     where t.event is null and t.due_at = o.payment_deadline";
 
 fn table(world: &World) -> RemoteOrderTable {
-    RemoteOrderTable::new(world.client(1, Purpose::Settle))
+    remote_table(world.client(1, Purpose::Settle))
 }
 
 /// Returns the payment of an order by the transaction `t-ORDER`.

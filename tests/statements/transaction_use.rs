@@ -3,8 +3,7 @@
 //! combined payment is one transaction that pays several orders.
 
 use database::Purpose;
-use store::orders::remote::RemoteOrderTable;
-use tests::{World, scanned_by};
+use tests::{World, remote_table, scanned_by};
 
 use crate::payment_helpers::payment;
 use crate::rows::{arrange, assert_rows, assert_table, id};
@@ -149,7 +148,7 @@ async fn a_transaction_of_another_order_is_shared_unless_it_is_the_joint_payment
             ('single', 'single/1', 'single/1', false, 'wechat')
         ) cases";
     arrange(&world, rows).await;
-    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let table = remote_table(world.client(1, Purpose::Settle));
 
     let reported = ["joint", "other-transaction", "single"].map(|order| payment(order, 1));
     let shared = table.withheld_payments(&reported).await.unwrap();

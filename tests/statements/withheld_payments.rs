@@ -4,16 +4,15 @@ use database::Purpose;
 use order::OrderStatus::Paid;
 use shop_types::ShopRecord::{Unknown, Unnamed};
 use store::orders::held_orders::OrderStock;
-use store::orders::remote::RemoteOrderTable;
 use store::orders::{Actor, Payment};
-use tests::World;
+use tests::{World, remote_table};
 
 use crate::payment_helpers::{insert_aged_order, joint_payment, payment, reasons, record_local, record_remote};
 use crate::rows::{ENTRIES, arrange, assert_rows, id, insert_orders};
 
 /// Asserts that exactly these orders' payments are withheld from a shop, and that the others pay their orders.
 async fn assert_withheld(world: &World, payments: &[Payment], expected: &[&str]) {
-    let table = RemoteOrderTable::new(world.client(1, Purpose::Settle));
+    let table = remote_table(world.client(1, Purpose::Settle));
     let mut withheld = Vec::from_iter(table.withheld_payments(payments).await.unwrap());
     withheld.sort();
     assert_eq!(withheld, Vec::from_iter(expected.iter().map(|order| id(order))));

@@ -9,10 +9,10 @@ use connector::{Hook, HookAction, HookFailure, HookResponse, Hooks, Reach};
 use database::Purpose;
 use order::{Money, OrderId, Receipt};
 use shop_orders::{RemoteStore, ShopHooks, TableBackend};
-use store::orders::remote::{HookCalls, RemoteOrderTable};
+use store::orders::remote::HookCalls;
 use store::orders::{Actor, CloseRequest, ItemReply, Orders as _, Payment, PaymentOutcome};
 use support::finding::Evidence;
-use tests::World;
+use tests::{World, remote_table};
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::JoinHandle;
 
@@ -141,10 +141,7 @@ impl HookShop {
         let client = self.world.client(3, Purpose::Shop);
         let tables =
             TableBackend::new(connector, client.clone()).with_hooks(ShopHooks::new(hooks, calls_in_flight_max));
-        Worker(Arc::new(RemoteStore::new(
-            Arc::new(tables),
-            RemoteOrderTable::new(client),
-        )))
+        Worker(Arc::new(RemoteStore::new(Arc::new(tables), remote_table(client))))
     }
 
     pub(super) fn set_timeout(&self, timeout: Duration) {

@@ -8,9 +8,8 @@ use connector::{CloseGuard, ErrorKind};
 use database::Purpose;
 use order::OrderId;
 use shop_orders::{RemoteStore, TableBackend};
-use store::orders::remote::RemoteOrderTable;
 use store::orders::{Actor, CloseRequest, ClosedOrder, ItemReply, Orders as _};
-use tests::{World, eventually};
+use tests::{World, eventually, remote_table};
 
 use super::stage::Stage;
 use crate::shop::{Shop, id, load, run};
@@ -22,7 +21,7 @@ async fn set_up() -> (Stage, RemoteStore) {
 
     let client = stage.world.client(2, Purpose::Shop);
     let tables = TableBackend::new(stage.connector(), client.clone());
-    (stage, RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client)))
+    (stage, RemoteStore::new(Arc::new(tables), remote_table(client)))
 }
 
 async fn load_for_close(store: &RemoteStore) -> CloseRequest {

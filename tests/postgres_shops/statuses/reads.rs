@@ -6,8 +6,7 @@ use database::Purpose;
 use shop_orders::{RemoteStore, TableBackend};
 use sqlx::postgres::PgListener;
 use store::orders::Orders as _;
-use store::orders::remote::RemoteOrderTable;
-use tests::World;
+use tests::{World, remote_table};
 
 use super::stage::Stage;
 use crate::shop::id;
@@ -33,7 +32,7 @@ async fn a_due_order_is_read_twice_and_once_more_with_a_trade() {
 
     let client = stage.world.client(2, Purpose::Shop);
     let tables = TableBackend::new(stage.connector(), client.clone());
-    let store = RemoteStore::new(Arc::new(tables), RemoteOrderTable::new(client));
+    let store = RemoteStore::new(Arc::new(tables), remote_table(client));
     store.sync(&[id("1"), id("2")], None).await.unwrap();
     stage.world.execute("delete from outbox").await;
 
