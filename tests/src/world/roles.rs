@@ -65,17 +65,15 @@ impl World {
     /// Starts a worker with these settings and no gateways.
     #[must_use]
     pub fn start_worker_with(&self, settings: PipelineSettings) -> Roles {
-        self.start_worker_with_gateways(Gateways::none(), settings)
+        let store = PostgresStore::new(self.client(8, Purpose::Settle));
+        self.start_worker_with_store(Arc::new(store), Gateways::none(), settings)
     }
 
-    /// Starts a worker that queries these gateways.
+    /// Starts a worker that queries these gateways. Its closes have a generous time limit, because one that times out
+    /// on a busy machine would repeat gateway calls, or lose its place ahead of the gateway queue.
     #[must_use]
     pub fn start_worker_with_gateways(&self, gateways: Gateways, settings: PipelineSettings) -> Roles {
-        self.start_worker_with_store(
-            Arc::new(PostgresStore::new(self.client(8, Purpose::Settle))),
-            gateways,
-            settings,
-        )
+        self.start_worker_with_store(self.store(), gateways, settings)
     }
 
     /// Starts a worker, with a refunder, that settles orders in this store.
