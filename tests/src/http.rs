@@ -3,6 +3,7 @@
 //! No client is shared, because it is tied to a runtime, and each test has a separate one.
 
 use reqwest::{Client, ClientBuilder, IntoUrl, RequestBuilder, Response, StatusCode};
+use serde_json::Value;
 
 use crate::eventually;
 
@@ -40,4 +41,28 @@ pub async fn deliver(notification: RequestBuilder) -> Response {
     .await;
 
     accepted.expect("the wait has ended")
+}
+
+/// Sends a request to the API, and returns the status and the body. Like a real client, it repeats the request while
+/// the database is unavailable or the order is locked, which happens briefly on a busy machine.
+///
+/// # Panics
+/// If the request fails, the response is not JSON, or such a problem lasts for a minute.
+pub async fn send_with_retries(request: RequestBuilder) -> (StatusCode, Value) {
+    const TEMPORARY: [&str; 2] = ["urn:overdue:problem:database-away", "urn:overdue:problem:order-locked"];
+    let mut last = None;
+
+    eventually("the API can use the database and lock the order", async || {
+        let attempt = request.try_clone().expect("a body in memory");
+        let response = attempt.send().await.expect("a response");
+        let status = response.status();
+        let body: Value = response.json().await.expect("a JSON body");
+
+        let is_final = TEMPORARY.iter().all(|kind| body["type"] != *kind);
+        last = Some((status, body));
+        is_final
+    })
+    .await;
+
+    last.expect("the wait has ended")
 }

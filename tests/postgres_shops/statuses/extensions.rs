@@ -46,11 +46,8 @@ async fn post(process: &Process, id: u32, action: &str) -> (u16, Value) {
         .post(format!("{}/orders/{id}/{action}", process.http_base().await))
         .header("content-type", "application/json")
         .header("idempotency-key", format!("{action}-{id}"));
-    let response = request.body(body.to_string()).send().await.unwrap();
-    (
-        response.status().as_u16(),
-        response.text().await.unwrap().parse().unwrap(),
-    )
+    let (status, body) = tests::http::send_with_retries(request.body(body.to_string())).await;
+    (status.as_u16(), body)
 }
 
 async fn assert_action(console: &Process, id: u32, action: &str, expected: &str) {
@@ -265,6 +262,8 @@ async fn restricted_roles_extend_and_close_the_orders_of_a_joint_trade() {
     assert_action(&console, 3, "extend", "<strong>done</strong>").await;
 
     for process in [api, console, worker] {
+        // A retry must not hide a privilege that only one attempt has needed.
+        assert!(!process.log_text().contains("permission denied"));
         process.stop().await;
     }
     roles.drop().await;
