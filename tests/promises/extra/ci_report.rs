@@ -8,7 +8,7 @@ use tests::repository;
 const SAMPLE_TESTS: &str = r#"
     #[test] fn passes() {}
     #[test] #[should_panic] fn panics_on_purpose() { panic!("expected") }
-    #[test] fn fails() { println!("noise"); assert_eq!(1, 2, "wrong stock") }
+    #[test] fn fails() { println!("noise\n10:00Z ERROR api: no connection"); assert_eq!(1, 2, "wrong stock") }
     #[test] fn returns_an_error() -> Result<(), &'static str> { Err("no order") }"#;
 
 #[test]
@@ -49,5 +49,6 @@ fn the_report_has_the_time_of_each_test_and_the_message_of_each_failure() {
     for (failure, (name, message)) in failures.iter().zip(expected) {
         assert!(failure.starts_with(name) && failure.contains(message), "{report}");
     }
+    assert!(failures[0].contains("no connection"), "{report}");
     assert!(!report.contains("noise") && !report.contains("backtrace"), "{report}");
 }
