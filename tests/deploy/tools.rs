@@ -2,10 +2,14 @@
 
 use std::path::Path;
 use std::process::Output;
+use std::time::Duration;
 
 use serde_json::Value;
 use tests::{env, repository};
 use tokio::process::Command;
+
+/// Longest wait for the output of a command. A child process can keep it open after the command has ended.
+const OUTPUT_WAIT_MAX: Duration = Duration::from_mins(30);
 
 /// Returns a command that runs in the repository's root. Prefers a tool from `scripts/deploy-tools` to one in `PATH`.
 pub(crate) fn tool(name: &str) -> Command {
@@ -32,9 +36,10 @@ pub(crate) fn overdue() -> Command {
 /// Runs a command to completion, whatever its exit status.
 pub(crate) async fn output(command: &mut Command) -> Output {
     let program = command.as_std().get_program().to_owned();
-    command
-        .output()
+
+    tokio::time::timeout(OUTPUT_WAIT_MAX, command.kill_on_drop(true).output())
         .await
+        .unwrap_or_else(|_| panic!("{:?} did not finish", command.as_std()))
         .unwrap_or_else(|error| panic!("{}: {error}", program.display()))
 }
 

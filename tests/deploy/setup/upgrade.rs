@@ -2,12 +2,10 @@
 
 use std::path::Path;
 
-use tests::repository;
-use tokio::process::Command;
+use tests::run_script;
 
 use super::machine::Machine;
 use super::mall;
-use crate::tools::run_checked;
 
 const INSTALL_BY_HAND: &str = r"rabbitmqctl add_vhost overdue
     rabbitmqctl add_user overdue secret
@@ -37,7 +35,7 @@ const CHECK_RUNNING_BINARIES: &str = "for role in relay worker sweep console; do
 
 /// Installs the last release by hand, and upgrades it while an order is pending. Returns a summary.
 pub(crate) async fn upgrade() -> String {
-    let released = run_checked(&mut Command::new(repository("scripts/package-before"))).await;
+    let released = run_script("package-before", &[]).await;
     let machine = Machine::boot().await;
     machine.copy(Path::new(released.trim()), "released.deb");
 
