@@ -24,6 +24,7 @@ mod decision_table;
 mod deleted_stock;
 mod early_queries;
 mod entry_functions;
+mod entry_operators;
 mod entry_reviews;
 mod firing;
 mod follow_ups;

@@ -5,7 +5,7 @@ use store::orders::PageRequest;
 use store::sql::REPORTING_GRACE;
 use tests::{World, read, remote_table};
 
-use crate::rows::{arrange, assert_table, id, insert_orders};
+use crate::rows::{arrange, assert_rows, assert_table, id, insert_orders};
 
 async fn world_with_all_cases() -> World {
     let world = World::without_broker().await;
@@ -36,6 +36,25 @@ async fn a_pending_order_past_its_deadline_is_overdue_unless_it_waits_on_purpose
         ["trade", "true"],
     ];
     assert_table(&world, &query, &expected).await;
+    world.close().await;
+}
+
+#[tokio::test]
+async fn an_order_whose_hook_has_postponed_the_close_is_overdue_only_if_the_next_call_is_missing() {
+    let world = World::without_broker().await;
+    insert_orders(&world, "postponed failed forgotten no-call", "pending", "-20 minutes").await;
+
+    let calls = "
+        insert into hook_calls (order_id, error, retry_at, attempt, action, state, begun_at, held_until)
+        select *, gen_random_uuid(), 'close', 'ended', now(), now() from (values
+            ('postponed', null, now() + interval '1 hour'),
+            ('failed', 'status 500', now() + interval '1 hour'),
+            ('forgotten', null, now() - interval '3 minutes')
+        ) cases";
+    arrange(&world, calls).await;
+
+    let query = read("crates/engine/store/src/sql/overdue_orders.sql") + "select id from overdue_orders";
+    assert_rows(&world, &query, &["failed", "forgotten", "no-call"]).await;
     world.close().await;
 }
 
