@@ -133,7 +133,7 @@ async fn check_consuming(
             Ok(())
         };
 
-        let outcome = inspection.attempt(consume).await?;
+        let outcome = inspection.try_using(consume).await;
         findings.extend(permission_finding(format!("queue {queue}"), outcome)?);
     }
 
@@ -192,9 +192,7 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
 fn permission_finding(object: String, outcome: Result<(), BrokerError>) -> Result<Option<Finding>, BrokerError> {
     match outcome {
         Ok(()) | Err(BrokerError::Topology(_)) => Ok(None),
-        // The AMQP library may report the closed channel (`Protocol`) before the broker's reason has arrived. The
-        // object exists, so the cause is a missing permission in that case, too.
-        Err(BrokerError::AccessRefused(text) | BrokerError::Protocol(text)) => Ok(Some(Finding::new(
+        Err(BrokerError::AccessRefused(text)) => Ok(Some(Finding::new(
             Code::BrokerPermissionMissing,
             object,
             format!("may not be used by this user ({text})"),

@@ -77,6 +77,21 @@ impl Inspection<'_> {
         Ok(outcome)
     }
 
+    /// Checks that the user may make these requests, which concern an object that exists.
+    pub(super) async fn try_using(
+        &self,
+        requests: impl AsyncFnOnce(&Channel) -> lapin::Result<()>,
+    ) -> Result<(), BrokerError> {
+        match self.attempt(requests).await? {
+            // The AMQP library may report the closed channel before the broker's reason has arrived. If the connection
+            // is still open, the broker has rejected a request.
+            Err(BrokerError::Protocol(text)) if self.connection.status().connected() => {
+                Err(BrokerError::AccessRefused(text))
+            }
+            outcome => outcome,
+        }
+    }
+
     /// Checks that the user may publish to an exchange, and that the broker accepts messages. The message is part of a
     /// transaction that is rolled back, so it is never routed.
     pub(super) async fn try_publishing(&self, exchange: &str) -> Result<(), BrokerError> {
@@ -90,7 +105,7 @@ impl Inspection<'_> {
             channel.tx_rollback().await
         };
 
-        self.attempt(publish).await?
+        self.try_using(publish).await
     }
 
     /// Checks that all objects exist, and returns the queues. Objects on which the user has no permission are skipped.

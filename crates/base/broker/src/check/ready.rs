@@ -91,8 +91,8 @@ impl BrokerProbe {
 
         match timeout(BLOCKED_WITHIN, inspection.try_publishing(LANES_EXCHANGE)).await {
             // A rejection counts as ready, because a role whose user lacks this permission does not publish to the
-            // lanes. The AMQP library may report the rejection as a closed channel (`Protocol`).
-            Ok(Ok(()) | Err(BrokerError::AccessRefused(_) | BrokerError::Protocol(_))) => Ok(()),
+            // lanes.
+            Ok(Ok(()) | Err(BrokerError::AccessRefused(_))) => Ok(()),
             Ok(Err(error)) => Err(error),
             Err(_) => Err(BrokerError::Blocked),
         }

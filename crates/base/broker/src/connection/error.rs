@@ -2,8 +2,8 @@
 
 use std::io;
 
-use lapin::ErrorKind;
 use lapin::protocol::{AMQPErrorKind, AMQPHardError, AMQPSoftError};
+use lapin::{ChannelState, ErrorKind};
 
 /// The reason why the broker could not be used.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -32,7 +32,7 @@ pub enum BrokerError {
     Unreachable {
         /// Host and port.
         address: String,
-        /// Error of the operating system.
+        /// Error of the operating system, or the reason why the connection ended.
         reason: String,
     },
     /// The broker's certificate is not trusted, or it rejected this client's.
@@ -83,6 +83,11 @@ const CONNECTIONS_MAX: usize = 4;
 
 impl BrokerError {
     pub(crate) fn from_lapin(error: &lapin::Error, address: &str) -> Self {
+        let unreachable = |reason: String| Self::Unreachable {
+            address: address.to_owned(),
+            reason,
+        };
+
         match error.kind() {
             ErrorKind::ProtocolError(amqp) => {
                 let text = amqp.get_message().as_str().to_owned();
@@ -99,18 +104,21 @@ impl BrokerError {
                     AMQPErrorKind::Soft(AMQPSoftError::NOTFOUND | AMQPSoftError::PRECONDITIONFAILED) => {
                         Self::Topology(text)
                     }
+                    AMQPErrorKind::Hard(AMQPHardError::CONNECTIONFORCED) => unreachable(text),
                     _ => Self::Protocol(text),
                 }
             }
-            ErrorKind::IOError(io) => {
-                let address = address.to_owned();
-                let reason = io.to_string();
-                match io.kind() {
-                    // Errors of rustls have this kind.
-                    io::ErrorKind::InvalidData => Self::NotTrusted { address, reason },
-                    _ => Self::Unreachable { address, reason },
-                }
+            // Errors of rustls have this kind.
+            ErrorKind::IOError(io) if io.kind() == io::ErrorKind::InvalidData => Self::NotTrusted {
+                address: address.to_owned(),
+                reason: io.to_string(),
+            },
+            ErrorKind::IOError(io) => unreachable(io.to_string()),
+            // The library's thread noticed the end of the connection before the request was made.
+            ErrorKind::InvalidConnectionState(_) | ErrorKind::InvalidChannelState(ChannelState::Error, _) => {
+                unreachable("the connection was closed".to_owned())
             }
+            ErrorKind::MissingHeartbeatError => unreachable(error.to_string()),
             ErrorKind::ParsingError(_) => Self::Protocol(format!(
                 "the reply of {address} is not AMQP; if the port expects TLS, start the URL with amqps://"
             )),
@@ -130,12 +138,8 @@ impl BrokerError {
             // RabbitMQ also reports NOT_FOUND for a queue that exists, but has no leader or is on a node that does not
             // run. Only the text shows the difference.
             Self::Topology(text) => text.contains("due to timeout") || text.contains("is down or inaccessible"),
-            // The virtual host is down, the broker stops, or the connection broke while it was opened or used.
-            Self::Protocol(text) => {
-                // `invalid c` is the start of lapin's errors `invalid channel …` and `invalid connection state`.
-                let outages = ["INTERNAL_ERROR", "CONNECTION_FORCED", "no heartbeat", "invalid c"];
-                outages.iter().any(|outage| text.starts_with(outage))
-            }
+            // The virtual host is down, or the channel was closed while it was used.
+            Self::Protocol(text) => text.starts_with("INTERNAL_ERROR") || text.starts_with("invalid channel"),
             Self::BadUrl(_)
             | Self::BadCertificates { .. }
             | Self::NotTrusted { .. }
@@ -163,20 +167,34 @@ mod tests {
     }
 
     #[test]
-    fn temporary_unavailability_is_an_outage() {
-        let no_leader = "NOT_FOUND - failed to perform operation on queue 'a' in vhost 'b' due to timeout";
-        let vhost_down = "INTERNAL_ERROR - access to vhost 'a' refused for user 'b': vhost 'a' is down";
-
+    fn a_lost_connection_is_reported_with_the_address_however_it_was_noticed() {
         for kind in [
             io_error(io::ErrorKind::ConnectionRefused),
             io_error(io::ErrorKind::UnexpectedEof),
             ErrorKind::MissingHeartbeatError,
             ErrorKind::InvalidConnectionState(ConnectionState::Closed),
+            ErrorKind::InvalidConnectionState(ConnectionState::Error),
+            ErrorKind::InvalidChannelState(ChannelState::Error, "tx.rollback"),
+            amqp_error(AMQPHardError::CONNECTIONFORCED, "CONNECTION_FORCED - shutdown"),
+        ] {
+            let error = BrokerError::from_lapin(&kind.into(), "here");
+
+            assert!(
+                error.to_string().starts_with("cannot reach the broker at here: "),
+                "{error}"
+            );
+            assert!(error.is_outage(), "{error}");
+        }
+    }
+
+    #[test]
+    fn temporary_unavailability_is_an_outage() {
+        let no_leader = "NOT_FOUND - failed to perform operation on queue 'a' in vhost 'b' due to timeout";
+        let vhost_down = "INTERNAL_ERROR - access to vhost 'a' refused for user 'b': vhost 'a' is down";
+
+        for kind in [
+            ErrorKind::InvalidChannelState(ChannelState::Closed, "basic.ack"),
             amqp_error(AMQPHardError::INTERNALERROR, vhost_down),
-            amqp_error(
-                AMQPHardError::CONNECTIONFORCED,
-                "CONNECTION_FORCED - broker forced connection closure",
-            ),
             amqp_error(
                 AMQPHardError::NOTALLOWED,
                 "NOT_ALLOWED - connection limit (1) is reached",
