@@ -29,18 +29,9 @@ pub async fn get(url: impl IntoUrl) -> reqwest::Result<Response> {
 /// # Panics
 /// If the request fails, or still gets that status after a minute.
 pub async fn deliver(notification: RequestBuilder) -> Response {
-    let mut accepted = None;
+    let accept = async |response: Response| (response.status() != StatusCode::SERVICE_UNAVAILABLE).then_some(response);
 
-    eventually("the notification gets another status than 503", async || {
-        let attempt = notification.try_clone().expect("a body in memory");
-        let response = attempt.send().await.expect("a response");
-
-        accepted = Some(response).filter(|response| response.status() != StatusCode::SERVICE_UNAVAILABLE);
-        accepted.is_some()
-    })
-    .await;
-
-    accepted.expect("the wait has ended")
+    repeat_until("the notification gets another status than 503", notification, accept).await
 }
 
 /// Sends a request to the API, and returns the status and the body. Like a real client, it repeats the request while
@@ -50,19 +41,29 @@ pub async fn deliver(notification: RequestBuilder) -> Response {
 /// If the request fails, the response is not JSON, or such a problem lasts for a minute.
 pub async fn send_with_retries(request: RequestBuilder) -> (StatusCode, Value) {
     const TEMPORARY: [&str; 2] = ["urn:overdue:problem:database-away", "urn:overdue:problem:order-locked"];
-    let mut last = None;
 
-    eventually("the API can use the database and lock the order", async || {
-        let attempt = request.try_clone().expect("a body in memory");
-        let response = attempt.send().await.expect("a response");
+    let accept = async |response: Response| {
         let status = response.status();
         let body: Value = response.json().await.expect("a JSON body");
+        TEMPORARY
+            .iter()
+            .all(|kind| body["type"] != *kind)
+            .then_some((status, body))
+    };
 
-        let is_final = TEMPORARY.iter().all(|kind| body["type"] != *kind);
-        last = Some((status, body));
-        is_final
+    repeat_until("the API can use the database and lock the order", request, accept).await
+}
+
+/// Repeats a request until `accept` turns its response into a result.
+async fn repeat_until<T>(description: &str, request: RequestBuilder, accept: impl AsyncFn(Response) -> Option<T>) -> T {
+    let mut accepted = None;
+
+    eventually(description, async || {
+        let attempt = request.try_clone().expect("a body in memory");
+        accepted = accept(attempt.send().await.expect("a response")).await;
+        accepted.is_some()
     })
     .await;
 
-    last.expect("the wait has ended")
+    accepted.expect("the wait has ended")
 }
