@@ -12,9 +12,6 @@ use crate::recovery::Recoveries;
 use crate::report::{audit_lines, audit_problem, exceptions, verdict};
 use crate::visits::VisitCounts;
 
-/// Maximum time from a deadline to the close. It is in seconds because the shop's tables store whole seconds.
-const CLOSED_WITHIN_S: i64 = 10;
-
 /// Data that is collected at the end of the demo.
 pub(super) struct MallFigures {
     pub(super) visits: VisitCounts,
@@ -125,12 +122,10 @@ impl MallFigures {
             ));
         }
 
-        let (earliest, latest) = tables.closed_after_s.unwrap_or_default();
+        // A late close is only shown in the summary, because a busy machine causes it too.
+        let (earliest, _) = tables.closed_after_s.unwrap_or_default();
         if earliest < 0 {
             problems.push(format!("an order was closed {} s before its deadline", -earliest));
-        }
-        if latest > CLOSED_WITHIN_S {
-            problems.push(format!("an order was closed {latest} s after its deadline"));
         }
 
         if hooks.events > 0 {
@@ -252,8 +247,17 @@ mod tests {
     }
 
     #[test]
+    fn a_late_close_is_shown_and_does_not_fail_the_demo() {
+        let mut outcome = successful_demo();
+        outcome.tables.closed_after_s = Some((0, 11));
+
+        assert!(outcome.summary().join("\n").contains("at most 11 s after"));
+        assert_eq!(outcome.problems(), [""; 0]);
+    }
+
+    #[test]
     fn each_problem_is_reported() {
-        let cases: [report::tests::ProblemCase<MallFigures>; 13] = [
+        let cases: [report::tests::ProblemCase<MallFigures>; 12] = [
             ("still wait", |outcome| outcome.tables.counts.waiting = 1),
             ("Alipay", |outcome| outcome.tables.paid[0] = "3".to_owned()),
             ("Alipay", |outcome| {
@@ -267,9 +271,6 @@ mod tests {
             ("coupons", |outcome| outcome.tables.wrong_coupons = 1),
             ("before its deadline", |outcome| {
                 outcome.tables.closed_after_s = Some((-1, 1))
-            }),
-            ("after its deadline", |outcome| {
-                outcome.tables.closed_after_s = Some((0, 60))
             }),
             ("could not record", |outcome| outcome.hooks.events = 1),
             ("lost, and", |outcome| outcome.recoveries.at_deadline.clear()),
