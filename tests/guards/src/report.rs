@@ -56,7 +56,10 @@ impl<'a> Report<'a> {
             .iter()
             .filter(|(_, probe)| probe.seconds.is_none())
         {
-            let _ = writeln!(text, "left out, because it fails in the copy with switches: {name}");
+            let _ = writeln!(
+                text,
+                "left out, because it fails or times out in the copy with switches: {name}"
+            );
         }
 
         let kinds = [
