@@ -153,6 +153,7 @@ impl From<BrokerError> for Failure {
             BrokerError::Topology(_) | BrokerError::QueueLimit(_) => Kind::Mismatch,
             BrokerError::Timeout { .. }
             | BrokerError::Unreachable { .. }
+            | BrokerError::ChannelClosed { .. }
             | BrokerError::NotTrusted { .. }
             | BrokerError::Blocked
             | BrokerError::ConnectionLimit(_)

@@ -88,8 +88,8 @@ async fn check_publishing(inspection: &Inspection<'_>, findings: &mut Vec<Findin
             .attempt(async |channel| find_exchange(exchange, channel).await)
             .await?;
         if !matches!(found, Err(BrokerError::Topology(_))) {
-            let outcome = inspection.try_publishing(exchange).await;
-            findings.extend(permission_finding(format!("exchange {exchange}"), outcome)?);
+            let denial = inspection.try_publishing(exchange).await;
+            findings.extend(permission_finding(format!("exchange {exchange}"), denial)?);
         }
     }
 
@@ -133,8 +133,8 @@ async fn check_consuming(
             Ok(())
         };
 
-        let outcome = inspection.try_using(consume).await;
-        findings.extend(permission_finding(format!("queue {queue}"), outcome)?);
+        let denial = inspection.try_using(consume).await;
+        findings.extend(permission_finding(format!("queue {queue}"), denial)?);
     }
 
     Ok(())
@@ -189,13 +189,16 @@ fn queue_finding(queue: &str, messages: u64, consumers: u64) -> Option<Finding> 
 }
 
 /// Returns a finding if the broker has denied access. `verify` has already reported missing objects.
-fn permission_finding(object: String, outcome: Result<(), BrokerError>) -> Result<Option<Finding>, BrokerError> {
-    match outcome {
-        Ok(()) | Err(BrokerError::Topology(_)) => Ok(None),
-        Err(BrokerError::AccessRefused(text)) => Ok(Some(Finding::new(
+fn permission_finding(
+    object: String,
+    denial: Result<Option<String>, BrokerError>,
+) -> Result<Option<Finding>, BrokerError> {
+    match denial {
+        Ok(None) | Err(BrokerError::Topology(_)) => Ok(None),
+        Ok(Some(reason)) => Ok(Some(Finding::new(
             Code::BrokerPermissionMissing,
             object,
-            format!("may not be used by this user ({text})"),
+            format!("may not be used by this user ({reason})"),
             PERMISSION_ADVICE,
         ))),
         Err(other) => Err(other),

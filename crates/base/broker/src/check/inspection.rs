@@ -77,24 +77,26 @@ impl Inspection<'_> {
         Ok(outcome)
     }
 
-    /// Checks that the user may make these requests, which concern an object that exists.
+    /// Makes requests about an object that exists, and returns the reason if the broker denies one of them.
     pub(super) async fn try_using(
         &self,
         requests: impl AsyncFnOnce(&Channel) -> lapin::Result<()>,
-    ) -> Result<(), BrokerError> {
+    ) -> Result<Option<String>, BrokerError> {
         match self.attempt(requests).await? {
+            Ok(()) => Ok(None),
+            Err(BrokerError::AccessRefused(reason)) => Ok(Some(reason)),
             // The AMQP library may report the closed channel before the broker's reason has arrived. If the connection
             // is still open, the broker has rejected a request.
-            Err(BrokerError::Protocol(text)) if self.connection.status().connected() => {
-                Err(BrokerError::AccessRefused(text))
+            Err(error @ BrokerError::ChannelClosed { .. }) if self.connection.status().connected() => {
+                Ok(Some(error.to_string()))
             }
-            outcome => outcome,
+            Err(error) => Err(error),
         }
     }
 
-    /// Checks that the user may publish to an exchange, and that the broker accepts messages. The message is part of a
-    /// transaction that is rolled back, so it is never routed.
-    pub(super) async fn try_publishing(&self, exchange: &str) -> Result<(), BrokerError> {
+    /// Publishes to an exchange, and returns the reason if the broker denies it. The message is part of a transaction
+    /// that is rolled back, so it is never routed.
+    pub(super) async fn try_publishing(&self, exchange: &str) -> Result<Option<String>, BrokerError> {
         let publish = async |channel: &Channel| {
             channel.tx_select().await?;
             let options = BasicPublishOptions::default();

@@ -92,7 +92,7 @@ impl BrokerProbe {
         match timeout(BLOCKED_WITHIN, inspection.try_publishing(LANES_EXCHANGE)).await {
             // A rejection counts as ready, because a role whose user lacks this permission does not publish to the
             // lanes.
-            Ok(Ok(()) | Err(BrokerError::AccessRefused(_))) => Ok(()),
+            Ok(Ok(_)) => Ok(()),
             Ok(Err(error)) => Err(error),
             Err(_) => Err(BrokerError::Blocked),
         }

@@ -35,6 +35,13 @@ pub enum BrokerError {
         /// Error of the operating system, or the reason why the connection ended.
         reason: String,
     },
+    /// A request found its channel closed. The AMQP library does not say whether the broker had rejected an earlier
+    /// request, or closed the whole connection.
+    #[error("the broker at {address} has closed the channel")]
+    ChannelClosed {
+        /// Host and port.
+        address: String,
+    },
     /// The broker's certificate is not trusted, or it rejected this client's.
     #[error("cannot reach the broker at {address}: {reason}")]
     NotTrusted {
@@ -118,6 +125,9 @@ impl BrokerError {
             ErrorKind::InvalidConnectionState(_) | ErrorKind::InvalidChannelState(ChannelState::Error, _) => {
                 unreachable("the connection was closed".to_owned())
             }
+            ErrorKind::InvalidChannelState(..) => Self::ChannelClosed {
+                address: address.to_owned(),
+            },
             ErrorKind::MissingHeartbeatError => unreachable(error.to_string()),
             ErrorKind::ParsingError(_) => Self::Protocol(format!(
                 "the reply of {address} is not AMQP; if the port expects TLS, start the URL with amqps://"
@@ -132,14 +142,15 @@ impl BrokerError {
         match self {
             Self::Timeout { .. }
             | Self::Unreachable { .. }
+            | Self::ChannelClosed { .. }
             | Self::ConnectionLimit(_)
             | Self::QueueNotStarted(_)
             | Self::Blocked => true,
             // RabbitMQ also reports NOT_FOUND for a queue that exists, but has no leader or is on a node that does not
             // run. Only the text shows the difference.
             Self::Topology(text) => text.contains("due to timeout") || text.contains("is down or inaccessible"),
-            // The virtual host is down, or the channel was closed while it was used.
-            Self::Protocol(text) => text.starts_with("INTERNAL_ERROR") || text.starts_with("invalid channel"),
+            // The virtual host is down.
+            Self::Protocol(text) => text.starts_with("INTERNAL_ERROR"),
             Self::BadUrl(_)
             | Self::BadCertificates { .. }
             | Self::NotTrusted { .. }
@@ -188,12 +199,21 @@ mod tests {
     }
 
     #[test]
+    fn a_closed_channel_is_an_outage_and_is_reported_with_the_address() {
+        for state in [ChannelState::Closing, ChannelState::Closed] {
+            let error = BrokerError::from_lapin(&ErrorKind::InvalidChannelState(state, "basic.ack").into(), "here");
+
+            assert_eq!(error.to_string(), "the broker at here has closed the channel");
+            assert!(error.is_outage());
+        }
+    }
+
+    #[test]
     fn temporary_unavailability_is_an_outage() {
         let no_leader = "NOT_FOUND - failed to perform operation on queue 'a' in vhost 'b' due to timeout";
         let vhost_down = "INTERNAL_ERROR - access to vhost 'a' refused for user 'b': vhost 'a' is down";
 
         for kind in [
-            ErrorKind::InvalidChannelState(ChannelState::Closed, "basic.ack"),
             amqp_error(AMQPHardError::INTERNALERROR, vhost_down),
             amqp_error(
                 AMQPHardError::NOTALLOWED,
