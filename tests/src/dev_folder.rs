@@ -11,8 +11,9 @@ use tokio::process::Command;
 
 use crate::{ISOLATION, Process, binary, env, eventually_within};
 
-/// A new RabbitMQ and PostgreSQL can take over a minute to start on a busy machine.
-const START_TIME_MAX: Duration = Duration::from_mins(4);
+/// Longer than the five minutes that Overdue gives each of its two servers, so that it reports a failed start itself,
+/// with the server's log.
+const START_TIME_MAX: Duration = Duration::from_mins(11);
 
 /// A temporary folder. Dropping it stops the servers of its data directory.
 pub struct DevFolder {
