@@ -100,7 +100,11 @@ impl World {
 
         let database_url = with_path(&env("OVERDUE_DATABASE_URL"), &name);
         let options = PgConnectOptions::from_str(&database_url).expect("a URL");
-        let pool = PgPoolOptions::new().max_connections(8).connect_lazy_with(options);
+        // Some tests queue hundreds of customers for a connection. The default of 30 s would limit their total time.
+        let pool = PgPoolOptions::new()
+            .max_connections(8)
+            .acquire_timeout(Duration::from_mins(5))
+            .connect_lazy_with(options);
 
         let lanes = standard_lanes_with(timeouts);
         let timeouts = if timeouts.is_empty() {
