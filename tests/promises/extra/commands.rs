@@ -111,23 +111,19 @@ async fn a_small_demo_passes_its_audit() {
         "Money: exact",
         "Stock: exact",
         "Audit: all",
-        "Reconciliation: agrees",
+        "Lost notifications: 4 of 4 recovered",
+        "Reconciliation: agrees; the gateways' statements list 10 payments and 4 refunds",
     ] {
         assert!(text.contains(expected), "{expected:?} is not in {text}");
     }
+    assert!(!text.contains("too late"), "a customer came too late: {text}");
 
-    // On a busy machine some customers miss their deadline, which changes these numbers.
-    if !text.contains("too late") {
-        assert!(text.contains("Lost notifications: 4 of 4 recovered"), "{text}");
-        assert!(text.contains("statements list 10 payments and 4 refunds"), "{text}");
-
-        let kinds = "select count(distinct (left(trade_no, 3), state)) from payments where gateway = 'stripe'";
-        assert_eq!(
-            world.query_i64(kinds).await,
-            4,
-            "PaymentIntents and sessions are both paid and closed"
-        );
-    }
+    let kinds = "select count(distinct (left(trade_no, 3), state)) from payments where gateway = 'stripe'";
+    assert_eq!(
+        world.query_i64(kinds).await,
+        4,
+        "PaymentIntents and sessions are both paid and closed"
+    );
 
     // The next demo's gateways have none of these payments and refunds.
     let output = world.run_cli(&["demo", "--orders", "1"]).await;
